@@ -20,15 +20,15 @@ enum backup_source_kind {
 
 struct backup_source_options {
     struct backup_context context; /* `temporary` may be NULL for temporary_directory() */
-    /* A backup in a pipe then needs no temporary copy. An archive is only recognised, and is left
-     * to archive_check(). */
+    /* Only verify the source. A backup in a pipe then needs no temporary copy. An archive is only
+     * recognised, and is left to archive_check(). */
     bool only_verify;
     struct point until; /* of an archive; without one, its end. Other kinds refuse it */
     enum digest_policy etcd_digest;
-    bool keep_etcd_file; /* do not convert it; only `etcd` can be used then */
+    bool keep_etcd_file; /* do not convert etcd's file; only source->etcd is usable then */
 };
 
-/* Must not be moved once it is open. Zeroed, it is closed. */
+/* An open source must not be moved. A zeroed one is closed. */
 struct backup_source {
     enum backup_source_kind kind;
     /* Use backup_keys_verify() and backup_keys_next(), or read the backup from keys.fd. */
@@ -42,7 +42,8 @@ struct backup_source {
     bool owns_fd;
 };
 
-/* Whether input that starts with these bytes, at least one, is meant as a source. */
+/* Whether input that starts with these bytes looks like one of the kinds of source. `head` has at
+ * least one byte. */
 bool backup_source_matches(struct bytes head);
 
 /* "-" is standard input, and a directory is an archive. Call backup_source_close() also after an
@@ -55,6 +56,6 @@ int backup_source_open_fd(struct backup_source *source, int fd, struct bytes hea
                           const struct backup_source_options *options, struct failure *failure);
 void backup_source_close(struct backup_source *source);
 
-/* Warns if the header, which was read from the source, says that it may be out of date. */
+/* Warns if the source's header says that the data may be out of date. */
 void backup_source_warn_if_stale(const struct backup_source *source,
                                  const struct backup_header *header);

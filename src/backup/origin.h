@@ -7,12 +7,13 @@ struct backup_member {
     char name[ADDRESS_MAX + 1], peer_address[ADDRESS_MAX + 1], client_address[ADDRESS_MAX + 1];
 };
 
-/* Returns their number, which is 0 for a salvage or a snapshot of etcd. */
+/* Lists the members in a backup's header, and returns their number. That is 0 for a salvage or a
+ * snapshot of etcd. */
 size_t backup_members(const struct backup_header *header,
                       struct backup_member ret[static MEMBERS_MAX]);
 
-/* The clusters that a restore replaces: that of the source's header, those that it had replaced,
- * and the last one of an archive. */
+/* The clusters that a restore replaces: the cluster in the source's header, the clusters that it
+ * had replaced, and an archive's last cluster. */
 struct cluster_ids backup_clusters(const struct backup_source *source,
                                    const struct backup_header *header);
 

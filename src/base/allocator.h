@@ -5,5 +5,5 @@
  * large message, and the next one would pay a fault for every page. */
 void allocator_keep_freed(void);
 
-/* Returns what is free now. Of other threads' arenas, the free end may remain. */
+/* Returns the free memory to the system now. The free end of other threads' arenas may remain. */
 void allocator_trim(void);

@@ -5,5 +5,5 @@
 #include <stdint.h>
 
 /* Returns seconds since the epoch, or 0 or less. If the text is refused because it has two meanings
- * or names a time that was skipped, *ret_problem is set to a predicate that says so. */
+ * or names a time that was skipped, *ret_problem is set to the end of a sentence that says so. */
 int64_t calendar_parse(const char *text, int64_t now, const char **ret_problem);

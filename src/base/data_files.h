@@ -17,7 +17,7 @@
 #define DATA_FORMER_PREFIX "%016" PRIx64 "-%016" PRIx64 "-"
 
 enum {
-    /* It may exist before the node has an identity, and is no sign of lost data. */
+    /* The file may exist before the node has an identity, and is no sign of lost data. */
     DATA_FILE_BEFORE_IDENTITY = 1 << 0,
     /* No other program is likely to have a file of this name. */
     DATA_FILE_DISTINCTIVE = 1 << 1,
@@ -28,7 +28,7 @@ enum {
 struct data_file {
     const char *name;
     unsigned flags;
-    /* The least damage whose repair moves it aside. DAMAGE_NONE: it always stays. */
+    /* The least damage whose repair moves the file aside. DAMAGE_NONE: it always stays. */
     enum damage lost_with;
     /* Only for the stores, which may be mount points or links: the distinctive file that describes
      * the store, and an extended fnmatch(3) pattern for all names in it. */
@@ -38,16 +38,18 @@ struct data_file {
 /* The identity comes first. The table ends with a row without a name. */
 extern const struct data_file data_files[];
 
-/* NULL: no such name is in the table. */
+/* Returns the row of this name, or NULL. */
 const struct data_file *data_file_find(const char *name);
-/* Whether the name belongs to the file system, which may begin at any of these directories. */
+/* Whether the name is ".", ".." or "lost+found". Any of the node's directories may be a mount
+ * point. */
 bool data_file_is_ignored(const char *name);
 
 /* What a directory holds. Temporary files do not count. */
 struct data_survey {
     bool has_data;   /* anything that a node without an identity does not have */
-    bool is_of_node; /* it has a distinctive file, or none of another program */
+    bool is_of_node; /* it has a distinctive file, or no file of another program */
 };
 
-/* A missing directory is empty. Returns a negative errno if it cannot be read. */
+/* Examines a directory. A missing one counts as empty. Returns a negative errno if it cannot be
+ * read. */
 int data_files_survey(const char *path, struct data_survey *ret);

@@ -6,9 +6,10 @@
 /* The value of a variable, or NULL if it is unset or empty. */
 const char *environment_value(const char *name);
 
-/* A parameter `environment` is a list like environ, such as that of a unit, or else this. */
+/* As the parameter `environment`, selects this process's variables. Any other value is a list like
+ * environ, such as that of a unit. */
 #define OWN_ENVIRONMENT NULL
-/* As getenv() and environment_value(). */
+/* Like getenv() and environment_value(), for the given environment. */
 const char *environment_find(char *const *environment, const char *name);
 const char *environment_value_in(char *const *environment, const char *name);
 

@@ -20,8 +20,8 @@ char *escape_line(char *buffer, size_t size, const char *text);
 bool escape_is_needed(const char *text);
 
 /*
- * What can be shown on a terminal and read back: printable UTF-8 as it is; \\, \n, \r, \t, and
- * \xNN for each other byte. Returns a malloc'd string.
+ * Escapes bytes so that they can be shown on a terminal and read back. Printable UTF-8 stays; the
+ * rest becomes \\, \n, \r, \t or \xNN. Returns a malloc'd string.
  */
 char *text_escape(const uint8_t *data, size_t size);
 /* At most `size_max` bytes of the text, escaped as by text_escape() and in quotes, for a message.

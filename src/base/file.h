@@ -10,7 +10,8 @@
 
 #include "base/memory.h"
 
-/* Also true if that cannot be determined; opening the file then reports the error. */
+/* Whether the path exists. Also true if that cannot be determined; opening the file then reports
+ * the error. */
 bool path_exists(const char *path);
 
 /* Appends to the buffer until it has `size` bytes, or the input ends. */
@@ -19,7 +20,7 @@ int fd_write(int fd, struct bytes data);
 /* Appends a file to the buffer, and a NUL that its size does not count. `flags` are added to those
  * of open(). -EFBIG: the file is too large, and the buffer has max + 1 bytes. */
 int file_load(const char *path, int flags, size_t max, struct buffer *buffer);
-/* The arguments are those of openat(). */
+/* Syncs a directory. The arguments are those of openat(). */
 int sync_directory_at(int at, const char *path);
 
 /* A file that has a temporary name until it is complete. */

@@ -16,7 +16,7 @@ enum inheritance {
 };
 
 enum inheritance inheritance_of(char *const *environment, const char *name);
-/* Whether it is set, and not inherited. */
+/* Whether the variable is set, and not inherited. */
 bool variable_is_own(char *const *environment, const char *name);
 
 /* Sets a variable, and adds it to `record`, the next value of INHERITED_VARIABLE. That is malloc'd,

@@ -8,7 +8,7 @@
 /* A point in the history. The state at a time has the changes that were made before that second. */
 struct point {
     uint64_t revision; /* 0: it is a time */
-    int64_t time;      /* 0 as well: no point */
+    int64_t time;      /* if `revision` is 0 too, there is no point */
 };
 
 static inline bool point_is_empty(struct point point) {
@@ -34,7 +34,8 @@ double seconds_parse(const char *text);
 struct moment_text {
     char text[48];
 };
-/* In the local time zone: "2026-03-01 14:30:00 CET". point_parse() reads both forms. */
+/* Formats a time in the local time zone: "2026-03-01 14:30:00 CET". point_parse() reads this form
+ * and that of moment_format_utc(). */
 struct moment_text moment_format(int64_t time);
 /* RFC 3339: "2026-03-01T13:30:00Z". */
 struct moment_text moment_format_utc(int64_t time);

@@ -9,7 +9,7 @@
 
 struct persistent_tree;
 
-/* As for bsearch(), but it gets the item itself. */
+/* A comparison function as for bsearch(), except that it gets the item itself. */
 typedef int (*persistent_tree_compare)(const void *key, const void *item);
 
 struct persistent_tree_type {
@@ -33,7 +33,8 @@ void persistent_tree_remove(struct persistent_tree **tree, const struct persiste
 size_t persistent_tree_count(const struct persistent_tree *tree);
 /* Returns NULL after the last item. */
 void *persistent_tree_at(const struct persistent_tree *tree, size_t index);
-/* In these two, `compare` must agree with the order of the tree, but may match several items. */
+/* For persistent_tree_find() and persistent_tree_count_before(), `compare` must agree with the
+ * order of the tree, but may match several items. */
 void *persistent_tree_find(const struct persistent_tree *tree, const void *key,
                            persistent_tree_compare compare);
 size_t persistent_tree_count_before(const struct persistent_tree *tree, const void *key,

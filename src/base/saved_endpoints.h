@@ -31,7 +31,8 @@ char *endpoint_list_spread(const char *earlier, const char *members);
 
 /* Whether the text of a client.conf still has the first line that lets raftkvctl change it. */
 bool saved_endpoints_are_from_join(const char *text);
-/* These return such a list: from a client.conf, from a members file, or from either. */
+/* Return a list of addresses like endpoint_list_add(): from a client.conf, from a members file, or
+ * from whichever a directory has. */
 char *saved_endpoints_read(const char *path);
 char *saved_members_read(const char *path);
 char *saved_endpoints_find(const char *directory);
@@ -46,12 +47,13 @@ char *saved_endpoints_revise(const char *path, const char *members, bool changes
 char *saved_members_revise(const char *path, const char *members);
 
 /*
- * The environment of a command of "raftkvctl lock" or "watch" cannot change. So this variable names
- * a file that its parent keeps current, with the $RAFTKV_ENDPOINTS that it has set in the first
- * line, the members in the second, and the replaced clusters that it knows in the third.
+ * Names a file that "raftkvctl lock" or "watch" keeps current for its command, whose environment
+ * cannot change. The first line has the $RAFTKV_ENDPOINTS that raftkvctl has set, the second the
+ * members, and the third the replaced clusters.
  */
 #define INHERITED_MEMBERS_VARIABLE "RAFTKV_MEMBERS_FILE"
 #define INHERITED_MEMBERS_FORMAT "%s\nEndpoints=%s\nreplaces=%s\n"
-/* Returns those members, or NULL if there are none or $RAFTKV_ENDPOINTS has been changed. */
+/* Returns the members in the file of INHERITED_MEMBERS_VARIABLE, or NULL if there are none or
+ * $RAFTKV_ENDPOINTS has been changed. */
 char *inherited_members_read(void);
 struct cluster_ids inherited_replaced_read(void);

@@ -9,7 +9,7 @@ const char *temporary_directory(void);
 
 /* These return a negative errno with a message that names the directory. */
 
-/* Returns the descriptor. */
+/* Creates a temporary file, and returns its descriptor. */
 int temporary_open(const char *directory, struct failure *failure);
 /* Writes at the file's position. */
 int temporary_write(int fd, const char *directory, struct bytes data, struct failure *failure);

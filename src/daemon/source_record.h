@@ -16,7 +16,8 @@
  */
 int source_record_check(const struct options *options, const char *file, bool *ret_in_doubt,
                         struct failure *failure);
-/* Says that the node had this file. Returns ERROR_CONFIGURATION_CONFLICT. */
+/* Fails with the message that the node used to have this file. Returns
+ * ERROR_CONFIGURATION_CONFLICT. */
 int source_record_refuse(const struct options *options, const char *file, struct failure *failure);
 /* Whether the node of this data directory has last run without a file or drop-ins. */
 bool source_record_is_of_defaults(const char *directory);

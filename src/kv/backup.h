@@ -9,7 +9,7 @@
  * by itself, so they must not keep older clients from taking and checking backups.
  */
 int kv_open_backup(struct snapshot **ret, struct state *state);
-/* Whether a shared record is one of those. */
+/* Whether a backup omits the shared record of this name. */
 bool kv_backup_omits(struct bytes name);
 
 /* Durably makes a state of any origin the start of a new cluster, as if it had been installed from

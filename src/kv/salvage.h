@@ -16,7 +16,7 @@ struct salvaged_records {
 
 /* Zero-initialize it. Add all shared records, then all keys, and finish it. */
 struct kv_salvage {
-    struct salvaged_records records; /* once it is finished: those of the backup, in order */
+    struct salvaged_records records; /* after kv_salvage_finish(): the backup's, in order */
     uint64_t recreated_leases;
 
     struct salvaged_records leases, lease_keys;
@@ -26,19 +26,20 @@ struct kv_salvage {
 /* Whether an entry may change users or roles. */
 bool kv_salvage_changes_access(const struct log_entry *entry);
 
-/* Unless it is `current`, a later version or a deletion may be lost. Returns false if it is a user
- * or role that is left out for that reason. */
+/* Adds a shared record. `current` is false if a later version or a deletion may be lost. Returns
+ * false if the record is a user or role that is left out for that reason. */
 bool kv_salvage_add_shared(struct kv_salvage *salvage, struct bytes name, struct bytes data,
                            bool current);
 /* Whether a range delete had deleted this version, but not yet removed it. */
 bool kv_salvage_is_deleted(const struct kv_salvage *salvage, struct bytes key,
                            const struct state_record *record);
-/* For each key that goes into the backup. */
+/* Adds a key to its lease's list. Call it for each key that goes into the backup. */
 void kv_salvage_add_key(struct kv_salvage *salvage, struct bytes key,
                         const struct state_record *record);
 
 /* Adds a role that administers and that no user has. It keeps access control on. */
 void kv_salvage_add_role(struct kv_salvage *salvage, const char *name, uint64_t revision);
-/* `ends_sessions`: answers may be lost, so a repeated write could take effect twice. */
+/* Completes the records. Set `ends_sessions` if stored answers may be lost, because a repeated
+ * write could then take effect twice. */
 void kv_salvage_finish(struct kv_salvage *salvage, bool ends_sessions);
 void kv_salvage_deinit(struct kv_salvage *salvage);

@@ -17,9 +17,8 @@ struct account {
     size_t held, references;
     size_t reserved_slots; /* see port_claim() */
 
-    /* For the port's owner: bytes of requests that it executes, and requests that wait for them. */
-    size_t executing;
-    struct list waiting;
+    size_t executing;    /* for the port's owner: the bytes of the requests being executed */
+    struct list waiting; /* for the port's owner: requests that wait for those to finish */
 };
 
 /* A connection or a stream. Embed it, zeroed, with `evict` set. */
@@ -39,11 +38,11 @@ struct accounts {
     struct account anonymous;    /* callers without a user */
     struct account unidentified; /* input whose caller is not known yet */
     struct list all;
-    void *by_name; /* the others */
+    void *by_name; /* the accounts with a name */
     size_t count;
     uint64_t assigned;
     size_t growth; /* bytes added since accounts_evict() last ran */
-    size_t share;  /* what it allowed each account */
+    size_t share;  /* the bytes that accounts_evict() last allowed each account */
 };
 
 enum { HOLDER_STALLED_MS = 1000 };
@@ -55,7 +54,7 @@ struct account *account_get(struct accounts *accounts, const char *name);
 struct account *account_unref(struct account *account);
 bool account_has_name(const struct account *account, const char *name);
 
-/* Moves the holder and its bytes to another account. Assign NULL before freeing it. */
+/* Moves the holder and its bytes to another account. Assign NULL before freeing the holder. */
 void holder_assign(struct holder *holder, struct account *account);
 void holder_set(struct holder *holder, size_t bytes);
 bool holder_is_stalled(const struct holder *holder);
@@ -73,8 +72,8 @@ static inline bool accounts_are_overfull(const struct accounts *accounts, size_t
 
 /*
  * Evicts holders of the accounts that exceed their share: first stalled uploads, then the largest,
- * then the newest. Does nothing if little was added since the last time. Returns whether it has
- * evicted any, and then the name of the first account.
+ * then the newest. Does nothing if little was added since the last time. If it has evicted any,
+ * returns true with the name of the first affected account.
  */
 bool accounts_evict(struct accounts *accounts, size_t held, size_t limit,
                     char ret_name[static USER_NAME_MAX + 1]);

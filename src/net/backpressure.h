@@ -14,7 +14,7 @@
 struct backpressure {
     struct network *network;
     size_t limit;      /* bytes */
-    uint64_t stall_ms; /* after which a connection counts as not reading */
+    uint64_t stall_ms; /* a connection that stalls this long counts as not reading */
     struct deadline review;
 };
 
@@ -25,5 +25,6 @@ void backpressure_init(struct backpressure *backpressure, struct network *networ
 bool backpressure_allows(struct backpressure *backpressure, size_t unsent, size_t window);
 /* Whether no connection may produce large output. */
 bool backpressure_is_congested(const struct backpressure *backpressure);
-/* To be called after adding output without asking. May end any connection of the network. */
+/* Enforces the limit after output was added without backpressure_allows(). May end any connection
+ * of the network. */
 void backpressure_enforce(struct backpressure *backpressure);

@@ -19,5 +19,5 @@ struct lookup *lookup_start(struct network *network, const char *host,
 struct lookup *lookup_start_reverse(struct network *network, const char *address,
                                     void (*done)(void *data, const struct host_addresses *found),
                                     void *data);
-/* done() will not be called. Accepts NULL, and returns NULL. */
+/* Cancels a lookup, so that done() is not called. Accepts NULL, and returns NULL. */
 struct lookup *lookup_cancel(struct lookup *lookup);

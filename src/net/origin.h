@@ -13,5 +13,5 @@ struct origin_check;
  * before this returns, and the check is then freed. There is no time limit. */
 struct origin_check *origin_check_start(const struct connection *connection,
                                         void (*done)(void *data, bool passed), void *data);
-/* done() will not be called. Accepts NULL, and returns NULL. */
+/* Cancels a check, so that done() is not called. Accepts NULL, and returns NULL. */
 struct origin_check *origin_check_cancel(struct origin_check *origin);

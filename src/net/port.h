@@ -29,7 +29,7 @@ struct port_slot {
     enum port_admission admission;
     struct list link;        /* in port->candidates or port->refused, or in no list */
     uint64_t since;          /* on the loop's clock */
-    struct account *account; /* that has it from the reserve; otherwise NULL */
+    struct account *account; /* the account that took this slot from the reserve, or NULL */
 };
 
 static inline bool port_slot_is_refused(const struct port_slot *slot) {
@@ -51,12 +51,13 @@ struct port_events {
     void (*closed)(struct port *port);
 };
 
-/* Connections without a slot on one port: candidates, and those that get time to read a refusal. */
+/* The most connections without a slot on one port: candidates, and those that get time to read a
+ * refusal. */
 enum { PORT_TURNED_AWAY_MAX = 256 };
 
 /* The descriptors that one or more ports may use. */
 struct port_budget {
-    size_t used, max;       /* by the admitted connections of all these ports */
+    size_t used, max;       /* descriptors of the admitted connections of all ports in the budget */
     size_t turned_away_max; /* for each port, in place of PORT_TURNED_AWAY_MAX */
     unsigned configured;    /* MaxConnections=, for messages; 0 if it does not apply to the ports */
 };
@@ -69,8 +70,8 @@ struct port {
     bool keeps_reserve;         /* may be set if the owner calls port_claim() */
     unsigned max_connections;   /* may be changed; open connections stay */
     struct port_budget *budget; /* may be set before the first connection; it outlives the port */
-    size_t connections;         /* that were admitted, until they have closed */
-    size_t turned_away;         /* the others, including candidates */
+    size_t connections;         /* admitted connections that have not closed yet */
+    size_t turned_away;         /* connections that were not admitted, including candidates */
     uint64_t accepted_ever, turned_away_ever;
 
     /* Private. */
@@ -81,23 +82,25 @@ struct port {
     struct deadline candidate_deadline;
     bool closing;
     struct turn_task last_look; /* for connections that the kernel has queued */
-    unsigned last_looks;        /* since one came in */
+    unsigned last_looks;        /* the looks since a connection last came in */
     unsigned last_accepted;     /* while closing */
 };
 
-/* For a zero-initialised port. Fails like listen_bind(), and then needs no port_close(). With
- * a NULL address it does not listen, and gets its connections from another port. */
+/* Opens a zero-initialised port. Fails like listen_bind(), and then needs no port_close(). With a
+ * NULL address, the port does not listen, and gets its connections from another port. */
 int port_open(struct port *port, uv_loop_t *loop, const char *address,
               const struct port_events *events, struct failure *failure);
 /* Counts a new connection, and sets its admission. Call port_release() when it has closed. */
 void port_admit(struct port *port, struct port_slot *slot);
-/* For a candidate. Returns false if its admission has become PORT_FULL. */
+/* Claims a slot of the reserve for a candidate. Returns false if its admission has become
+ * PORT_FULL. */
 bool port_claim(struct port *port, struct port_slot *slot, struct port_claimant claimant);
 /* Counts the input of a new connection. For `evict`, see struct holder. */
 void port_count_input(struct port *port, struct connection *connection,
                       bool (*evict)(struct holder *holder));
-/* Also applies to open connections. Call it before the old credentials are freed. */
+/* Sets the TLS rules, for open connections too. Call it before the old credentials are freed. */
 void port_set_rules(struct port *port, const struct secure_rules *rules);
 void port_release(struct port *port, struct port_slot *slot);
-/* Connections that the kernel has queued still come in. The owner has to end all of them. */
+/* Starts to close the port. Connections that the kernel has queued still come in, and the owner has
+ * to end all of them. */
 void port_close(struct port *port);

@@ -36,18 +36,19 @@ struct secure {
     enum secure_state state;
     struct handshake_queue *queue; /* where it waits for its next step; may be NULL */
     TAILQ_ENTRY(secure) queue_entry;
-    bool has_turn;             /* that step is running */
-    struct tls *tls;           /* NULL: none yet */
-    bool answered;             /* the other side speaks TLS */
-    bool counted;              /* in network->handshakes */
-    TAILQ_ENTRY(secure) entry; /* in that list */
-    uint64_t since;            /* when it was added to that list */
-    struct buffer waiting;     /* input deferred to a later turn of the loop */
-    bool admits_guests;        /* the owner may set it before input arrives; see tls_is_guest() */
-    bool needs_tls;            /* of an accepted connection */
-    uint8_t first_byte;        /* that it received, if the port has TLS */
-    const char *host;          /* to be dialled; the owner sets it for connection_start() */
-    bool refused;              /* further input is ignored */
+    bool has_turn;   /* the next step of its handshake is running */
+    struct tls *tls; /* NULL: none yet */
+    bool answered;   /* the other side speaks TLS */
+    bool counted;    /* in network->handshakes */
+    /* In network->handshakes. */
+    TAILQ_ENTRY(secure) entry;
+    uint64_t since;        /* when it was added to network->handshakes */
+    struct buffer waiting; /* input deferred to a later turn of the loop */
+    bool admits_guests;    /* the owner may set it before input arrives; see tls_is_guest() */
+    bool needs_tls;        /* of an accepted connection */
+    uint8_t first_byte;    /* the first byte received, if the port has TLS */
+    const char *host;      /* to be dialled; the owner sets it for connection_start() */
+    bool refused;          /* further input is ignored */
     enum { RECHECK_NONE, RECHECK_QUEUED, RECHECK_AFTER_HANDSHAKE } recheck;
     LIST_ENTRY(secure) recheck_entry; /* of network->to_recheck */
 };
@@ -91,6 +92,6 @@ size_t secure_pending(const struct connection *connection);
 /* Returns the memory held for incomplete input. */
 size_t secure_memory(const struct connection *connection);
 
-/* Limits the number of incoming handshakes. One beyond the limit evicts the oldest, unless that is
- * less than a second old. */
+/* Limits the number of incoming handshakes. A handshake beyond the limit evicts the oldest, unless
+ * that is less than a second old. */
 void secure_network_init(struct network *network, size_t handshakes_max);

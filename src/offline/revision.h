@@ -17,7 +17,8 @@
 struct revision_options {
     uint64_t now_us;  /* since 1970 */
     uint64_t minimum; /* from the administrator, at most REVISION_MINIMUM_MAX; 0: none */
-    bool continues;   /* the administrator knows that no higher revision is in use: no clock */
+    /* Ignore the clock: the administrator knows that no higher revision is in use. */
+    bool continues;
     /* How far the old cluster got after the data, as an archive shows; 0: not known. */
     uint64_t later_revision, later_time; /* in seconds since 1970 */
     /* A new user's ID is a revision, but users from etcd are numbered from 1. */
@@ -39,6 +40,7 @@ struct revision_choice {
     enum revision_doubt doubt;
 };
 
-/* `revision`: that of the data. `taken`: as in struct backup_header; 0 without a backup. */
+/* Chooses the new cluster's first revision. `revision` is that of the data. `taken` is as in struct
+ * backup_header, or 0 without a backup. */
 struct revision_choice revision_choose(const struct revision_options *options, uint64_t revision,
                                        uint64_t taken);

@@ -22,7 +22,7 @@ struct salvage_source {
 
 /* salvage_source.c */
 
-/* Reports the revisions that it lacks. Close it even after a failure. */
+/* Opens the source, and reports the revisions that it lacks. Close it even after a failure. */
 int salvage_source_open(struct salvage_source *source, const struct directory *directory,
                         struct salvage_report *report, struct failure *failure);
 void salvage_source_close(struct salvage_source *source);
@@ -31,10 +31,10 @@ void salvage_source_close(struct salvage_source *source);
 
 void salvage_note(const struct salvage_report *report, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* The line starts with "Missing ". */
+/* Reports a loss, in a line that starts with "Missing ". */
 void salvage_missing(struct salvage_report *report, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void salvage_missing_range(struct salvage_report *report, const struct gap *gap);
-/* In double quotes, with \xNN for quotes, backslashes and all but printable ASCII. The caller frees
- * it. */
+/* Returns the key in double quotes, with \xNN for quotes, backslashes and all but printable ASCII.
+ * The caller frees it. */
 char *salvage_quote(struct bytes key);

@@ -19,14 +19,15 @@
 
 /* Valid when zeroed. Times are in milliseconds, unless their names say otherwise. */
 struct group_commit {
-    size_t waiting;     /* at the last call; 0 after a submission */
+    size_t waiting;     /* the proposals waiting at the last call; 0 after a submission */
     size_t writers;     /* the most proposals at one time since the last submission */
     uint64_t active_at; /* when a proposal last arrived or completed */
     uint64_t until, paused_until;
     uint64_t submitted_at_us; /* of the submission that is being timed; 0: none */
     uint64_t commit_us;       /* the recent average, from a submission to its completion */
-    uint64_t idle_since_us; /* proposals have been waiting with none in flight; 0: they have not */
-    uint64_t idle_us;       /* the recent average of such waits */
+    /* Since when proposals have waited with none in flight; 0: they have not. */
+    uint64_t idle_since_us;
+    uint64_t idle_us; /* the recent average of the waits with no proposal in flight */
 };
 
 /* Returns within how many milliseconds to ask again, or 0 if the caller must submit now. */

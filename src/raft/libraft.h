@@ -10,12 +10,12 @@
 #include "base/check.h"
 #include "base/memory.h"
 
-/* With any tracer, every step formats text. */
+/* Removes the tracer, because with any tracer every step formats text. */
 static inline void libraft_disable_tracing(struct raft *raft) {
     raft->tracer = NULL;
 }
 
-/* In the newest configuration, committed or not; NULL if that lacks the server. */
+/* Finds a server in the newest configuration, committed or not. Returns NULL if it is not there. */
 static inline struct raft_server *libraft_find_server(const struct raft *raft, raft_id id) {
     for (unsigned i = 0; i < raft->configuration.n; i++)
         if (raft->configuration.servers[i].id == id)
@@ -25,7 +25,8 @@ static inline struct raft_server *libraft_find_server(const struct raft *raft, r
 
 /* ---- the log ---- */
 
-/* 0 if the entry is neither in the log nor the last one of the snapshot. */
+/* Returns the term of an entry, or 0 if the entry is neither in the log nor the last one of the
+ * snapshot. */
 static inline raft_term libraft_term_of(const struct raft *raft, raft_index index) {
     const struct raft_trail *trail = &raft->trail;
 
@@ -37,7 +38,7 @@ static inline raft_term libraft_term_of(const struct raft *raft, raft_index inde
     return index == trail->snapshot.index ? trail->snapshot.term : 0;
 }
 
-/* raft_last_index() does not accept a const pointer. */
+/* Like raft_last_index(), which does not accept a const pointer. */
 static inline raft_index libraft_last_index(const struct raft *raft) {
     const struct raft_trail *trail = &raft->trail;
 
@@ -65,8 +66,8 @@ static inline struct libraft_snapshot libraft_snapshot(const struct raft *raft) 
                                      raft->snapshot.installing};
 }
 
-/* Whether the term of a follower's last matching entry is forgotten. That includes the entry right
- * before the log. */
+/* Whether a follower needs a snapshot, because the term of its last matching entry is no longer
+ * known. That also applies to the entry just before the log. */
 static inline bool libraft_needs_snapshot(const struct raft *raft, raft_index match) {
     if (match == 0)
         return raft->trail.offset > 0;
@@ -75,12 +76,12 @@ static inline bool libraft_needs_snapshot(const struct raft *raft, raft_index ma
 
 /* ---- followers and candidates ---- */
 
-/* 0 if this is not a follower, or it knows no leader. */
+/* Returns the leader that this follower knows; 0 if it knows none, or is not a follower. */
 static inline raft_id libraft_followed_leader(const struct raft *raft) {
     return raft->state == RAFT_FOLLOWER ? raft->follower_state.current_leader.id : 0;
 }
 
-/* A follower grants votes only while it knows no leader. */
+/* Makes a follower forget its leader, because it grants votes only while it knows none. */
 static inline void libraft_forget_leader(struct raft *raft) {
     raft->follower_state.current_leader.id = 0;
     raft_free(TAKE(raft->follower_state.current_leader.address));
@@ -100,7 +101,7 @@ static inline raft_time libraft_election_timer_start(const struct raft *raft) {
     return raft->election_timer_start;
 }
 
-/* The next RAFT_TIMEOUT starts an election. Not for a leader. */
+/* Makes the next RAFT_TIMEOUT start an election. Not for a leader. */
 static inline void libraft_expire_election_timer(struct raft *raft) {
     if (raft->state == RAFT_FOLLOWER)
         raft->follower_state.randomized_election_timeout = 0;
@@ -108,7 +109,8 @@ static inline void libraft_expire_election_timer(struct raft *raft) {
         raft->candidate_state.randomized_election_timeout = 0;
 }
 
-/* Undoes that if no election followed. libraft chooses a new timeout only with a new state. */
+/* Undoes libraft_expire_election_timer() if no election followed. libraft itself chooses a new
+ * timeout only when its state changes. */
 static inline void libraft_restore_election_timer(struct raft *raft) {
     if (raft->state == RAFT_FOLLOWER && raft->follower_state.randomized_election_timeout == 0)
         raft->follower_state.randomized_election_timeout = raft->election_timeout * 3 / 2;
@@ -146,9 +148,10 @@ static inline void libraft_expire_leadership(struct raft *raft, raft_time now) {
 }
 
 /*
- * Before a configuration with as many servers is submitted. libraft matches progress to servers by
- * id only if their number changes, so the configuration that it is about to discard gets one more.
- * It never reads that server's progress, provided that the id is in neither configuration.
+ * Makes libraft rebuild its progress array. Call it before submitting a configuration with the same
+ * number of servers. libraft matches progress to servers by id only if their number changes, so
+ * this adds a server to the configuration that is about to be discarded. That server's progress is
+ * never read, provided that the id `unused` is in neither configuration.
  */
 static inline int libraft_rebuild_progress(struct raft *raft, raft_id unused) {
     return raft_configuration_add(&raft->configuration, unused, "unused", RAFT_SPARE);

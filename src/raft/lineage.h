@@ -16,8 +16,8 @@ enum {
     LINEAGE_TERMS_MAX = 256,
 };
 
-/* The entries from `first` to `last` have this term. Unless the id is unknown, no earlier one has.
- */
+/* The entries from `first` to `last` have this term. If the id is known, `first` is the first entry
+ * of the term. */
 struct term_span {
     uint64_t term, id, first, last;
 };
@@ -26,7 +26,7 @@ struct term_span {
 struct lineage {
     struct term_span *spans;
     size_t count, capacity;
-    uint64_t committed; /* the entries up to this index are known to be */
+    uint64_t committed; /* the entries up to this index are known to be committed */
 };
 
 void lineage_deinit(struct lineage *lineage);
@@ -43,7 +43,7 @@ void lineage_merge(struct lineage *lineage, const struct lineage *saved);
 
 struct lineage_fork {
     uint64_t index;   /* the lowest at which the logs are known to differ; UINT64_MAX: none */
-    bool contradicts; /* that cannot happen unless a disk was rolled back */
+    bool contradicts; /* the logs differ in a way that only a rolled-back disk explains */
 };
 struct lineage_fork lineage_compare(const struct lineage *a, const struct lineage *b);
 
@@ -54,6 +54,6 @@ struct lineage_part {
 };
 /* Replaces the contents of the buffer. */
 void lineage_encode(const struct lineage *lineage, struct lineage_part part, struct buffer *to);
-/* Replaces the contents of the lineage. No bytes are an empty one. -EBADMSG also leaves it empty.
- */
+/* Replaces the contents of the lineage. Empty input gives an empty lineage, and so does
+ * -EBADMSG. */
 int lineage_decode(struct bytes bytes, struct lineage *to);

@@ -1,7 +1,7 @@
 /*
- * restrictions: the reasons why a member must not vote or serve because of what its data directory
- * is, or may be (docs/internals/rollbacks.md#restrictions). One module of the node sets and clears
- * each, so the end of one reason never lifts another.
+ * restrictions: the reasons why a member must not vote or serve because its data directory is, or
+ * may be, a copy or out of date (docs/internals/rollbacks.md#restrictions). Each is set and cleared
+ * by one module of the node, so the end of one reason never lifts another.
  */
 #pragma once
 
@@ -20,14 +20,15 @@ enum restriction {
 };
 
 enum member_right {
-    MAY_SERVE = 1 << 0,     /* as the leader; an only voter elects itself in any case */
-    MAY_VOTE = 1 << 1,      /* and run for election */
+    MAY_SERVE = 1 << 0,     /* serve as the leader; a sole voter elects itself in any case */
+    MAY_VOTE = 1 << 1,      /* vote, and run for election */
     MAY_LINK = 1 << 2,      /* open and admit new links */
     MAY_REPLICATE = 1 << 3, /* send entries, and handle any of Raft's messages */
 };
 
-/* A final restriction lasts until the node is closed, and must not be cleared. */
+/* Sets or clears a restriction. A final restriction lasts until the node is closed, and must not be
+ * cleared. */
 void member_restrict(struct member *member, enum restriction restriction, bool is_active);
 bool member_is_restricted(const struct member *member, enum restriction restriction);
-/* Whether no active restriction forbids it. */
+/* Whether no active restriction takes this right away. */
 bool member_has_right(const struct member *member, enum member_right right);

@@ -12,37 +12,40 @@ static inline struct log_position standing_last(const struct standing *standing)
     return (struct log_position){standing->last_term, standing->last_index};
 }
 
-/* Of another member's log, seen from this one's. */
+/* How another member's log relates to this member's. */
 struct log_relation {
     uint64_t fork; /* as in struct lineage_fork */
     bool contradicts;
-    bool is_far_ahead;             /* all terms that it names begin after the end of this log */
-    struct log_position committed; /* its last entry that is known to be; zero: unknown */
+    bool is_far_ahead; /* all terms in its standing begin after the end of this member's log */
+    struct log_position committed; /* its last entry known to be committed; zero: unknown */
 };
 
 /* Updates all fields except `refused`. The standing must be zeroed, or from the last call. */
 void member_update_standing(struct member *member, struct standing *standing);
 struct log_relation member_compare_log(struct member *member, const struct standing *other);
-/* The last entry on its disk that it knows to be committed. */
+/* Returns the last entry on the member's disk that is known to be committed. */
 struct log_position member_last_committed(struct member *member);
 bool member_log_is_before(const struct member *member, struct log_position position);
 /* Whether the log has, or had, entries from this index on that do not merely begin a term. */
 bool member_has_writes_from(struct member *member, uint64_t index);
-/* The member helps to elect no log that ends before this position, including its own. */
+/* Keeps the member from helping to elect any member, itself included, whose log ends before this
+ * position. */
 void member_require_log(struct member *member, struct log_position position);
 
-/* For a log that is closed. The standing lists no members. */
+/* Builds the standing of a closed log from its lineage. The standing lists no members. */
 void standing_of_lineage(const struct lineage *lineage, struct standing *ret);
 bool standings_contradict(const struct standing *a, const struct standing *b);
-/* Repairs, moves and non-voters make no difference. */
+/* Whether both standings list the same voters. Repairs, address changes and non-voters make no
+ * difference. */
 bool standings_have_same_voters(const struct standing *a, const struct standing *b);
 /* Whether the voters differ only in one that `later` has demoted. */
 bool standings_differ_by_demotion(const struct standing *earlier, const struct standing *later);
-/* Whether `other` lists a majority of the voters of `own` at other addresses, not counting `own`.
- */
+/* Whether `other` lists a majority of the voters of `own` at other addresses. The node `own` itself
+ * does not count toward that majority. */
 bool standing_is_of_clone(const struct standing *other, const struct identity *own);
-/* For both, a member that is being promoted counts as a voter. */
+/* Whether the standing lists this member as a voter. Here and in standing_voters(), a member that
+ * is being promoted counts as a voter. */
 bool standing_lists_voter(const struct standing *standing, uint64_t id, const char *name);
-/* Whether it lists that node at the address which the node advertises. */
+/* Whether the standing lists the node at the address that the node advertises. */
 bool standing_lists_address(const struct standing *standing, const struct identity *node);
 size_t standing_voters(const struct standing *standing);

@@ -13,15 +13,15 @@
 
 struct service;
 
-/* What keeps a node from serving. If several refuse a use, the first is reported. Those marked
- * "membership" exclude each other, and a current member has none of them. */
+/* The reasons why a node may not serve. If several forbid a use, the first is reported. Those
+ * marked "membership" exclude each other, and a current member has none of them. */
 enum obstacle {
     OBSTACLE_DUPLICATE,    /* membership: its directory is a copy, or has a second cluster */
-    OBSTACLE_REMOVED,      /* membership: it was told so, in this run or an earlier one */
+    OBSTACLE_REMOVED,      /* membership: it has learned of its removal, in any run */
     OBSTACLE_ROLLED_BACK,  /* membership: it is suspect; see docs/internals/rollbacks.md */
     OBSTACLE_DATA_DIFFERS, /* it has the alarm data-differs */
     OBSTACLE_DISK_DEAD,    /* a disk operation has run for so long that only a restart helps */
-    OBSTACLE_DISK_HANGS,   /* one that requests wait for has run for DUE_MS */
+    OBSTACLE_DISK_HANGS,   /* a disk operation that requests wait for has run for DUE_MS */
     OBSTACLE_STOPPING,
     OBSTACLE_DISK_STALLED, /* member_view.stalled */
     OBSTACLE_INSTALLING,   /* member_view.installing */
@@ -32,12 +32,12 @@ enum obstacle {
     OBSTACLE_JOINING,      /* membership: it waits for a leader to add it */
     OBSTACLE_DAMAGED,      /* some of its keys cannot be read; it serves the others */
     OBSTACLE_NO_LEADER,
-    OBSTACLE_STRANDED,        /* that has lasted long enough for it to learn of a removal */
+    OBSTACLE_STRANDED,        /* it has had no leader for long enough to learn of a removal */
     OBSTACLE_REPLAYING,       /* it has not applied all that it may have shown before its start */
     OBSTACLE_ROLES_UNKNOWN,   /* see core/known_roles.h */
     OBSTACLE_OLD_MEMBER_LIST, /* the configuration that it has applied lacks itself or its leader */
     OBSTACLE_STATE_WRONG,     /* its data differs, and the leader should answer its reads */
-    OBSTACLE_NO_SOURCE,       /* the same, but no leader can be reached */
+    OBSTACLE_NO_SOURCE,       /* its data differs, and no leader can be reached */
     OBSTACLE_LEADER_STARTS,   /* it leads, but has not applied an entry of its term */
     OBSTACLE_LEADER_UNLINKED,
     OBSTACLE_WRITES_WAIT, /* see core/due.h */
@@ -48,10 +48,10 @@ enum obstacle {
     OBSTACLE_COUNT
 };
 
-/* Zeroed, it is that of a voter that serves everything. */
+/* A zeroed condition is that of a voter that serves everything. */
 struct node_condition {
     uint64_t obstacles;   /* bit N is obstacle N */
-    bool repair_proceeds; /* it receives its data again and its disk works, so obstacles will end */
+    bool repair_proceeds; /* a repair is receiving data on a working disk, so obstacles will end */
 };
 
 /* What a node may be asked for. Each is a set of the columns of the table in condition.c. */
@@ -62,9 +62,9 @@ enum use {
     USE_CURRENT_REVISION = 1 << 3, /* to begin a backup, or a watch without a start revision */
     USE_WAIT_FOR_LEADER = 1 << 4,  /* if this is refused, requests fail at once without a leader */
     USE_GRPC = 1 << 5,    /* gRPC clients avoid only a node that gives them no connection */
-    USE_VERDICT = 1 << 6, /* on the health of the cluster */
+    USE_VERDICT = 1 << 6, /* to give a verdict on the health of the cluster */
     USE_PROBE_LIVE = 1 << 7,
-    USE_AS_SOURCE = 1 << 8, /* of the data of other members */
+    USE_AS_SOURCE = 1 << 8, /* to be the source of other members' data */
     USE_PROBE_VOTER = 1 << 9,
 
     /* These columns are for obstacles that make requests wait, or that are checked elsewhere. */
@@ -78,8 +78,8 @@ enum use {
     USE_PROBE_STALE = USE_STALE_READ | USE_PROMPT_STALE_READ,
     USE_PROBE_LINEARIZABLE = USE_PROBE_STALE | USE_WAIT_FOR_LEADER | USE_GRPC | USE_PROMPT_REQUEST,
     USE_PROBE_READY = USE_PROBE_LINEARIZABLE | USE_PROBE_DATA | USE_WATCH | USE_CURRENT_REVISION,
-    /* With EtcdLifecycle=yes. A rolling restart stops the next member as soon as this is reported.
-     */
+    /* With EtcdLifecycle=yes: to report that the node has started. A rolling restart then stops the
+     * next member at once. */
     USE_REPORT_STARTED = USE_PROBE_LINEARIZABLE | USE_PROMPT_VOTE,
 };
 
@@ -95,18 +95,19 @@ struct identity;
 int condition_check(struct node_condition condition, enum use use, const struct identity *node,
                     struct failure *failure);
 
-/* What a node is that may give no verdict, as in "NAME is in repair". NULL for a current member. */
+/* Returns the phrase that says why the node may not judge the cluster's health, as in "NAME is in
+ * repair". Returns NULL for a current member. */
 const char *condition_standing(struct node_condition condition);
 
 enum port_mode {
     PORT_MODE_SILENT,  /* connections wait in the kernel's queue */
-    PORT_MODE_NO_HTTP, /* they would wait in vain, so those of etcd's clients are closed */
+    PORT_MODE_NO_HTTP, /* etcd's clients would wait in vain, so their connections are closed */
     PORT_MODE_NO_GRPC,
     PORT_MODE_SERVING,
 };
 
-/* How the etcd port treats clients from now on. With EtcdLifecycle=yes it begins as silent, and
- * otherwise as serving. */
+/* Returns how the etcd port treats clients from now on. The first mode is PORT_MODE_SILENT with
+ * EtcdLifecycle=yes, and otherwise PORT_MODE_SERVING. */
 enum port_mode condition_port_mode(struct node_condition condition, enum port_mode current);
 
 /* Derives the condition. It sends nothing, and never waits. */

@@ -3,7 +3,7 @@
 
 #include "service/core/feature.h"
 
-/* In the order in which their hooks are called. Ends with NULL. */
+/* All features, in the order in which their hooks are called. Ends with NULL. */
 extern const struct feature *const service_features[];
 
 /* Returns NULL if no feature handles this request. */

@@ -13,7 +13,7 @@ enum flow_kind { FLOW_READS, FLOW_WRITES, FLOW_KINDS };
 
 /* Private to the service. */
 struct flow_queue {
-    struct list calls; /* that wait */
+    struct list calls; /* the waiting calls */
     struct list link;  /* in the service's list, while calls wait */
     size_t count;      /* of the waiting calls whose responses may be large */
     size_t reserved;   /* bytes, for the responses of calls in flight */
@@ -21,7 +21,7 @@ struct flow_queue {
     size_t recent;     /* the largest recent response; unlike the estimate, it starts at 0 */
 };
 
-/* Embed it. It may be freed once all of its calls are answered or cancelled. */
+/* Embed it in the connection. It may be freed once all of its calls are answered or cancelled. */
 struct flow {
     /* Whether the caller can take a large response now. Polled in each turn of the loop while calls
      * wait; must not call the service. */

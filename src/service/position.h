@@ -1,4 +1,4 @@
-/* Where this node stands in the cluster. Cheap enough to get for every response. */
+/* This node's IDs, term and applied index. Cheap enough to get for every response. */
 #pragma once
 
 #include "service/service.h"
@@ -14,6 +14,6 @@ struct service_position {
 struct service_position service_position(const struct service *service);
 /* The clusters that this one replaces after a recovery or a restore. */
 const struct cluster_ids *service_replaced_clusters(const struct service *service);
-/* The ID under which etcd's clients know this member: that of the reservation that it has filled,
- * if there was one. */
+/* Returns the ID under which etcd's clients know this member. If the member has filled a
+ * reservation, that is the reservation's ID. */
 uint64_t service_public_id(const struct service *service, uint64_t id);

@@ -16,11 +16,11 @@ struct reader_job {
     void (*run)(struct reader_job *job, struct state *view);
     /* On the loop thread. It may free the job, or submit it again. */
     void (*done)(struct reader_job *job);
-    bool is_bulk;      /* such jobs together get only a share of the lanes */
+    bool is_bulk;      /* bulk jobs together get only a share of the lanes */
     bool has_own_view; /* run() gets NULL */
-    /* 0: the view is opened after the submission, in the order of the state lane. The lanes then
-     * set it. A job that continues the work of another may keep it, to get a view at least as new
-     * as that one's, usually without waiting. */
+    /* With 0, the view is opened after the submission, in the order of the state lane, and its
+     * number is stored here. A job that continues another may keep that number. It then gets a view
+     * that is at least as new, usually without waiting. */
     uint64_t view_number;
 
     struct job job;
@@ -38,8 +38,9 @@ struct reader_lanes *reader_lanes_free(struct reader_lanes *lanes);
 void reader_lanes_submit(struct reader_lanes *lanes, struct reader_job *job);
 
 struct reader_lanes_load {
-    unsigned lanes, bulk_lanes; /* the most jobs that run at a time */
+    unsigned lanes;      /* the most jobs that run at a time */
+    unsigned bulk_lanes; /* the most bulk jobs that run at a time */
     size_t running, waiting;
-    uint64_t jobs; /* that have run */
+    uint64_t jobs; /* the number of jobs that have run */
 };
 const struct reader_lanes_load *reader_lanes_load(const struct reader_lanes *lanes);

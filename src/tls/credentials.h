@@ -20,10 +20,10 @@ enum tls_version { TLS_VERSION_1_2, TLS_VERSION_1_3 };
  * The lists are separated by commas. NULL or empty: no restriction.
  */
 struct tls_policy {
-    bool verifies;             /* some certificates; without a CA file, the system's CAs apply */
-    bool self_signed;          /* generates its certificate, and does not verify dialled hosts */
-    const char *names;         /* the other side has one of these common names, */
-    const char *hosts;         /* and is valid for one of these hosts */
+    bool verifies;     /* it verifies certificates; without a CA file, the system's CAs apply */
+    bool self_signed;  /* generates its certificate, and does not verify dialled hosts */
+    const char *names; /* the other side must have one of these common names */
+    const char *hosts; /* the other side must be valid for one of these hosts */
     const char *cipher_suites; /* for TLS 1.2, by their IANA names */
     enum tls_version min_version, max_version;
 };
@@ -41,7 +41,8 @@ struct tls_files {
      * which is no error. */
     const char *found_crls[TLS_FOUND_CRLS_MAX];
     const struct tls_policy *policy; /* NULL: raftkv's rules */
-    /* Only with a policy, and may be NULL. Its CAs are kept, and so is a generated certificate. */
+    /* The credentials in use, whose CAs and generated certificate are kept. Only with a policy; may
+     * be NULL. */
     const struct tls_credentials *previous;
 };
 
@@ -54,12 +55,13 @@ struct tls_files {
 int tls_credentials_load(struct tls_credentials **ret, const struct tls_files *files,
                          struct failure *failure);
 /*
- * The same for TLS_DIALS_ETCD, which follows etcd's rules, and announces HTTP/2.
+ * Like tls_credentials_load(), for TLS_DIALS_ETCD, which follows etcd's rules and announces HTTP/2.
  * Without an authority, the system's CAs are trusted.
  */
 int tls_credentials_load_for_etcd(struct tls_credentials **ret, const struct tls_files *files,
                                   struct failure *failure);
-/* Sessions that use them are not affected. Accepts NULL, and returns NULL. */
+/* Frees the credentials, without affecting sessions that use them. Accepts NULL, and returns
+ * NULL. */
 struct tls_credentials *tls_credentials_free(struct tls_credentials *credentials);
 
 /* For _cleanup_(). */

@@ -13,5 +13,5 @@ bool etcd_is_valid_for(const X509 *certificate, const char *host);
 /* Whether a CA with these constraints may issue the certificate. They apply only to alternative
  * names that are host names, IP addresses, email addresses or URIs. */
 bool etcd_names_are_permitted(const X509 *certificate, const NAME_CONSTRAINTS *constraints);
-/* Whether the name is of one of those four kinds. */
+/* Whether the name is a host name, an IP address, an email address or a URI. */
 bool etcd_knows_name(const GENERAL_NAME *name);

@@ -5,7 +5,7 @@
 
 enum tls_expiring {
     TLS_OWN_CERTIFICATE,
-    TLS_ISSUING_CA, /* on the path from that certificate to its trust anchor */
+    TLS_ISSUING_CA, /* on the path from the own certificate to its trust anchor */
     TLS_OTHER_CA,
     TLS_CRL,
 };
@@ -20,5 +20,5 @@ struct tls_expiry {
 
 typedef void (*tls_expiry_cb)(void *data, const struct tls_expiry *expiry);
 
-/* Calls visit() for each of them. The credentials must include a certificate. */
+/* Calls visit() for each certificate and CRL. The credentials must include a certificate. */
 void tls_visit_expiries(const struct tls_credentials *credentials, tls_expiry_cb visit, void *data);

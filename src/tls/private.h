@@ -40,7 +40,8 @@ struct tls_credentials {
     char *certificate_path, *authority_path; /* for messages */
 };
 
-/* Copies the common name. `ret` is empty unless there is just one, without NUL, that fits. */
+/* Copies the common name. `ret` is empty unless there is exactly one, and it fits and has no
+ * NUL. */
 void tls_common_name(X509 *certificate, char ret[static TLS_NAME_MAX + 1]);
 
 /* Returns a context with the settings that all sessions of raftkv share. */

@@ -15,7 +15,8 @@ int tls_signer_open(struct signer **ret, const char *directory,
 /* signer_set_successor() with the CAs and CRLs of these credentials. */
 void tls_signer_set_successor(struct signer *signer, const struct authority *new, X509 *old,
                               const struct tls_credentials *credentials);
-/* Whether they trust a CA from raftkvctl that is older than the issuer of their certificate. */
+/* Whether the credentials trust a CA from raftkvctl that is older than the issuer of their
+ * certificate. */
 bool tls_trusts_earlier_authority(const struct tls_credentials *credentials);
 
 /* When the certificate should be renewed, in seconds since 1970. */

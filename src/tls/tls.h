@@ -18,7 +18,7 @@
 enum tls_role {
     TLS_ACCEPTS_CLIENT, /* the client's certificate may be that of a user or a node */
     TLS_ACCEPTS_NODE,   /* both sides present a node certificate */
-    TLS_DIALS_NODE,     /* the same */
+    TLS_DIALS_NODE,     /* both sides present a node certificate */
     TLS_DIALS_HOST,     /* as a client: the certificate must match the dialled host */
     TLS_DIALS_AS_GUEST, /* with tls_guest_new() */
     TLS_DIALS_ETCD,     /* needs tls_credentials_load_for_etcd(); a NULL host is not checked */
@@ -72,14 +72,15 @@ const char *tls_reason(const struct tls *tls);
 /* Whether the session failed because the other side rejected or missed our certificate. Its
  * handshake was then aborted, so it has processed none of our data. */
 bool tls_is_refused(const struct tls *tls);
-/* Whether it failed because the certificate of the other side was not accepted. */
+/* Whether the session failed because the certificate of the other side was not accepted. */
 bool tls_is_untrusted(const struct tls *tls);
-/* Whether it failed because that certificate has expired, or is not valid yet. */
+/* Whether the session failed because the other side's certificate has expired, or is not valid
+ * yet. */
 bool tls_is_out_of_date(const struct tls *tls);
-/* The common name in the certificate of the other side; empty: it has shown none, it has no single
- * name, or the handshake is not done. */
+/* The common name in the other side's certificate. Empty if there is no certificate, it has no
+ * single name, or the handshake is not done. */
 const char *tls_peer_name(const struct tls *tls);
-/* NULL: the other side has shown none. */
+/* Returns the other side's certificate, or NULL if it has presented none. */
 X509 *tls_peer_certificate(const struct tls *tls);
 /*
  * Whether the other side of an open session may connect from this numeric address: it has shown no
@@ -100,5 +101,5 @@ const char *tls_recheck(struct tls *tls, const struct tls_credentials *credentia
 /* Whether a TLS stream can start with this byte. A raftkv frame never does, because its length
  * would exceed all limits. */
 bool tls_begins_with(uint8_t first);
-/* Whether the first bytes from a client say that other handshakes may go before its own. */
+/* Whether a client's first bytes say that other handshakes may be served first. */
 bool tls_hello_can_wait(const uint8_t *data, size_t size);

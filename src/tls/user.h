@@ -10,7 +10,8 @@
 #define TLS_VARIABLE_AUTHORITY "RAFTKV_CACERT"
 #define TLS_VARIABLE_CERTIFICATE "RAFTKV_CERT"
 #define TLS_VARIABLE_KEY_FILE "RAFTKV_KEY_FILE"
-/* The earlier name, which "raftkvctl watch" also uses for the key that has changed. */
+/* The earlier name of TLS_VARIABLE_KEY_FILE. "raftkvctl watch" also uses it for the key that has
+ * changed. */
 #define TLS_VARIABLE_KEY "RAFTKV_KEY"
 
 /* What a user has asked for. If all are NULL, the default directories apply. */
@@ -34,8 +35,8 @@ char *tls_directory_in_home(char *const *environment);
  * files are named, returns NULL. A NULL choice is that of the environment, here and below. */
 char *tls_directory_of_user(const struct tls_choice *choice);
 
-/* Loads the named files, or ca.crt from that directory, and ca.crl, tls.crt and tls.key if they
- * exist. *ret is NULL if there is no TLS. Returns 0, or ERROR_INVALID_ARGUMENT with a failure that
- * names the file and the cause. */
+/* Loads the named files, or ca.crt from tls_directory_of_user(), and ca.crl, tls.crt and tls.key if
+ * they exist. *ret is NULL if there is no TLS. Returns 0, or ERROR_INVALID_ARGUMENT with a failure
+ * that names the file and the cause. */
 int tls_credentials_of_user(const struct tls_choice *choice, struct tls_credentials **ret,
                             struct failure *failure);

@@ -4,13 +4,13 @@
 
 #include "tls/credentials.h"
 
-/* In order of severity. All but the last depend on the clock or on the other side's files, so the
- * caller decides between a warning and an error. */
+/* In order of severity. All verdicts but the last depend on the clock or on the other side's files,
+ * so the caller decides between a warning and an error. */
 enum tls_verdict {
     TLS_VALID,
     TLS_NO_ADDRESSES, /* nodes can connect, clients cannot */
     TLS_UNTRUSTED,    /* rejected by those who have the same CAs */
-    TLS_REJECTED,     /* under etcd's rules: by all who verify it */
+    TLS_REJECTED,     /* under etcd's rules: rejected by all who verify it */
     TLS_REVOKED,
     TLS_OUT_OF_DATE, /* expired, or not valid yet */
     TLS_UNUSABLE,
@@ -21,7 +21,7 @@ enum tls_verdict {
 enum tls_verdict tls_validate(const struct tls_credentials *credentials, const char *node,
                               struct failure *failure);
 /* Like tls_validate(), for a certificate that only clients see. Its name and its issuer do not
- * matter, since they may trust other CAs than the server does. */
+ * matter, since clients may trust other CAs than the server does. */
 enum tls_verdict tls_validate_server(const struct tls_credentials *credentials,
                                      struct failure *failure);
 

@@ -21,7 +21,7 @@ struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_serve
 void etcd_configure(struct etcd *etcd, const struct etcd_settings *settings);
 /* Whether the links between members use TLS, which decides the scheme of their peer URLs. */
 void etcd_set_peer_tls(struct etcd *etcd, bool peer_tls);
-/* Call at the end of each turn of the loop. */
+/* Passes the node's condition on. Call it at the end of each turn of the loop. */
 void etcd_follow(struct etcd *etcd, struct node_condition condition);
 
 /* Adds the member's ID and the versions, and selects etcd's names for the metrics. */
@@ -29,5 +29,6 @@ void etcd_add_statistics(const struct etcd *etcd, struct statistics *statistics)
 /* Serves /health on another server, which must be closed before the service. */
 void etcd_add_health_page(struct http_server *http, struct service *service);
 
-/* After the end of all calls. The loop frees the memory. Takes NULL; returns NULL. */
+/* Closes the adapter after all calls have ended. The loop frees the memory. Takes NULL; returns
+ * NULL. */
 struct etcd *etcd_free(struct etcd *etcd);

@@ -5,6 +5,6 @@
 
 /* The size that the data claims to inflate to; 0 if it is too short to tell. */
 size_t gzip_inflated_size(struct bytes data);
-/* Inflates into gzip_inflated_size() bytes. Returns false if the data is damaged, or its claim is
- * wrong. */
+/* Inflates the data into `to`, which has gzip_inflated_size() bytes. Returns false if the data is
+ * damaged, or has another size. */
 bool gzip_inflate(struct bytes data, uint8_t *to);

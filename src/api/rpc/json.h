@@ -36,10 +36,10 @@ struct json_writer {
 };
 
 void json_put_message(struct buffer *to, const ProtobufCMessage *message);
-/* For the pieces of rpc_send_piece(). */
+/* Encodes a piece for rpc_send_piece(). */
 void json_put_piece(struct buffer *to, struct json_writer *writer, const ProtobufCMessage *piece,
                     bool last);
-/* For rpc_enter_field() and rpc_leave_field(). */
+/* Write the JSON for rpc_enter_field() and rpc_leave_field(). */
 void json_enter_field(struct buffer *to, struct json_writer *writer,
                       const ProtobufCFieldDescriptor *field);
 void json_leave_field(struct buffer *to, struct json_writer *writer,

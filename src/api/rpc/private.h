@@ -17,7 +17,7 @@ struct rpc_client {
     struct asker asker;
     struct flow flow;
     size_t reserved;     /* bytes of the large requests that were admitted */
-    struct list waiting; /* calls whose large requests were not */
+    struct list waiting; /* calls whose large requests have not been admitted yet */
     void *data;
     void (*release)(void *data);
 };
@@ -61,17 +61,17 @@ struct rpc_call {
     uint32_t size_limit; /* that of the server */
     uint64_t timeout_ms;
     uint64_t begun_ns;
-    bool started;        /* the method knows of it */
+    bool started;        /* the method has been called */
     bool open_ended;     /* see rpc_set_open_ended() */
-    bool in_event;       /* so it must not be freed yet */
-    unsigned references; /* to its memory; one lasts until it has ended */
+    bool in_event;       /* an event is being delivered, so the call must not be freed yet */
+    unsigned references; /* to the call's memory; one is held until the call ends */
 
     struct buffer input;
     struct json_scanner scanner;
     size_t expected; /* size of the next request, if it was announced */
     size_t reserved; /* its part of client->reserved */
     struct list waiting_link;
-    size_t turn_bytes;     /* that it waits to execute, or executes */
+    size_t turn_bytes;     /* the size of the request that waits for its turn, or is executed */
     struct list turn_link; /* in account->waiting */
     bool input_ended, input_done, paused;
 
@@ -92,9 +92,10 @@ struct rpc_encoding {
      */
     ProtobufCMessage *(*take)(struct rpc_call *call, struct bytes *input, struct arena *arena,
                               struct rpc_error *error);
-    /* Examines the only request of a call before all of it has arrived. */
+    /* Examines the request of a call that has only one, before all of it has arrived. */
     void (*preview)(struct rpc_call *call, struct bytes input, struct rpc_error *error);
-    /* The size of that request once all of it has arrived; if compressed, once inflated. */
+    /* Returns the size of a call's only request once all of it has arrived, after inflating if it
+     * is compressed. */
     size_t (*measure)(struct bytes input);
     void (*send)(struct rpc_call *call, const ProtobufCMessage *message);
     /* Sends the last message and ends the response. */
@@ -111,27 +112,29 @@ extern const struct rpc_encoding grpc_encoding, gateway_encoding;
 #define rpc_error_set(error, error_code, ...) \
     ((error)->code = (error_code), (void)snprintf((error)->text, sizeof(error)->text, __VA_ARGS__))
 
-/* grpc.c: a response that has only a status. */
+/* grpc.c: sends a response that has only a status. */
 void grpc_refuse(struct http_stream *stream, enum rpc_code code, const char *text);
-/* grpc.c: milliseconds, at least 1. Returns 0 if the text is no valid grpc-timeout. */
+/* grpc.c: parses a grpc-timeout into milliseconds, at least 1. Returns 0 if the text is invalid. */
 uint64_t grpc_parse_timeout(const char *text);
-/* gateway.c: an error as the whole response. */
+/* gateway.c: sends an error as the whole response. */
 void gateway_refuse(struct http_stream *stream, enum rpc_code code, const char *text);
-/* gateway.c: the same with an HTTP status other than that of the code. */
+/* gateway.c: like gateway_refuse(), but with this HTTP status instead of the code's. */
 void gateway_refuse_with(struct http_stream *stream, unsigned status, enum rpc_code code,
                          const char *text);
 
-/* client.c: creates it at the first call. */
+/* client.c: returns the connection's rpc_client, which its first call creates. */
 struct rpc_client *rpc_client_get(struct http_client *http, struct service *service,
                                   bool plain_passwords);
-/* client.c: whether the call may receive its expected request now. If not, it is woken later. */
+/* client.c: whether the call may receive its expected request now. If not, the call is woken
+ * later. */
 bool rpc_client_admit(struct rpc_call *call);
-/* client.c: the call's request is no longer held or expected. */
+/* client.c: releases the call's reservation, once its request is no longer held or expected. */
 void rpc_client_release(struct rpc_call *call);
 
-/* turns.c: whether a large request of this size may be executed now. If not, it is woken later. */
+/* turns.c: whether a large request of this size may be executed now. If not, the call is woken
+ * later. */
 bool rpc_take_turn(struct rpc_call *call, size_t size);
-/* turns.c: the call no longer needs its turn. Its stream must still exist. */
+/* turns.c: ends the call's turn, or its wait for one. Its stream must still exist. */
 void rpc_end_turn(struct rpc_call *call);
 
 /* call.c */

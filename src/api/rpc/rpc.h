@@ -75,7 +75,8 @@ struct rpc_method {
 struct rpc_gate {
     /* Runs before any callback of the method. Returns a name for http_set_account(). */
     const char *(*identify)(struct rpc_call *call);
-    /* After that, on a port with a reserve: who asks for a slot of it. */
+    /* Runs after identify(), on a port with a reserve. Returns who asks for a slot of the
+     * reserve. */
     struct port_claimant (*claimant)(struct rpc_call *call);
     /* Sets the error if the caller may send no request above RPC_SMALL_SIZE_MAX. */
     void (*check_upload)(struct rpc_call *call, struct rpc_error *error);
@@ -83,25 +84,27 @@ struct rpc_gate {
 
 /* ---- the server ---- */
 
-/* Becomes the fallback of `http`. `plain_passwords`: no asker counts as exposed. */
+/* Creates a server, which becomes the fallback of `http`. With `plain_passwords`, no asker counts
+ * as exposed. */
 struct rpc_server *rpc_server_new(struct http_server *http, struct service *service,
                                   bool plain_passwords);
-/* The table is static. Any other method is answered with Unimplemented, or 404. */
+/* Adds a static table of methods. A method that is in no table is answered with Unimplemented, or
+ * 404. */
 void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods, size_t count,
                     void *context);
-/* Static. Without one, all callers share an account. */
+/* Sets the gate, which must be static. Without a gate, all callers share one account. */
 void rpc_server_set_gate(struct rpc_server *server, const struct rpc_gate *gate);
 /* Refuses larger gRPC messages in later calls. RPC_MESSAGE_SIZE_MAX applies in any case. */
 void rpc_server_limit_messages(struct rpc_server *server, size_t size);
 /* Adds the counts of each method's calls. */
 void rpc_server_add_statistics(const struct rpc_server *server, struct statistics *statistics);
-/* After http_server_close(). Takes NULL; returns NULL. */
+/* Call it after http_server_close(). Takes NULL; returns NULL. */
 struct rpc_server *rpc_server_free(struct rpc_server *server);
 
 /* ---- a call ---- */
 
 const struct rpc_method *rpc_method(const struct rpc_call *call);
-/* As passed to rpc_server_add(). */
+/* Returns the context that was passed to rpc_server_add(). */
 void *rpc_context(const struct rpc_call *call);
 /* A unary call may wait indefinitely from now on. Like a stream, it is cancelled when its
  * connection is drained. */
@@ -114,10 +117,11 @@ struct arena *rpc_arena(struct rpc_call *call);
  * Returns their size in bytes. */
 size_t rpc_ref_memory(struct rpc_call *call);
 void rpc_unref_memory(void *call);
-/* By lower-case name, or NULL. With JSON, the header NAME or Grpc-Metadata-NAME. */
+/* Returns the metadata with this lower-case name, or NULL. With JSON, that is the header NAME or
+ * Grpc-Metadata-NAME. */
 const char *rpc_metadata(const struct rpc_call *call, const char *name);
-/* The client's grpc-timeout, rounded up; 0 if there is none. A second later, the call is cancelled
- * with DeadlineExceeded. */
+/* The client's grpc-timeout, rounded up; 0 if there is none. A second after it expires, the call is
+ * cancelled with DeadlineExceeded. */
 uint64_t rpc_timeout_ms(const struct rpc_call *call);
 bool rpc_is_json(const struct rpc_call *call);
 

@@ -12,13 +12,14 @@
 #include "base/memory.h"
 
 /* A place in a cluster's history. No change up to `revision` is later than `time`. At the end of a
- * file, also no change after it is earlier, so all seconds before `time` are complete. */
+ * file, no later change is earlier than `time` either, so all seconds before `time` are
+ * complete. */
 struct archive_position {
     uint64_t revision;
     uint64_t time; /* seconds since the epoch, on the cluster's clock */
 };
 
-/* Within a timeline. Returns as memcmp(). */
+/* Compares two positions of one timeline, like memcmp(). */
 int archive_position_compare(struct archive_position a, struct archive_position b);
 
 enum archive_kind {
@@ -71,8 +72,8 @@ struct archive {
 
 /* Opens and lists an existing directory. Other names in it are ignored. */
 int archive_open(struct archive *ret, const char *path, struct failure *failure);
-/* Lists it again, and keeps what is known of the files that are still there. Writing and removing
- * files does not update the list. */
+/* Lists the directory again, and keeps what is known of the files that are still there. Writing and
+ * removing files does not update the list. */
 int archive_list(struct archive *archive, struct failure *failure);
 void archive_deinit(struct archive *archive);
 
@@ -96,16 +97,18 @@ struct archive_span {
     const struct archive_file *next; /* the timeline's next file if changes are missing, or NULL */
 };
 
-/* Whether any time can be restored. They go from archive_span_start() through `last`. */
+/* Whether any time of the span can be restored. Those times go from archive_span_start() through
+ * `last`. */
 static inline bool archive_span_has_times(const struct archive_span *span) {
     return span->last.time > span->first.time;
 }
 
-/* The state at a time has the changes before that second, and the base may have later ones. */
+/* The first restorable position. It is a second after the base, because the state at a time has
+ * only the changes before that second. */
 static inline struct archive_position archive_span_start(const struct archive_span *span) {
     return (struct archive_position){span->first.revision, span->first.time + 1};
 }
 
-/* Oldest first, so an archiver continues at the `last` position of the last one. The caller frees
- * the array, which points into the list. */
+/* Returns the spans, oldest first. An archiver continues at the `last` position of the last span.
+ * The caller frees the array, which points into the archive's list. */
 struct archive_span *archive_spans(const struct archive *archive, size_t *ret_count);

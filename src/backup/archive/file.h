@@ -26,7 +26,8 @@ struct file_output {
     struct buffer pending;
 };
 
-/* The file's `through` is not needed yet. Call file_output_discard() also after an error. */
+/* Starts to write a file, whose `through` is not needed yet. Call file_output_discard() also after
+ * an error. */
 int file_output_begin(struct file_output *output, const struct archive *archive,
                       const struct archive_file *file, struct failure *failure);
 /* The record has 1 to ARCHIVE_RECORD_MAX bytes. */
@@ -45,9 +46,9 @@ int file_damaged(struct archive_file *file, struct failure *failure, const char 
     __attribute__((format(printf, 3, 4)));
 
 /*
- * Calls `visit` for each record, whose checksum is only verified at the end. Returns its first
- * result other than 0. If the error is that the file is damaged, unreadable or gone, its health
- * says so.
+ * Calls `visit` for each record, and returns its first result other than 0. The checksum is
+ * verified only at the end. If the file is damaged, unreadable or gone, its health is set
+ * accordingly.
  */
 typedef int (*file_visit)(void *data, struct bytes record, struct failure *failure);
 int file_read(const struct archive *archive, struct archive_file *file, file_visit visit,

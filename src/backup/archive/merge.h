@@ -17,10 +17,11 @@ struct merge {
 void merge_init(struct merge *merge, const struct backup_context *context);
 void merge_deinit(struct merge *merge);
 
-/* First the shared records of the base, then the changes in their order. `merge` is the data. */
+/* Add the shared records of the base first, and then the changes in their order. `merge` is a
+ * struct merge, so that both can be callbacks. */
 int merge_add_shared(void *merge, const struct snapshot_shared *record, struct failure *failure);
 int merge_add_change(void *merge, const Raftkv__V1__Change *change, struct failure *failure);
 
-/* `base` has been verified, with the same context. */
+/* Writes the merged backup to `fd`. `base` must have been verified with the same context. */
 int merge_write(struct merge *merge, struct backup_keys *base, const struct backup_header *header,
                 int fd, struct failure *failure);

@@ -7,15 +7,15 @@
 #include "backup/archive/write.h"
 #include "backup/format/backup_keys.h"
 
-/* For a file of any kind. */
+/* Verifies a file of any kind. */
 int archive_verify_file(const struct archive *archive, struct archive_file *file,
                         struct failure *failure);
 
 /* Whether a file of changes ends as its name says. Reads nothing else, and sets no health. */
 bool archive_has_trailer(const struct archive *archive, struct archive_file file);
 
-/* Gets valid changes, in the order of their revisions and times. They can be trusted only once the
- * whole file has been read. A result other than 0 ends that, and is returned. */
+/* Receives valid changes, in the order of their revisions and times. They can be trusted only once
+ * the whole file has been read. A result other than 0 ends the reading, and is returned. */
 typedef int (*archive_visit)(void *data, const Raftkv__V1__Change *change, struct failure *failure);
 int archive_read_changes(const struct archive *archive, struct archive_file *file,
                          archive_visit visit, void *data, struct failure *failure);

@@ -8,7 +8,7 @@
 #include "backup/format/backup_context.h"
 #include "base/moment.h"
 
-/* Which state a point was. */
+/* Describes the state that a point has selected. */
 struct archive_point {
     uint64_t cluster_id;
     /* The time is the one that was asked for, or else that of the revision or the archive's end. */
@@ -40,6 +40,6 @@ struct archive_totals {
 int archive_check(struct archive *archive, const struct backup_context *context,
                   struct archive_totals *ret, struct failure *failure);
 
-/* A listing can show a new file and miss the one before it, so a hole is believed only after this
- * many listings. */
+/* How often to list the directory before a missing file counts as lost. One listing can show a new
+ * file and miss the one before it. */
 enum { ARCHIVE_LISTINGS = 3 };

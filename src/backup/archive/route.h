@@ -4,11 +4,11 @@
 #include "backup/archive/read.h"
 #include "base/moment.h"
 
-/* It holds no pointers, so it outlasts a new listing. */
+/* A route holds no pointers, so it stays valid when the directory is listed again. */
 struct route {
     struct point until;
     struct archive_file base;
-    struct archive_position position; /* that the files read so far reach */
+    struct archive_position position; /* the position that the files read so far reach */
     bool blocked;                     /* a file is damaged or gone; another route may exist */
 };
 

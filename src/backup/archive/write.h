@@ -19,7 +19,8 @@ struct archive_writer *archive_writer_new(const struct archive *archive, uint64_
                                           uint64_t timeline, struct archive_position after);
 /* Discards the changes that were not committed. */
 struct archive_writer *archive_writer_free(struct archive_writer *writer);
-/* Where the last file ends. A failure discards all changes since, so continue from here. */
+/* Returns where the last file ends. A failure discards all later changes, so continue from this
+ * position. */
 struct archive_position archive_writer_position(const struct archive_writer *writer);
 
 /* Takes the changes in the order of their revisions. A time that runs backwards is raised. */
@@ -47,7 +48,8 @@ int archive_remove(const struct archive *archive, const struct archive_file *fil
  * work. `now` is this machine's time. A damaged file is reported once, and then left alone.
  */
 int archive_combine(struct archive *archive, uint64_t now, struct failure *failure);
-enum { ARCHIVE_COPY_SEC = 15 * 60 }; /* for which a copy or a reader still finds what it listed */
+/* Seconds for which combined files stay, so that a copy or a reader still finds what it listed. */
+enum { ARCHIVE_COPY_SEC = 15 * 60 };
 
-/* Durably creates a file whose name is all that it says. */
+/* Durably creates an empty file, whose name carries the information. */
 int archive_write_empty(const struct archive *archive, const char *name, struct failure *failure);

@@ -23,7 +23,7 @@ struct bolt {
     bool lost_meta; /* one of the two meta pages is damaged, and it may have been the newer one */
 };
 
-/* Valid during a visit. */
+/* An item of a bucket, valid during a visit. */
 struct bolt_item {
     struct bytes key, value;
     uint64_t offset; /* of the value, in the file */
@@ -40,7 +40,7 @@ int bolt_open(struct bolt *ret, int fd, uint64_t size, struct failure *failure);
 /* Visits the buckets in the order of their names, which are the keys of the items. */
 int bolt_walk_buckets(const struct bolt *bolt, bolt_visitor *visit, void *data,
                       struct failure *failure);
-/* Visits the items of such a bucket in key order. */
+/* Visits the items of a bucket from bolt_walk_buckets(), in key order. */
 int bolt_walk_bucket(const struct bolt *bolt, const struct bolt_item *bucket, bolt_visitor *visit,
                      void *data, struct failure *failure);
 /* Visits the items of the named bucket in key order. A bucket that does not exist is empty. */

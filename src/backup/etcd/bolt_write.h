@@ -27,7 +27,7 @@ struct bolt_writer {
 /* Adds an item to the current bucket. */
 int bolt_writer_add(struct bolt_writer *writer, struct bytes key, struct bytes value,
                     struct failure *failure);
-/* Gives a name to the items since the previous call. Buckets may come in any order. */
+/* Ends the current bucket, and gives it a name. Buckets may come in any order. */
 int bolt_writer_end_bucket(struct bolt_writer *writer, const char *name, struct failure *failure);
 /* Completes the file, without syncing it. */
 int bolt_writer_finish(struct bolt_writer *writer, uint64_t *ret_size, struct failure *failure);

@@ -13,7 +13,7 @@
 /* A snapshot ends with the SHA-256 of the database. A member's file does not. */
 enum digest_policy { DIGEST_IF_PRESENT, DIGEST_REQUIRED, DIGEST_IGNORED };
 
-/* It owns no memory. */
+/* An open snapshot or database of etcd. It owns no memory. */
 struct etcd_file {
     struct bolt bolt;
     uint64_t size;

@@ -13,10 +13,11 @@ bool schema_is_named(struct bytes key, const char *name);
  * it (8). A "t" follows in the key of a delete. */
 int schema_read_revision(struct bytes stored, uint64_t offset, uint64_t *ret, bool *ret_deletes,
                          struct failure *failure);
-/* The result points into `memory`. */
+/* Encodes a revision as schema_read_revision() describes it. The result points into `memory`. */
 struct bytes schema_write_revision(uint64_t revision, uint64_t place,
                                    uint8_t memory[static SCHEMA_REVISION_SIZE]);
-/* `ret` points to a pointer to that type of message. Free it with schema_free(). */
+/* Decodes a message. `ret` points to a pointer to a message of `type`. Free it with
+ * schema_free(). */
 int schema_decode(const ProtobufCMessageDescriptor *type, struct bytes data, uint64_t offset,
                   void *ret, struct failure *failure);
 /* For _cleanup_(). */
@@ -41,7 +42,7 @@ typedef int etcd_key_visitor(void *data, const Etcd__KeyValue *item, struct fail
  * error. */
 int etcd_keys_sort(struct etcd_keys *keys, const struct etcd_file *file,
                    const struct backup_context *context, struct failure *failure);
-/* Visits the keys that exist at the latest revision, in order. Possible only once. */
+/* Visits the keys that exist at the latest revision, in order. Can be called only once. */
 int etcd_keys_walk(struct etcd_keys *keys, etcd_key_visitor *visit, void *data,
                    struct failure *failure);
 void etcd_keys_deinit(struct etcd_keys *keys);

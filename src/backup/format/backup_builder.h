@@ -28,7 +28,7 @@ static inline void backup_builder_freep(struct backup_builder **builder) {
 int backup_builder_add_key(struct backup_builder *builder, const struct snapshot_record *record,
                            struct failure *failure);
 
-/* The following come in any order, also between keys, and each once. */
+/* Leases and shared records can be added in any order, also between keys, but each only once. */
 
 /* The lease's `keys` and `bytes` are ignored. */
 int backup_builder_add_lease(struct backup_builder *builder, uint64_t id,
@@ -36,15 +36,17 @@ int backup_builder_add_lease(struct backup_builder *builder, uint64_t id,
 /* Adds a lease of etcd, with its TTL in seconds. */
 int backup_builder_add_etcd_lease(struct backup_builder *builder, int64_t id, int64_t ttl,
                                   struct failure *failure);
-/* Any shared record but those of the kinds SHARED_COUNT, SHARED_KEY and SHARED_LEASE. */
+/* Adds a shared record of any kind except SHARED_COUNT, SHARED_KEY and SHARED_LEASE. */
 int backup_builder_add_shared(struct backup_builder *builder, struct bytes name, struct bytes data,
                               struct failure *failure);
 
 struct backup_totals {
-    uint64_t keys, bytes; /* bytes of keys and values */
-    uint64_t size;        /* of the file */
+    uint64_t keys;
+    uint64_t bytes; /* of keys and values */
+    uint64_t size;  /* of the file */
     uint64_t leases;
-    /* Of those, the leases that a key has but that were not added. They get the shortest TTL. */
+    /* The leases that a key refers to but that were not added. They count in `leases`, and get the
+     * shortest TTL. */
     uint64_t ended_leases;
 };
 

@@ -10,7 +10,7 @@ struct backup_context {
     bool keys_only;        /* users, roles and the leases' lists of keys are not wanted */
     /* Gets a sentence about data that is left out, exceeds a limit, or may be missing. */
     void (*warn)(void *data, const char *sentence);
-    /* In bytes. total 0: unknown. */
+    /* Reports progress in bytes. `total` is 0 if it is unknown. */
     void (*progress)(void *data, const char *phase, uint64_t done, uint64_t total);
     void *data;
 };

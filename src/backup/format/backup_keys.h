@@ -16,7 +16,7 @@ struct backup_keys {
     int fd;            /* borrowed; a file is read from its start, a pipe only once */
     struct bytes head; /* only for a pipe: what was read from it already */
     const struct backup_context *context;
-    /* Optional: gets each shared record in the first pass. A result other than 0 ends that. */
+    /* Optional: gets each shared record in the first pass. A result other than 0 ends the pass. */
     int (*shared)(void *data, const struct snapshot_shared *record, struct failure *failure);
     void *data;
 
@@ -29,11 +29,11 @@ struct backup_keys {
     struct backup_file file;
     struct snapshot_chunk chunk;
     size_t next;     /* in the chunk */
-    uint64_t passed; /* of the stored keys */
+    uint64_t passed; /* how many of the `stored` keys have been read */
     uint64_t size;   /* of the file; 0: unknown */
 };
 
-/* The first pass. */
+/* Runs the first pass, which verifies the file and collects the tombstones. */
 int backup_keys_verify(struct backup_keys *keys, struct failure *failure);
 /* Returns the next key with the context's prefix, in ascending order, or ERROR_NOT_FOUND after the
  * last. The record is valid until the next call. */

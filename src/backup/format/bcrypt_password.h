@@ -24,7 +24,7 @@ struct bcrypt_hash {
     char salt[BCRYPT_SALT_SIZE], digest[BCRYPT_DIGEST_SIZE];
 };
 
-/* The message points into the rest, so it must not be moved. */
+/* `message` points into the other fields, so the record must not be moved. */
 struct bcrypt_record {
     Raftkv__V1__PasswordHash message;
     char salt[BCRYPT_SALT_SIZE];
@@ -37,10 +37,10 @@ void bcrypt_store(const struct bcrypt_hash *hash, struct bcrypt_record *ret);
 /* Stores a password that no login and no ticket matches. */
 void bcrypt_store_locked(struct bcrypt_record *ret);
 
-/* Takes the cost and the salt from a stored password. False if it is not a valid one of this
- * kind. */
+/* Takes the cost and the salt from a stored password. Returns false if it is not a valid bcrypt
+ * record. */
 bool bcrypt_load(const Raftkv__V1__PasswordHash *stored, struct bcrypt_hash *ret);
-/* Hashes a password with that cost and salt. False if libcrypt cannot. */
+/* Hashes a password with the cost and salt of `setting`. Returns false if libcrypt cannot. */
 bool bcrypt_derive(const struct bcrypt_hash *setting, const char *password,
                    uint8_t ret[static BCRYPT_DERIVED_SIZE]);
 

@@ -3,17 +3,18 @@
 
 #include "base/memory.h"
 
-/* The first byte of a name. A lease's id follows, big-endian, so that a walk finds leases in the
- * order of their ids, and together what belongs to one. */
+/* The first byte of a name. A big-endian id follows, usually a lease's, so that a walk finds leases
+ * in the order of their ids, each with its records. Each comment below gives the rest of the name,
+ * and then the record's content (with its size in bytes). */
 enum shared_kind {
     SHARED_ACCESS = 'E',  /* with the id 0: the revision at which users or roles changed last (8) */
-    SHARED_ANSWER = 'A',  /* and the number of the write, big-endian: StoredAnswer */
+    SHARED_ANSWER = 'A',  /* a lease's id and the write's number, big-endian: StoredAnswer */
     SHARED_CLOCK = 'T',   /* with the id 0: the lease clock at the last checkpoint (8) */
     SHARED_COUNT = 'C',   /* with the id 0: how many leases there are (8) */
-    SHARED_DELETE = 'D',  /* with the revision of a delete of a range as the id: StoredDelete */
+    SHARED_DELETE = 'D',  /* a range delete's revision as the id: StoredDelete */
     SHARED_HISTORY = 'H', /* with the id 0: StoredHistory */
     SHARED_INVITATION = 'I', /* with its ID: StoredInvitation */
-    SHARED_KEY = 'K',        /* and an attached key: the size of the key and its value (8) */
+    SHARED_KEY = 'K',        /* a lease's id and one of its keys: the size of key and value (8) */
     SHARED_LEASE = 'L',      /* StoredLease */
     SHARED_MEMBERS = 'M',    /* with the id 0: StoredMembers */
     SHARED_OPEN = 'O',       /* with the id 0, while roles exist but are not enforced: 1 (8) */

@@ -27,6 +27,6 @@ void snapshot_write_shared(struct snapshot_writer *writer, const struct snapshot
 void snapshot_write_changes(struct snapshot_writer *writer, const struct snapshot_changes *changes,
                             struct buffer *chunk);
 
-/* max_bytes is at most SNAPSHOT_CHUNK_BYTES_MAX. */
+/* Whether to end the open chunk. max_bytes is at most SNAPSHOT_CHUNK_BYTES_MAX. */
 bool snapshot_chunk_is_full(const struct snapshot_writer *writer, size_t max_bytes);
 void snapshot_end_chunk(struct snapshot_writer *writer, bool last, struct buffer *chunk);

@@ -8,8 +8,8 @@
 enum { CERTIFICATE_SERIAL_SIZE = 20 };
 
 struct certificate_id {
-    /* The ID of the invitation that the certificate is from, or 0. Both that and a user's ID are
-     * revisions, so a user with a higher ID is a later one of the same name. */
+    /* The ID of the invitation that the certificate is from, or 0. Invitation IDs and user IDs are
+     * both revisions, so a user whose ID is higher was created later under the same name. */
     uint64_t invitation;
     uint64_t first_issued; /* seconds since 1970; 0: unknown, as for another CA's certificate */
     uint8_t serial[CERTIFICATE_SERIAL_SIZE]; /* by which a CRL lists it; only with first_issued */

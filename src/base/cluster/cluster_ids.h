@@ -24,7 +24,7 @@ void cluster_ids_add(struct cluster_ids *list, uint64_t id);
 void cluster_ids_add_all(struct cluster_ids *list, const uint64_t *ids, size_t count);
 
 struct cluster_ids_text cluster_ids_format(const struct cluster_ids *list);
-/* Returns false unless the text has that form. */
+/* Parses the form of struct cluster_ids_text. Returns false for any other text. */
 bool cluster_ids_parse(const char *text, struct cluster_ids *ret);
 /* The list in the line "replaces=" of a text (base/store_text.h). Empty if there is no valid one.
  */

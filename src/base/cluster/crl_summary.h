@@ -6,5 +6,6 @@ enum { CRL_SUMMARY_SIZE = 48 };
 /* Each is "none", or the number of entries with a hash of them. */
 struct crl_summary {
     char all[CRL_SUMMARY_SIZE];
-    char local[CRL_SUMMARY_SIZE]; /* without those that repeat revocations of the cluster */
+    /* Without the entries that repeat the cluster's own revocations. */
+    char local[CRL_SUMMARY_SIZE];
 };

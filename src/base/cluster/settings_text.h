@@ -22,5 +22,5 @@ void settings_text_append(char text[static SETTINGS_TEXT_SIZE], struct shared_se
 /* Copies the next well-formed setting, and advances past it. Returns false at the end. */
 bool settings_text_next(const char **text, struct shared_setting *ret);
 bool settings_text_find(const char *text, const char *key, struct shared_setting *ret);
-/* The value for a message. */
+/* Returns the setting's value as a message shows it. */
 const char *shared_setting_describe(const struct shared_setting *setting);

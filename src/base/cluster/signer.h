@@ -19,8 +19,8 @@ struct signing_order {
     const char *name;
     const char *addresses; /* of a node: hosts, separated by commas; may be NULL */
     struct bytes request;  /* gives only the key */
-    /* For a repeated order: the time of the first, in seconds since 1970, so that the repetition
-     * cannot undo a revocation. 0: now. */
+    /* For a repeated order: the time of the first one, in seconds since 1970, so that the
+     * repetition cannot undo a revocation. 0: now. */
     int64_t first_issued;
     uint64_t invitation; /* of a user; see struct certificate_id */
 };
@@ -41,7 +41,7 @@ struct signer {
     int64_t (*revoked_at)(const struct signer *signer, bool of_node, const char *name);
     /* Whether a CRL of this CA has an entry with this serial number. */
     bool (*lists)(const struct signer *signer, const uint8_t serial[CERTIFICATE_SERIAL_SIZE]);
-    /* For a certificate that sign() has returned, or renew() has accepted. */
+    /* Identifies a certificate that sign() has returned, or renew() has accepted. */
     struct certificate_id (*identify)(struct bytes certificate);
     /* Issues a renewable certificate. */
     int (*sign)(const struct signer *signer, const struct signing_order *order, struct buffer *ret,
@@ -49,9 +49,10 @@ struct signer {
     /* Issues a user's renewable certificate again, and returns the user's name with it. */
     int (*renew)(const struct signer *signer, struct bytes certificate, bool even_if_expired,
                  char ret_user[SIGNER_NAME_MAX + 1], struct buffer *ret, struct failure *failure);
-    /* While it is rotating: whether renew() would move this certificate to the new CA. */
+    /* While is_rotating: whether renew() would move this certificate to the new CA. */
     bool (*changes_authority)(const struct signer *signer, struct bytes certificate);
-    /* There may be no CRL. `ret_key` may be NULL; erase its contents after use. */
+    /* Exports the CA's certificate, its CRL if it has one, and its key. `ret_key` may be NULL;
+     * erase its contents after use. */
     void (*export_authority)(const struct signer *signer, struct buffer *ret_certificate,
                              struct buffer *ret_crl, struct buffer *ret_key);
 };

@@ -13,13 +13,13 @@
 #include "tls/rotation/rotation.h"
 
 struct certificates {
-    struct tls_credentials *sides[SIDES]; /* NULL: it has no certificate of its own */
+    struct tls_credentials *sides[SIDES]; /* NULL: the side has no certificate of its own */
     uint32_t stamps[SIDES];               /* of the files that are in use */
     struct signer *signer;                /* NULL: no usable SigningDirectory= */
-    bool can_rotate;                      /* that is the default directory */
-    struct rotation rotation;             /* the latest replacement of that CA */
+    bool can_rotate;                      /* SigningDirectory= is the default directory */
+    struct rotation rotation;             /* the latest replacement of the signing CA */
     struct buffer renewed;                /* the node's own certificate, if that is a renewed one */
-    bool unsaved;                         /* that is not in the data directory yet */
+    bool unsaved;                         /* `renewed` is not in the data directory yet */
     struct crl_summary revocations;       /* of the CRLs in use */
     uint64_t reloads;                     /* counts the calls of certificates_replace() */
     struct service *service;
@@ -32,16 +32,17 @@ struct certificates {
  * but not saved. They log warnings, and return 0 or ERROR_INVALID_ARGUMENT with a failure.
  */
 
-/* For --check-config. */
+/* Validates the files for --check-config. */
 int certificates_check(const struct options *options, const char *file, struct failure *failure);
-/* For the start, after certificates_init(). */
+/* Loads the files at the start, after certificates_init(). */
 int certificates_open(struct certificates *certificates, const struct options *options,
                       const char *file, struct failure *failure);
 /* The first half of a reload, on any thread. Call certificates_release() on `loaded`, even after an
  * error. */
 int certificates_read(const struct options *options, const char *file, struct certificates *loaded,
                       struct failure *failure);
-/* The second half, which reads no file: refuses files that are worse than those in use. */
+/* The second half of a reload, which reads no file. Refuses files that are worse than those in
+ * use. */
 int certificates_prepare(const struct certificates *certificates, const struct options *options,
                          struct certificates *loaded, struct failure *failure);
 

@@ -8,9 +8,9 @@
 
 struct descriptor_shares {
     unsigned clients;          /* admitted to the client port and the etcd port; at least 2 */
-    unsigned clients_per_port; /* admitted to one of these two */
+    unsigned clients_per_port; /* admitted to the client port, or to the etcd port */
     unsigned metrics;          /* admitted to the metrics port */
-    unsigned turned_away;      /* not admitted, on each of these three ports */
+    unsigned turned_away;      /* not admitted, on each of the client, etcd and metrics ports */
     unsigned peers;            /* to the peer port; see links_limit_incoming() */
 };
 

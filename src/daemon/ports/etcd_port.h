@@ -4,7 +4,7 @@
 #include "daemon/ports/certificates.h"
 #include "service/condition.h"
 
-/* Zero-initialised is closed. */
+/* Closed when zeroed. */
 struct etcd_port {
     struct http_server *http; /* NULL: not open, or closed */
     struct rpc_server *rpc;

@@ -8,7 +8,7 @@
 #include "net/port.h"
 #include "service/service.h"
 
-/* Zero-initialised is closed. Set `service` and `budget` before use. */
+/* Closed when zeroed. Set `service` and `budget` before use. */
 struct metrics_port {
     struct service *service;
     struct port_budget budget;

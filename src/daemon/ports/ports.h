@@ -20,7 +20,7 @@ struct ports {
     struct links *links;         /* NULL: not open, or closed */
     struct client_door *clients; /* NULL: not open, or closed */
     struct etcd_port etcd;
-    struct port_budget budget; /* of these two ports */
+    struct port_budget budget; /* shared by the client port and the etcd port */
     struct metrics_port metrics;
     struct bus_loop bus; /* opened by the caller */
 };
@@ -30,7 +30,7 @@ int ports_open(struct ports *ports, struct node *node, struct descriptor_shares 
                struct failure *failure);
 /* Logs a warning if the client or peer port is unprotected or unreachable. */
 void ports_warn_of_listeners(const struct ports *ports);
-/* Call it before the old certificates are freed. */
+/* Gives the ports the TLS rules of these certificates. Call it before the old ones are freed. */
 void ports_set_rules(struct ports *ports, const struct certificates *certificates);
 /* Applies the reloaded options and certificates. Call it before the old ones are freed. */
 void ports_reload(struct ports *ports, const struct certificates *newer);

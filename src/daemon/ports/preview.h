@@ -13,12 +13,12 @@ struct preview {
     struct options options; /* a copy, since a reload changes them */
     const char *file;       /* of the configuration */
 
-    bool is_cached; /* for these two: */
+    bool is_cached; /* the results are valid for `stamps` and `reloads` */
     uint32_t stamps[SIDES];
     uint64_t reloads;
 
     bool can_load;
-    struct crl_summary revocations; /* if so, the summary of the CRLs */
+    struct crl_summary revocations; /* the summary of the CRLs, if can_load */
     bool lacks_authority_key;
 };
 

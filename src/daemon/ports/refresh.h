@@ -14,13 +14,13 @@ struct refresh {
     uv_timer_t timer;
     struct job job;
     uint32_t found[SIDES];  /* the stamps that the job has read */
-    uint32_t failed[SIDES]; /* those of files that were logged as unusable */
+    uint32_t failed[SIDES]; /* the stamps of files that were logged as unusable */
 };
 
 void refresh_init(struct refresh *refresh, struct ports *ports, struct certificates *certificates);
-/* Once the ports are open. */
+/* Starts to watch the files. Call it once the ports are open. */
 void refresh_start(struct refresh *refresh, struct host *host);
-/* Before they close. */
+/* Stops watching the files. Call it before the ports close. */
 void refresh_stop(struct refresh *refresh);
-/* Once the lanes are idle. */
+/* Closes the timer. Call it once the lanes are idle. */
 void refresh_close(struct refresh *refresh);

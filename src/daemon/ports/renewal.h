@@ -20,7 +20,7 @@ struct renewal {
 
     bool job_runs;
     struct job job;
-    struct buffer text; /* that the job saves */
+    struct buffer text; /* the certificate that the job saves */
     int result;
     struct failure failure;
 };

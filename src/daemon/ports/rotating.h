@@ -25,7 +25,7 @@ struct rotating {
 
     /* For the job that reads the installed files. */
     struct options options; /* a copy, since a reload changes them */
-    uint64_t reloads;       /* as in struct certificates, when it was submitted */
+    uint64_t reloads;       /* certificates->reloads when the job was submitted */
     struct certificates newer;
 };
 

@@ -10,7 +10,7 @@
 
 #define RESTART_SOCKET "Run \"systemctl restart raftkv-rotate.socket\" on its machine"
 
-/* A change needs one of these two. Only the first uses the disk. */
+/* A change needs writable files or the socket. Only the check of the files uses the disk. */
 bool rotation_files_are_writable(const char *node);
 bool rotation_socket_exists(void);
 /* As rotation_is_obsolete(). */
@@ -18,5 +18,6 @@ bool rotation_files_are_obsolete(const char *node);
 /* Installs a stage. If `packed` is empty, deletes an obsolete rotation. Blocks. Returns 0, or
  * anything else with a failure. */
 int rotation_files_change(const char *node, struct bytes packed, struct failure *failure);
-/* The other side: answers one request on a connected socket. Returns 0 or a negative errno. */
+/* Answers one request on a connected socket, for raftkv-rotate@.service. Returns 0 or a negative
+ * errno. */
 int rotation_files_serve(int fd);

@@ -22,5 +22,5 @@ int tls_side_load(const struct options *options, const char *file, enum tls_side
                   const struct tls_credentials *previous, struct tls_credentials **ret,
                   struct failure *failure);
 /* A number that changes with the files that tls_side_load() would read. With EtcdRules=yes, the CAs
- * are left out (refresh.h). Both functions may run on any thread. */
+ * are left out (refresh.h). Like tls_side_load(), it may run on any thread. */
 uint32_t tls_side_stamp(const struct options *options, const char *file, enum tls_side side);

@@ -10,6 +10,6 @@
 #include "backup/backup_source.h"
 #include "offline/offline.h"
 
-/* Moves the source's file offset. */
+/* Returns the clusters that a restore replaces. Moves the source's file offset. */
 struct cluster_ids original_of_restore(const struct backup_source *source);
 struct cluster_ids original_of_recovery(const struct offline *offline);

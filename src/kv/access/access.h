@@ -23,20 +23,20 @@ struct kv_access *kv_access_ref(struct kv_access *access);
 /* Takes NULL; returns NULL. */
 struct kv_access *kv_access_unref(struct kv_access *access);
 
-/* Also on a view. *ret is a new reference. */
+/* Returns a new reference to the state's users and roles. Also works on a view. */
 int kv_get_access(struct state *state, struct kv_access **ret);
 
 /* The last revision that changed users or roles, or 0. */
 uint64_t kv_access_version(const struct kv_access *access);
-/* No role exists, or none is enforced, so everyone may do everything. */
+/* Whether everyone may do everything, because no role exists or none is enforced. */
 bool kv_access_is_open(const struct kv_access *access);
-/* Roles exist, but are not enforced. */
+/* Whether roles exist, but are not enforced. */
 bool kv_access_is_disabled(const struct kv_access *access);
 
-/* In the order of their names; NULL after the last. */
+/* Return the role or user at this index, in the order of their names; NULL after the last. */
 const Raftkv__V1__AccessRole *kv_role_at(const struct kv_access *access, size_t index);
 const Raftkv__V1__StoredUser *kv_user_at(const struct kv_access *access, size_t index);
-/* The role need not exist. */
+/* Like kv_user_at(), among the users with this role. The role need not exist. */
 const Raftkv__V1__StoredUser *kv_user_with_role_at(const struct kv_access *access, const char *role,
                                                    size_t index);
 const Raftkv__V1__StoredUser *kv_user_with_revocations_at(const struct kv_access *access,
@@ -54,10 +54,10 @@ struct kv_user {
 const struct kv_user *kv_find_user(const struct kv_access *access, const char *name);
 const Raftkv__V1__AccessRole *kv_find_role(const struct kv_access *access, const char *name);
 const struct kv_user *kv_find_account(const struct kv_access *access, uint32_t account);
-/* By StoredUser.id. */
+/* Finds a user by StoredUser.id. */
 const struct kv_user *kv_find_user_id(const struct kv_access *access, uint64_t id);
 const char *kv_role_name(const struct kv_role *role);
-/* A revocation also holds while access control is off. */
+/* Whether the certificate is revoked. A revocation also holds while access control is off. */
 bool kv_certificate_is_revoked(const struct kv_access *access, const struct certificate_id *id);
 
 /* The limits that depend on the protocol which all members speak. */
@@ -77,8 +77,9 @@ struct kv_span {
 };
 
 /*
- * Whether the user has the right for all wanted keys. If only for some, sets *ret_partly, and
- * *ret_allowed to the first permitted part, which points into `wanted` or the user's roles.
+ * Whether the user has the right for all wanted keys. If the right covers only some, sets
+ * *ret_partly, and sets *ret_allowed to the first permitted part, which points into `wanted` or the
+ * user's roles.
  */
 bool kv_user_may(const struct kv_user *user, enum kv_right right, const struct kv_span *wanted,
                  bool *ret_partly, struct kv_span *ret_allowed);

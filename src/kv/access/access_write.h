@@ -34,9 +34,10 @@ void access_disable(struct kv_access *access);
 /* These take ownership of the message. It is quickest to add the roles first. */
 void access_add_role(struct kv_access *access, Raftkv__V1__AccessRole *role);
 void access_add_user(struct kv_access *access, Raftkv__V1__StoredUser *user);
-/* Copies all except the effect of access_disable(), in constant time. */
+/* Copies all users and roles in constant time. The effect of access_disable() is not copied. */
 struct kv_access *access_copy(const struct kv_access *access, uint64_t version);
-/* These change a copy that is not shared yet. They take ownership of the message; NULL removes. */
+/* Replace a role or user in a copy that is not shared yet. They take ownership of the message; NULL
+ * removes the entry. */
 void access_replace_role(struct kv_access *access, const char *name,
                          Raftkv__V1__AccessRole *stored);
 void access_replace_user(struct kv_access *access, const char *name,

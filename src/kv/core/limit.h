@@ -3,7 +3,8 @@
 
 #include "base/error.h"
 
-/* Functions that exceed one return it in place of an error code, so the values do not overlap. */
+/* A function that exceeds a limit returns one of these values in place of an error code, so they do
+ * not overlap with enum error_code. */
 enum kv_limit {
     KV_LIMIT_NONE,
     KV_LIMIT_ANSWER_KEYS = ERROR_CODE_COUNT, /* LIST_ITEMS_MAX */
@@ -26,5 +27,5 @@ enum {
     KV_AGAIN = 100, /* the slice is used up; call again with the next one */
     KV_NO_SUCH_KEY, /* for a put with ignore_value or ignore_lease */
     KV_FUTURE_REVISION,
-    KV_FOREIGN_LEASE, /* it belongs to another user */
+    KV_FOREIGN_LEASE, /* the lease belongs to another user */
 };

@@ -24,9 +24,9 @@ static inline bool key_is_below(struct bytes key, struct bytes end) {
     return end.size == 0 || bytes_compare(key, end) < 0;
 }
 
-/* The key is not below the range. */
+/* Whether the key is not below the range. */
 bool range_has_begun(const struct kv_range *range, struct bytes key);
-/* The key is above the range. */
+/* Whether the key is above the range. */
 bool range_has_ended(const struct kv_range *range, struct bytes key);
 static inline bool range_holds(const struct kv_range *range, struct bytes key) {
     return range_has_begun(range, key) && !range_has_ended(range, key);
@@ -36,5 +36,5 @@ struct bytes range_first(const struct kv_range *range);
 /* The smallest key above the range; empty if there is none. It may point into *ret_memory, which
  * the caller initializes to NULL and frees. */
 struct bytes range_end(const struct kv_range *range, uint8_t **ret_memory);
-/* Whether no key can be in both. */
+/* Whether no key can be in both ranges. */
 bool ranges_are_apart(const struct kv_range *a, const struct kv_range *b);

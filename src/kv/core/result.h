@@ -11,52 +11,60 @@ struct kv_access;
 
 /* What a command did. */
 struct kv_result {
-    /* ERROR_OK; ERROR_INTERNAL for bytes that no version of raftkv writes (the entry is then
-     * skipped); ERROR_TOO_LARGE when a transaction would have had to answer more than
-     * TRANSACTION_ANSWER_MAX, or to delete ranges with more than RANGE_DELETE_KEYS_MAX or
-     * RANGE_DELETE_BYTES_MAX (nothing of it was done); ERROR_BUSY when RANGE_DELETES_MAX deletes of
-     * ranges have keys left to remove.
+    /* ERROR_OK, or one of the errors below.
      *
-     * Of leases: ERROR_NOT_FOUND when there is none of that id; ERROR_TOO_LARGE above
-     * LEASE_KEYS_MAX or LEASE_BYTES_MAX; ERROR_BUSY above LEASES_MAX. Of writes of sessions also
-     * those of src/kv/write/session.h. Of changes of users and roles: those of access_write().
-     * ERROR_PERMISSION_DENIED: the lease that was to end has a key that its owner may not write any
-     * more; or `roles_changed`. */
+     * ERROR_INTERNAL: no version of raftkv writes such an entry, so it is skipped.
+     *
+     * ERROR_TOO_LARGE: a transaction exceeds TRANSACTION_ANSWER_MAX, RANGE_DELETE_KEYS_MAX or
+     * RANGE_DELETE_BYTES_MAX, and has no effect; or a lease exceeds LEASE_KEYS_MAX or
+     * LEASE_BYTES_MAX.
+     *
+     * ERROR_BUSY: RANGE_DELETES_MAX range deletes are unfinished, or there are LEASES_MAX leases.
+     *
+     * ERROR_NOT_FOUND: the lease does not exist.
+     *
+     * ERROR_PERMISSION_DENIED: the lease that was to end has a key that its owner may no longer
+     * write, or `roles_changed` is set.
+     *
+     * Writes of sessions can also have the errors of kv/write/session.h, and changes of users and
+     * roles those of access_write(). */
     enum error_code code;
-    enum kv_limit limit; /* that was exceeded; not known when a write of a session comes again */
+    enum kv_limit limit; /* the limit that was exceeded; unknown for a session's repeated write */
     Raftkv__V1__ErrorReason reason; /* KEY_NOT_FOUND, FUTURE_REVISION or NONE */
-    /* With ERROR_NOT_FOUND, which sessions have always stored for it: the lease is another's. */
+    /* The lease belongs to another user. The code is ERROR_NOT_FOUND, because sessions have always
+     * stored that for this case. */
     bool foreign_lease;
-    bool roles_changed; /* since the command was allowed, as kv_encode_asker() says */
-    /* The entry's index. When a write of a session comes again: that of the first one, as all of
-     * the answer is. */
+    bool roles_changed; /* the roles have changed since the command was authorized */
+    /* The entry's index. For a session's repeated write, this and the rest of the answer are those
+     * of the first write. */
     uint64_t revision;
     uint64_t lease; /* of a grant: the ID, or 0 if that is the revision */
     bool existed;   /* put and delete: the key was there before */
-    /* What happened to leases now, so 0 when a write of a session comes again: one of this time to
-     * live was granted; this one has ended. */
-    uint64_t granted_ttl_ms;
-    uint64_t granted_to; /* `user` of that lease, as in Command */
-    uint64_t ended_lease;
-    /* A lease that got a key which its owner may not write, and whether others did too. */
-    uint64_t unrenewable_lease;
-    bool unrenewable_others;
-    /* As in struct kv_slice, so it differs between members. 0 for a plain put or delete. */
+    /* The next three fields report what this entry did to leases, so they are 0 for a session's
+     * repeated write. */
+    uint64_t granted_ttl_ms;    /* the TTL of the lease that was granted */
+    uint64_t granted_to;        /* the granted lease's owner, as in Command.user */
+    uint64_t ended_lease;       /* the ID of the lease that has ended */
+    uint64_t unrenewable_lease; /* a lease that got a key which its owner may not write */
+    bool unrenewable_others;    /* further leases also got such a key */
+    /* The work, counted as in struct kv_slice, so it differs between members. 0 for a plain put or
+     * delete. */
     uint64_t work;
-    struct kv_access *access; /* users and roles as they are now; NULL: this changed none */
-    uint64_t deleted;         /* how many keys the lease had that was to end, or a range */
-    /* Of a delete of a range that the entry has begun, or gone on with: its revision. `deleted` is
-     * how many keys it has removed so far; while keys are left it needs further entries. */
+    struct kv_access *access; /* the new users and roles; NULL: unchanged */
+    uint64_t deleted;         /* the number of keys in the lease that was to end, or in a range */
+    /* The revision of the range delete that the entry has started or continued. `deleted` is the
+     * number of keys that it has removed so far. */
     uint64_t range_delete;
-    bool keys_left;
-    bool changed;                       /* it added to the history */
-    uint64_t time;                      /* its time (kv/mvcc/times.h); 0: none */
-    bool new_time, clock_step;          /* it has changed the time; as in Command */
-    bool compacted;                     /* it was a compaction, after which ... */
-    bool history_agreed;                /* ... StoredHistory.agreed had this value */
-    uint64_t next_range_delete;         /* the one that needs an entry next; 0: none does */
+    bool keys_left;                     /* the range delete needs further entries */
+    bool changed;                       /* the command has added to the history */
+    uint64_t time;                      /* the command's time (kv/mvcc/times.h); 0: none */
+    bool new_time;                      /* the command has changed the recorded time */
+    bool clock_step;                    /* as in Command */
+    bool compacted;                     /* the command was a history compaction */
+    bool history_agreed;                /* StoredHistory.agreed after the compaction */
+    uint64_t next_range_delete;         /* the range delete that needs an entry next; 0: none */
     Raftkv__V1__StoredMembers *members; /* the new member records; NULL: unchanged */
     Raftkv__V1__Invitation *invitation; /* as the command has left it; may be NULL */
-    Raftkv__V1__TransactionResponse
-        *transaction; /* NULL: it was none; kv_result_deinit() frees it */
+    /* NULL unless the command was a transaction. kv_result_deinit() frees it. */
+    Raftkv__V1__TransactionResponse *transaction;
 };

@@ -15,8 +15,8 @@ struct writer {
     struct buffer *records;   /* names of shared records that it has changed, for the history */
     uint64_t revision;
     uint64_t user;      /* as in Command; decides which leases may be used */
-    bool shares_leases; /* the same */
-    bool clock_step;    /* the same */
+    bool shares_leases; /* as in Command */
+    bool clock_step;    /* as in Command */
     /* The IDs of the leases that this command has checked: the user may write their keys. */
     struct buffer *checked_leases;
     /* The features and limits of protocol 5 apply. An older leader copies fields that it does not

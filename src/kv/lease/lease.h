@@ -12,7 +12,7 @@ int lease_read_for(struct state *state, uint64_t user, uint64_t lease,
                    Raftkv__V1__StoredLease *ret);
 int lease_write(struct state *state, uint64_t lease, const Raftkv__V1__StoredLease *stored);
 
-/* Like lease_read(), but only if it was granted at that revision; 0 matches any. */
+/* Like lease_read(), but only if the lease was granted at the revision `granted`; 0 matches any. */
 int lease_read_granted(struct state *state, uint64_t lease, uint64_t granted,
                        Raftkv__V1__StoredLease *ret);
 /* Before protocol 5: KV_LIMIT_LEASE_KEYS if the lease has more than LEASE_KEYS_MAX keys. */

@@ -25,9 +25,10 @@ enum {
 }; /* so that a page with the largest value fits a frame */
 
 /*
- * `after` is as in a validated ChangesRequest. The page ends with the revision in which its bytes,
- * and the effort of finding them, reach `work`; within a revision at one and a half times that. The
- * caller zeroes the page and frees its changes, also after a negative errno.
+ * Reads the changes after the position `after`, which is as in a validated ChangesRequest. The page
+ * ends with the revision in which its bytes, plus the effort of finding them, reach `work`. At 1.5
+ * times `work` it ends even within a revision. The caller zeroes the page and frees its changes,
+ * also after a negative errno.
  */
 int kv_read_change_page(struct state *state, const Raftkv__V1__ChangePosition *after, size_t work,
                         struct kv_change_page *page);

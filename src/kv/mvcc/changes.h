@@ -8,10 +8,10 @@
 #include "base/arena.h"
 #include "base/memory.h"
 
-/* No key is changed twice in one revision. */
+/* One change of a key, a range or a shared record. No key is changed twice in one revision. */
 struct kv_change {
     uint64_t revision;
-    uint32_t number;    /* of earlier changes in the revision */
+    uint32_t number;    /* the number of earlier changes in the same revision */
     uint32_t operation; /* only from earlier releases: see src/offline/migrate */
     uint64_t time;      /* as recorded; 0: none. Read it with the functions of kv/mvcc/times.h */
     bool deleted;
@@ -47,7 +47,7 @@ static inline struct kv_change kv_change_of_delete(uint64_t revision, struct byt
 enum { CHANGE_OVERHEAD = 91 }; /* the maximum encoded size of a change without its keys */
 
 void changes_encode(const struct kv_change *change, struct buffer *ret);
-/* For a change with is_record. */
+/* Like changes_encode(), for a change with is_record. */
 void changes_encode_record(const struct kv_change *change, struct buffer *ret);
 /* Consumes the first change, whose keys point into the bytes. False if it is missing or invalid. */
 bool kv_next_change(struct bytes *changes, struct kv_change *ret);
@@ -62,7 +62,7 @@ enum kv_event_part {
 struct kv_event {
     struct kv_change change;
     unsigned missing;   /* the parts that exist, but were not loaded */
-    bool in_range;      /* one key of a range change, whose number it has */
+    bool in_range;      /* the event is one key of a range change, and has that change's number */
     bool previous_lost; /* an earlier release did not retain the previous version */
     struct bytes value, previous;
     uint64_t previous_lease;
@@ -100,7 +100,7 @@ struct kv_changes {
 
 /* Appends an event with a copy of the change, and all parts missing. Valid until the next one. */
 struct kv_event *kv_changes_add(struct kv_changes *changes, const struct kv_change *change);
-/* Memory that the list owns. */
+/* Allocates memory that the list owns. */
 uint8_t *kv_changes_reserve(struct kv_changes *changes, size_t size);
 struct bytes kv_changes_copy(struct kv_changes *changes, struct bytes bytes);
 void kv_event_set_value(struct kv_changes *changes, struct kv_event *event, struct bytes value);

@@ -18,8 +18,8 @@ struct deletes {
 /* Returns the cached list, which is loaded on first use. Valid until a write is undone. */
 int deletes_get(struct state *state, struct deletes **ret);
 
-/* The delete that hides a key with this modify revision, among those with a revision below
- * `before`. NULL if the key is visible. */
+/* Returns the range delete that hides a key with this modify revision, or NULL if the key is
+ * visible. Only deletes with a revision below `before` count. */
 Raftkv__V1__StoredDelete *deletes_find(const struct deletes *deletes, struct bytes key,
                                        uint64_t modify_revision, uint64_t before);
 /* NULL if that revision has no unfinished delete. */

@@ -11,12 +11,12 @@ struct kv_event_slice {
     /* In: the slice ends with the revision in which its events, and the work of finding them, reach
      * about this many bytes; 0: 1 MiB, which takes a few milliseconds. */
     size_t size;
-    bool splits_early; /* in: it ends within a revision soon after that size */
-    size_t work;       /* that was done, in the same unit */
+    bool splits_early; /* in: the slice may end within a revision, soon after `size` */
+    size_t work;       /* the work that was done, in the unit of `size` */
     struct kv_changes events;
     const struct kv_event_key *by_key; /* for kv_select_events(); freed with the events */
-    struct kv_interests interests;     /* that were read; freed with the events */
-    /* Where the next slice starts: within a revision only if that one is large. */
+    struct kv_interests interests;     /* the interests that were read; freed with the events */
+    /* Where the next slice starts. That is within a revision only if the revision is large. */
     struct kv_position next;
     uint64_t applied; /* the state's revision; set in any case */
 };

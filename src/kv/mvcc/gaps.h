@@ -1,7 +1,7 @@
 /*
- * gaps: decides whether a watch that starts before the history has missed anything. It has not if
- * none of its keys was put or deleted in the gap. The state at the floor shows the puts, and
- * kv/mvcc/compacted_deletes.h the deletes. Also on views.
+ * gaps: decides whether a watch that starts before the history has missed anything, that is,
+ * whether any of its keys was put or deleted in the gap. The state at the floor shows the puts, and
+ * kv/mvcc/compacted_deletes.h the deletes. Also works on views.
  */
 #pragma once
 
@@ -21,10 +21,11 @@ struct kv_gap {
 };
 
 struct kv_gap_result {
-    size_t checked;   /* the work is bounded, so later gaps need another call; at least 1 */
+    size_t checked;   /* the number of gaps checked, at least 1; the rest need another call */
     uint64_t floor;   /* where the gaps end */
     uint64_t applied; /* the state's revision */
 };
 
-/* A gap is not empty if a client has compacted it, or if the state cannot be read. */
+/* Checks the first gaps, with a bounded amount of work. A gap does not count as empty if a client
+ * has compacted it, or if the state cannot be read. */
 struct kv_gap_result kv_check_gaps(struct state *state, struct kv_gap *gaps, size_t count);

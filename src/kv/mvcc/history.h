@@ -28,7 +28,8 @@ int kv_read_stored_history(struct state *state, Raftkv__V1__StoredHistory **ret)
 void kv_stored_history_free(Raftkv__V1__StoredHistory **stored);
 /* Whether any change after this revision, which must not be below the floor, is retained. */
 int kv_changed_since(struct state *state, uint64_t revision, bool *ret);
-/* The revision of the last such change, or 0. If the history is damaged, it may be too high. */
+/* Returns the revision of the last retained change after `after`, or 0. If the history is damaged,
+ * the result may be too high. */
 int kv_last_change(struct state *state, uint64_t after, uint64_t *ret);
 /* Visits the retained changes after a revision in order, until visit() returns false. */
 typedef bool (*kv_visit_change)(void *data, const struct kv_change *change);
@@ -38,7 +39,7 @@ int kv_walk_changes(struct state *state, uint64_t revision, kv_visit_change visi
 struct kv_tail {
     uint64_t changes, bytes;
 };
-/* Lowers a proposed floor until it leaves the tail, at most to the present floor. */
+/* Lowers a proposed floor until the history retains the tail, but not below the present floor. */
 int kv_keep_tail(struct state *state, struct kv_tail tail, uint64_t *floor);
 
 /* The oldest revision that all members can read, as far as this member's history shows it.

@@ -22,7 +22,7 @@ struct kv_interests kv_interests_combine(const struct kv_interest *interests, si
                                          struct arena *memory);
 /* The index of the first interest that ends after the key, or their count. */
 size_t kv_interests_find(struct kv_interests interests, struct bytes key);
-/* Whether they include all that `wanted` asks for. Each interest that is examined reduces *budget
- * by 1; the result is false once that is 0. */
+/* Whether the interests include all that `wanted` asks for. Each interest that is examined reduces
+ * *budget by 1; the result is false once that is 0. */
 bool kv_interests_include(struct kv_interests interests, const struct kv_interest *wanted,
                           size_t *budget);

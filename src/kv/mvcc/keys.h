@@ -14,7 +14,8 @@ int keys_get_header(struct state *state, const void *key, size_t key_size,
 int keys_scan(struct state *state, const struct state_scan *scan, uint64_t deletes_before,
               state_visit visit, void *data);
 
-/* If a range delete hides an old record of the key, remove that first. */
+/* Puts a key. If a range delete hides an old record of the key, the caller must remove that record
+ * first. */
 int keys_put(struct state *state, const void *key, size_t key_size,
              const struct state_record *record);
 /* Ends the existing record, which has this modify revision, at `revision`. */

@@ -30,39 +30,39 @@ int kv_get(struct kv_slice *slice, struct bytes key, struct kv_item *ret);
 
 struct kv_list_options {
     struct kv_range range;
-    struct bytes behind; /* go on behind this key, which the last page ended with; size 0: begin */
+    struct bytes behind; /* continue after this key, the last of the previous page; empty: start */
     bool reverse;        /* the last keys first */
-    uint32_t limit;      /* items, 1 to LIST_ITEMS_MAX; with count_only keys, to COUNT_KEYS_MAX */
-    uint64_t max_bytes;  /* of keys and values; the first item is always given */
+    uint32_t limit;      /* 1 to LIST_ITEMS_MAX items; with count_only, up to COUNT_KEYS_MAX keys */
+    uint64_t max_bytes;  /* of keys and values; the first item is always returned */
     bool keys_only;
     bool count_only;
-    bool with_sizes, with_total; /* these and the following are as in ListRequest */
+    bool with_sizes, with_total; /* as in ListRequest */
     /* A sorted list for kv_list_take(). It omits large values, may have any limit, and max_bytes
      * bounds its memory. */
     bool looks_ahead;
     bool keeps_all; /* with looks_ahead: all items are known to fit, so they share their memory */
-    /* A sorted list shows this function every item of its scan, in no particular order, also those
-     * of later pages. May be NULL. */
+    /* A sorted list calls this function for every item of its scan, in no particular order,
+     * including the items of later pages. May be NULL. */
     void (*observe)(const void *observer, const struct kv_item *item);
     const void *observer;
     Raftkv__V1__SortTarget sort;
     uint64_t min_create_revision, max_create_revision, min_modify_revision, max_modify_revision;
 };
 
-/* As a validated request says them; the bytes stay the request's. What continues a list is left
- * out. */
+/* Returns the options of a validated request, without its continuation. They point into the
+ * request. */
 struct kv_list_options kv_list_options_of(const Raftkv__V1__ListRequest *request);
 
 struct kv_list {
     struct kv_item *items;
     size_t count;       /* of items, or, with count_only, of keys */
-    bool more;          /* there are further keys: ask again from behind the last one */
+    bool more;          /* there are further keys after `last` */
     struct buffer last; /* the last key, unless there was none */
-    struct buffer next; /* the one behind it, where there are more */
+    struct buffer next; /* the key after `last`, if `more` is set */
     uint64_t revision;
     uint64_t total;
-    uint64_t examined; /* keys, also those that the filters reject, and `next` */
-    uint64_t passed;   /* in key order: those of them up to `last` */
+    uint64_t examined; /* the keys examined, including `next` and those that filters reject */
+    uint64_t passed;   /* for a list in key order: the keys examined up to `last` */
     size_t bytes;      /* of the keys and values so far */
     /* If the list is sorted: enough max_bytes to look ahead at this and all later pages. */
     uint64_t bytes_for_all;

@@ -9,7 +9,7 @@
 
 #include "base/list.h"
 
-/* A pin expires as soon as one of these is reached. */
+/* A pin expires as soon as one of these limits is reached. */
 struct kv_pin_limits {
     uint64_t time;
     uint64_t free_space; /* the least that the disk must have, in any unit */

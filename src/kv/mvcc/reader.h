@@ -25,12 +25,13 @@ struct kv_reader {
     /* A list that is not in key order needs a scan to find its next items. After the first page, it
      * keeps as many as fit into `ahead_bytes`, which the owner may set; 0: only those of a page. */
     size_t ahead_bytes;
-    uint64_t bytes_for_all; /* that would keep all items; UINT64_MAX if the limit may omit some */
+    /* The ahead_bytes that would keep all items; UINT64_MAX if the limit may omit some. */
+    uint64_t bytes_for_all;
     struct kv_list ahead;
-    size_t taken; /* of those items */
+    size_t taken; /* the number of items in `ahead` that have been returned */
 };
 
-/* Of all pages of a list together. */
+/* The size of all pages of a list together. */
 struct kv_extent {
     uint64_t bytes; /* the sum of item_size() */
     bool more;      /* the reader's limit leaves items out */
@@ -62,7 +63,7 @@ int kv_reader_read(const struct kv_reader *reader, struct kv_slice *slice,
                    const struct kv_list_options *options, struct kv_page *page);
 void kv_page_deinit(struct kv_page *page);
 
-/* Moves past a page that is not the last. This and closing are for the loop thread, while no page
- * is being read. */
+/* Moves the reader past a page that is not the last. Call this function and kv_reader_close() on
+ * the loop thread, while no page is being read. */
 void kv_reader_advance(struct kv_reader *reader, struct kv_page *page);
 void kv_reader_close(struct kv_reader *reader);

@@ -36,7 +36,8 @@ static inline void kv_slice_spend(struct kv_slice *slice, uint64_t work) {
 struct kv_slice kv_slice_latest(struct state *state);
 /*
  * Moves a slice back to `revision`. Returns 0, ERROR_COMPACTED or KV_FUTURE_REVISION. `logged`
- * means that the slice belongs to the command being applied, whose own revision is in the future.
+ * means that the slice belongs to the command being applied, whose own revision then counts as a
+ * future one.
  */
 int kv_slice_rewind(struct kv_slice *slice, uint64_t revision, bool logged);
 
@@ -51,7 +52,8 @@ uint64_t kv_generation(const struct state *state);
  * `headers_only`, only the size of the value is valid. */
 int kv_lookup(struct kv_slice *slice, struct bytes key, bool headers_only,
               struct state_record *ret);
-/* Does not read the value, but counts it against the limits as if it did. */
+/* Like kv_lookup(), but does not read the value. It still counts the value against the slice's
+ * limits. */
 int kv_lookup_size(struct kv_slice *slice, struct bytes key, struct state_record *ret);
 
 struct kv_scan {

@@ -24,23 +24,26 @@ int kv_advance_time(struct state *state, struct kv_moment command, bool clock_st
 /* In an open transaction: forgets the time, for a new cluster. */
 int kv_restart_time(struct state *state);
 
-/* The first retained change after a revision that has a time. All zero if there is none. */
+/* Finds the first retained change that is after `revision` and has a time. *ret is all zero if
+ * there is none. */
 int kv_moment_after(struct state *state, uint64_t revision, struct kv_moment *ret);
 struct kv_changes;
 /* Sets the time of each of these retained changes, or 0 if it has none. */
 int kv_add_times(struct state *state, struct kv_changes *changes);
 /* The last retained change whose time is at most this one; 0 if there is none. */
 int kv_revision_at(struct state *state, uint64_t time, uint64_t *ret);
-/* The last retained change with a time up to this revision. All zero if there is none. */
+/* Finds the last retained change that has a time and is not after `revision`. *ret is all zero if
+ * there is none. */
 int kv_moment_until(struct state *state, uint64_t revision, struct kv_moment *ret);
 
 struct kv_found_moment {
     struct kv_moment moment; /* as in RevisionTimeResponse */
     uint64_t compacted_revision;
-    uint64_t earliest_time; /* with ERROR_NOT_FOUND: the first that would be found; 0: none */
-    struct kv_moment step;  /* the last one of the leader's clock; all zero: none */
+    uint64_t earliest_time; /* with ERROR_NOT_FOUND: the earliest time that can be found; 0: none */
+    struct kv_moment step;  /* the last step of the leader's clock; all zero: none */
 };
-/* The revision that has all changes before this time. ERROR_NOT_FOUND: it is not known. */
+/* Finds the revision that includes all changes made before `time`. Returns ERROR_NOT_FOUND if it is
+ * not known. */
 int kv_find_time(struct state *state, uint64_t time, struct kv_found_moment *ret);
-/* The time of a revision that can be read; 0: of the latest. */
+/* Finds the time of a readable revision; 0 means the latest revision. */
 int kv_find_revision(struct state *state, uint64_t revision, struct kv_found_moment *ret);

@@ -13,7 +13,7 @@ struct kv_total {
 struct kv_total_update {
     struct kv_total total;
     bool has_started;
-    uint64_t work_left; /* until a scan would have been quicker */
+    uint64_t work_left; /* after this much more work, a scan would have been quicker */
 };
 
 /*

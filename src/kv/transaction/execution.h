@@ -15,16 +15,18 @@ struct execution {
     struct arena *scratch;
     struct allowance allowance;
     size_t kept_bytes; /* of the values that puts with ignore_value have written again */
-    /* From the first read at an unavailable revision. As in etcd, write errors take precedence. */
+    /* The error of the first read at an unavailable revision. As in etcd, write errors take
+     * precedence. */
     int revision_error;
 };
 
-/* For a part of the response. */
+/* Allocates memory for a part of the response. */
 static inline void *execution_allocate(const struct execution *execution, size_t size) {
     return execution->scratch ? arena_take(execution->scratch, size) : xmalloc(size);
 }
 
-/* Both return KV_AGAIN if they must be called again in the next slice. */
+/* Evaluates a comparison. Like operation_execute(), it returns KV_AGAIN if it must be called again
+ * in the next slice. */
 int compare_evaluate(struct execution *execution, const Raftkv__V1__Compare *compare,
                      bool *ret_holds);
 /* Executes a get, list, put or delete. The result has a body once it is complete. */

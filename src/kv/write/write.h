@@ -7,7 +7,7 @@
 #include "kv/core/writer.h"
 #include "store/state/state.h"
 
-/* With a lease the errors are those of lease_read_for() and lease_move_key(). */
+/* Puts a key. With a lease, it can fail like lease_read_for() and lease_move_key(). */
 int write_put(const struct writer *writer, struct bytes key, struct bytes value, uint64_t lease,
               bool *ret_existed);
 int write_delete(const struct writer *writer, struct bytes key, bool *ret_existed);

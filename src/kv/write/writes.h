@@ -7,8 +7,8 @@
 
 #include "store/state/state.h"
 
-/* How many keys one entry removes of a range, at most, and how many bytes of them and their values,
- * but for the last one. */
+/* The most that one entry removes of a range: a number of keys, and the bytes of those keys and
+ * their values. The last key may exceed `bytes`. */
 struct kv_step {
     uint32_t keys;
     uint64_t bytes;

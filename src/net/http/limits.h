@@ -4,7 +4,7 @@
 enum {
     HTTP_HEADER_BYTES_MAX = 16 * 1024, /* of a request; each field counts 32 more, as in HTTP/2 */
     HTTP_STREAMS_MAX = 10000,          /* on one connection */
-    HTTP_PAGES_MAX = 128,              /* of those, requests for pages */
+    HTTP_PAGES_MAX = 128,              /* the streams of one connection that request pages */
     HTTP_RESETS_BURST = 2 * HTTP_STREAMS_MAX,
     HTTP_RESETS_PER_SECOND = 1000,
     HTTP_STREAM_WINDOW = 65535,                  /* bytes that a client may send on a new stream */

@@ -25,7 +25,7 @@ struct http_server {
     unsigned max_streams; /* 0: HTTP_STREAMS_MAX */
     bool refuses_http1, refuses_http2;
 
-    struct list clients; /* that have not ended */
+    struct list clients; /* the clients that have not ended */
     struct list timed;   /* streams with a timeout or an awaited request */
     struct deadline client_review, stream_review;
     uint64_t request_timeout_ms, stall_timeout_ms, idle_timeout_ms;
@@ -45,7 +45,7 @@ struct http_client {
     const struct http_protocol *protocol; /* NULL until the first bytes tell, and after the end */
     void *state;                          /* of the protocol */
     size_t preface_matched;
-    struct origin_check *origin; /* while the first input waits for it */
+    struct origin_check *origin; /* the origin check that first_input waits for; NULL: none */
     struct buffer first_input;
     bool origin_checked;
     struct list streams;
@@ -56,7 +56,7 @@ struct http_client {
     bool input_ended;
     uint64_t idle_since;
     uint64_t close_at;       /* 0: never */
-    const char *refusal;     /* why it gets no further requests served; static */
+    const char *refusal;     /* why no further requests are served; static */
     struct account *account; /* of its latest stream; saves looking it up for the next */
     void *data;
     void (*release)(void *data);
@@ -72,7 +72,7 @@ struct http_stream {
     struct http_header *headers, **last_header;
     size_t header_bytes, discarded_bytes;
     size_t own_memory, handler_memory;
-    struct holder holder;             /* their sum */
+    struct holder holder;             /* counts the sum of own_memory and handler_memory */
     uint64_t timeout_at, request_due; /* 0: none */
     bool dispatched, is_page, request_done, paused, woken;
     bool begun, ended;
@@ -87,8 +87,8 @@ struct http_stream {
     size_t unacknowledged; /* bytes received while paused */
     struct buffer output;  /* waits for the client's window */
     size_t output_start;
-    struct buffer later;   /* follows `output`, once sending that has begun */
-    uint64_t output_moved; /* when it last shrank or was empty */
+    struct buffer later;   /* output that is added after sending `output` has begun */
+    uint64_t output_moved; /* when `output` last shrank or was empty */
     struct http_field *trailers;
 
     struct arena arena;
@@ -113,7 +113,7 @@ struct http_protocol {
                   size_t length);
     uint8_t *(*append)(struct http_stream *stream, size_t size);
     void (*end)(struct http_stream *stream, const struct http_field *trailers);
-    /* Optional. */
+    /* abort() and open_window() are optional. */
     void (*abort)(struct http_stream *stream);
     void (*open_window)(struct http_stream *stream, size_t size);
 };
@@ -131,7 +131,7 @@ static inline size_t http_queued(const struct http_stream *stream) {
 /* ---- client.c ---- */
 
 void http_client_accept(struct http_server *server);
-/* For struct port_events. */
+/* Implements port_events.turn_away(). */
 void http_client_turn_away(struct port_slot *slot);
 /* Serves no further requests on the connection. The reason is static. */
 void http_client_drain(struct http_client *client, const char *reason);
@@ -145,13 +145,13 @@ void http_log_closed(struct http_client *client, const char *reason);
 void http_close_now(struct http_client *client);
 /* Closes once the client has read the pending output. */
 void http_close_when_read(struct http_client *client);
-/* For struct holder. */
+/* These implement holder.evict(). */
 bool http_stream_evict(struct holder *holder);
 bool http_client_evict(struct holder *holder);
 
 /* ---- memory.c ---- */
 
-/* Sets `counted`, which is the stream's own_memory or handler_memory. */
+/* Sets `*counted`, which is the stream's own_memory or handler_memory, to `size`. */
 void http_count_memory(struct http_stream *stream, size_t *counted, size_t size);
 
 /* ---- route.c ---- */
@@ -163,7 +163,8 @@ void http_dispatch(struct http_stream *stream);
 
 struct http_stream *http_stream_new(struct http_client *client);
 void http_stream_free(struct http_stream *stream);
-/* Takes :method and :path too. Beyond the limit it only counts. */
+/* Adds a request header, which may be :method or :path. Headers beyond the limit are only
+ * counted. */
 void http_stream_add_header(struct http_stream *stream, struct bytes name, struct bytes value);
 void http_stream_receive(struct http_stream *stream, struct bytes piece);
 void http_stream_receive_end(struct http_stream *stream);

@@ -11,7 +11,7 @@
 
 enum { RECYCLED_SIZES = 4 };
 
-/* Zero-initialized is ready. It keeps at most 256 KiB, and belongs to one thread. */
+/* Ready for use when zeroed. It keeps at most 256 KiB, and belongs to one thread. */
 struct recycler {
     struct recycled_block *free[RECYCLED_SIZES];
     size_t bytes;

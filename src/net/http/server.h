@@ -48,10 +48,11 @@ void http_server_refuse_http2(struct http_server *server, bool refuses);
 
 /* Must call connection_take_over(), or leave the connection to be closed. */
 typedef void (*http_successor)(void *data, struct connection *connection, struct bytes input);
-/* Passes on the connections whose first byte is 0, as that of a frame is. No HTTP request's is. */
+/* Passes connections whose first byte is 0 to `successor`. A raftkv frame starts with that byte,
+ * and an HTTP request never does. */
 void http_server_set_successor(struct http_server *server, http_successor successor, void *data);
 
-/* For its number, limit, TLS rules and counters. */
+/* Returns the server's port, for its number, limit, TLS rules and counters. */
 struct port *http_server_port(struct http_server *server);
 
 /* Accepts no more requests, and closes each connection once its responses are complete. */

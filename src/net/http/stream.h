@@ -32,8 +32,8 @@ struct http_stream_events {
     void (*timed_out)(void *data);
     /* The server is draining, or no longer trusts the client: end an open-ended response. */
     void (*draining)(void *data);
-    /* Its account exceeds its share of memory: end the response, unless the request is being
-     * executed. Without this event, the server refuses the request. */
+    /* The stream's account exceeds its share of memory: end the response, unless the request is
+     * being executed. Without this event, the server refuses the request. */
     void (*evicted)(void *data);
     /* The client is gone or has cancelled the request, or the server is closing. */
     void (*aborted)(void *data);
@@ -48,7 +48,7 @@ void http_wake(struct http_stream *stream);
 /* ---- the request ---- */
 
 const char *http_request_method(const struct http_stream *stream);
-/* Without the query; not percent-decoded. */
+/* Returns the path without the query. It is not percent-decoded. */
 const char *http_request_path(const struct http_stream *stream);
 /* Whether the query has NAME=VALUE. With a NULL value, whether it has NAME at all. */
 bool http_query_has(const struct http_stream *stream, const char *name, const char *value);
@@ -60,8 +60,8 @@ bool http_is_version_2(const struct http_stream *stream);
 void http_set_paused(struct http_stream *stream, bool paused);
 /* Lets the client send this many bytes without waiting for the server. */
 void http_expect(struct http_stream *stream, size_t size);
-/* While set, the client has HTTP_REQUEST_TIMEOUT_MS, plus time for what it sends. Initially set;
- * cleared by the end of the body. */
+/* While `awaited` is set, the client must send the body within HTTP_REQUEST_TIMEOUT_MS, plus time
+ * for each byte that it sends. It is set at first, and cleared by the end of the body. */
 void http_await_body(struct http_stream *stream, bool awaited);
 
 /* ---- memory ---- */
@@ -86,7 +86,7 @@ void http_respond_with(struct http_stream *stream, unsigned status, const struct
                        struct bytes body);
 /* Responds with 405. `allowed` lists the methods. */
 void http_refuse_method(struct http_stream *stream, const char *allowed);
-/* Such as "Not Found". */
+/* Returns the reason phrase of a status, such as "Not Found". */
 const char *http_status_text(unsigned status);
 
 /* Starts a response of unknown length. */
@@ -97,7 +97,7 @@ uint8_t *http_append(struct http_stream *stream, size_t size);
 bool http_has_capacity(struct http_stream *stream);
 /* Bytes that must be sent before further output of this stream. */
 size_t http_unsent(const struct http_stream *stream);
-/* `trailers` may be NULL. Only HTTP/2 sends them. */
+/* Ends the response. `trailers` may be NULL, and only HTTP/2 sends them. */
 void http_end(struct http_stream *stream, const struct http_field *trailers);
 /* Ends the response so that the client sees that it is incomplete. */
 void http_abort(struct http_stream *stream);
@@ -108,7 +108,8 @@ struct http_client *http_stream_client(const struct http_stream *stream);
 struct connection *http_client_connection(struct http_client *client);
 /* Whether the connection is a candidate (net/port.h). */
 bool http_needs_slot(const struct http_stream *stream);
-/* For a candidate, before http_stream_attach(). Returns false if that has refused the request. */
+/* Claims a slot for a connection that is a candidate. Call it before http_stream_attach(). Returns
+ * false if it has refused the request. */
 bool http_claim_slot(struct http_stream *stream, const struct port_claimant *claimant);
 /* Whether the client reads its complete responses. Open-ended ones do not count. */
 bool http_client_has_capacity(struct http_client *client);

@@ -9,22 +9,25 @@ struct link_out;
 struct link_check {
     struct liveness liveness; /* while the link is up */
     struct dial *probe;
-    /* A proxy may need minutes to find that a machine is gone, and reject a connection. This probe
-     * waits for that, while the short ones notice soon if the machine returns. */
+    /* A probe that waits for a proxy, which may need minutes to find that a machine is gone and
+     * reject the connection. Meanwhile the short probes notice soon if the machine returns. */
     struct dial *long_probe;
 };
 
-/* For a dial that only asks who is at the link's address. The caller adds the callbacks. */
+/* Returns the options for a dial that only asks who is at the link's address. The caller adds the
+ * callbacks. */
 struct dial_options link_check_probe_options(struct link_out *link);
 
-/* After a welcome or a receipt. */
+/* Restarts the check of a link that has proved alive. Call it after a welcome or a receipt. */
 void link_check_restart(struct link_out *link);
-/* For a link that is up, several times a second. Returns false if it is dead. */
+/* Sends the ping or probe that is due, and returns false if the link is dead. Call it several times
+ * a second while the link is up. */
 bool link_check_advance(struct link_out *link);
 /* Whether nothing was sent since a little before the last receipt. */
 bool link_check_is_idle(const struct link_out *link);
-/* The link is no longer up. */
+/* Stops checking a link that is no longer up. */
 void link_check_stop(struct link_out *link);
-/* A dial has failed. Finds out whether a silent link from the member is dead. */
+/* Checks whether a silent incoming link from the member is dead. Call it after a dial has
+ * failed. */
 void link_check_incoming(struct link_out *link);
 void link_check_deinit(struct link_out *link);

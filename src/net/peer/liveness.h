@@ -26,7 +26,7 @@ enum liveness_state {
     LIVENESS_CONFIRMED,
     LIVENESS_PINGED,
     LIVENESS_PROBING,
-    LIVENESS_OVERTAKEN, /* by the probe */
+    LIVENESS_OVERTAKEN, /* the probe has had a reaction, but the receipt is still missing */
 };
 
 struct liveness {
@@ -36,11 +36,11 @@ struct liveness {
 
 enum liveness_step { LIVENESS_WAIT, LIVENESS_SEND_PING, LIVENESS_START_PROBE, LIVENESS_GIVE_UP };
 
-/* A receipt has come, or a welcome that promises them. The caller cancels the probe. */
+/* Records a receipt, or a welcome that promises receipts. The caller cancels the probe. */
 void liveness_confirm(struct liveness *liveness, uint64_t now);
-/* The probe was answered, or its connection was refused or closed. */
+/* Records that the probe was answered, or that its connection was refused or closed. */
 void liveness_note_reaction(struct liveness *liveness, uint64_t now);
-/* The probe has ended, with a reaction or without. */
+/* Records that the probe has ended, with or without a reaction. */
 void liveness_end_probe(struct liveness *liveness, uint64_t now);
 /* What the caller must do now. Call it several times a second. */
 enum liveness_step liveness_next(struct liveness *liveness, uint64_t now);

@@ -34,7 +34,7 @@ struct node {
         size_t chunk_bytes, state_file_bytes;
     } limits;
 
-    struct record_write *records; /* those that are not on the disk yet */
+    struct record_write *records; /* the records that are not on the disk yet */
     struct peers *peers;
     struct forming *forming;
     struct storage *storage;
@@ -57,7 +57,7 @@ static inline uint64_t node_now(const struct node *node) {
     return node->host->now(node->host);
 }
 
-/* For a member, an incarnation or a cluster. Never 0. */
+/* Returns a random id for a member, an incarnation or a cluster. Never 0. */
 uint64_t node_random_id(struct host *host);
 /* Whether the other voters could be a majority without this member, as a repair requires. */
 bool node_can_spare(const struct node *node, uint64_t member_id);

@@ -11,7 +11,8 @@
 
 struct node;
 
-/* A constant for each record. Its address identifies the record. */
+/* Describes one of the small files. Define each as a constant, because its address identifies the
+ * record. */
 struct node_record {
     const char *file;
     enum lane lane;
@@ -20,11 +21,11 @@ struct node_record {
     /* Runs on the loop after each attempt. May be NULL. */
     void (*done)(struct node *node, bool is_written);
     bool is_optional; /* no error ends the process */
-    bool is_awaited;  /* the caller cannot go on without it, and makes the next attempt itself */
+    bool is_awaited;  /* the caller needs the write to continue, and retries it itself */
 };
 
-/* Both copy the content, and queue a write at once. A caller whose record can change while the disk
- * hangs must limit that queue with records_is_writing(). */
+/* Queue a write of the record at once, with a copy of the content. A caller whose record can change
+ * while the disk hangs must limit that queue with records_is_writing(). */
 void records_write(struct node *node, const struct node_record *record, const void *content,
                    size_t size);
 void records_write_text(struct node *node, const struct node_record *record, const char *text);

@@ -4,12 +4,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Zero: nothing waits for space. */
+/* A zeroed timer means that nothing waits for space. */
 struct retry {
     uint64_t at; /* host time; UINT64_MAX: an attempt is in flight */
 };
 
-/* Schedules the next attempt. Returns true after the first failure. */
+/* Schedules the next attempt. Returns true if this was the first failure. */
 static inline bool retry_later(struct retry *retry, uint64_t at) {
     bool first = retry->at == 0;
 
@@ -17,7 +17,7 @@ static inline bool retry_later(struct retry *retry, uint64_t at) {
     return first;
 }
 
-/* The work has succeeded. Returns whether it had failed before. */
+/* Stops the timer after the work has succeeded. Returns whether the work had failed before. */
 static inline bool retry_end(struct retry *retry) {
     bool waited = retry->at != 0;
 

@@ -15,17 +15,19 @@ struct agreement {
     size_t self; /* this node's place in the list */
     /* With an initial state: the index that this node proposes for the first entry. Else 0. */
     uint64_t first_index;
-    /* By place: the latest answer, if agreement_takes() it; otherwise NULL. Includes this node. */
+    /* Each listed node's latest identity, including this node's, in the order of the list. NULL
+     * unless agreement_takes() it. */
     const struct identity *nodes[INITIAL_MEMBERS_MAX];
 };
 
-/* Whether the numbers fit each other, and a proposal is a valid first configuration for the list.
- */
+/* Whether the formation's ballots are consistent, and its proposal is a valid first configuration
+ * for the list. */
 bool agreement_is_valid(const struct initial_cluster *list, const struct formation *formation);
-/* Whether this is the node that the list expects at that place, with a valid state. */
+/* Whether `node` is the one that the list expects at `place`, and has a valid state. */
 bool agreement_takes(const struct initial_cluster *list, size_t place, const struct identity *node);
 
-/* The number of nodes that have answered, are empty and have the same list, before this place. */
+/* Counts the nodes before `place` in the list that have answered, are empty and have the same
+ * list. */
 size_t agreement_count(const struct agreement *agreement, size_t place);
 bool agreement_has_majority(const struct agreement *agreement);
 /* A node whose InitialCluster= differs, or NULL. */
@@ -36,9 +38,10 @@ const struct identity *agreement_find_predecessor(const struct agreement *agreem
 const struct identity *agreement_find_conflict(const struct agreement *agreement,
                                                const char **ret_reason);
 
-/* The following change `next`, a copy of this node's state. It must be durable before it is shown
- * to others, and before the next call. */
-/* Takes note of a cluster that exists or was chosen. After that, the others must not be called. */
+/* The functions below change `next`, a copy of this node's state. It must be durable before it is
+ * shown to others, and before the next call. */
+/* Records in next->existing_id a cluster that exists or was chosen. Once that is set, do not call
+ * agreement_vote() or agreement_start_ballot(). */
 void agreement_learn(const struct agreement *agreement, struct formation *next);
 /* Promises and accepts, and proposes once a majority has promised this node's ballot. `new_id` is
  * used if no earlier proposal must be repeated. There must be no conflict. */

@@ -5,7 +5,8 @@
 
 #define FORMATION_FILE "founding"
 
-/* Returns -ENOENT if there is none, -EBADMSG if it is damaged, or another negative errno. */
+/* Returns -ENOENT if the file does not exist, -EBADMSG if it is damaged, or another negative
+ * errno. */
 int formation_file_read(const char *directory, struct formation *ret);
-/* Durably. Returns a negative errno. */
+/* Writes the file durably. Returns 0 or a negative errno. */
 int formation_file_write(const char *directory, const struct formation *formation);

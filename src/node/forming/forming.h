@@ -27,7 +27,7 @@ struct listed_node {
     uint64_t ask_at; /* host time; UINT64_MAX: a question is in flight, or it is this node */
     bool was_asked;  /* a question has ended, with or without an answer */
     struct identity identity;
-    struct failure failure; /* why it does not count; ERROR_OK: it does */
+    struct failure failure; /* why the node does not count toward a majority; ERROR_OK: it does */
 };
 
 /* An empty node with InitialCluster=. Times are host times. */
@@ -37,7 +37,7 @@ struct initial_node {
     struct agreement agreement;
     struct listed_node listed[INITIAL_MEMBERS_MAX];
     uint64_t majority_since; /* 0: no cluster can be formed now */
-    uint64_t changed_at;     /* of this node's state */
+    uint64_t changed_at;     /* when this node's formation state last changed */
     uint64_t advance_at, not_before;
     char reported[768]; /* the text that was logged last */
 
@@ -47,12 +47,12 @@ struct initial_node {
 /* The initial state that the node had at its start. */
 struct restored_data {
     bool present;
-    bool alone; /* it lists one member, which is this node under any name and address */
+    bool alone; /* the state lists one member, which is this node under any name and address */
     bool must_reopen;
-    char name[MEMBER_NAME_MAX + 1]; /* under which it lists this node's address */
+    char name[MEMBER_NAME_MAX + 1]; /* the name that the state lists for this node's address */
     struct initial_state initial;
 
-    /* Its removal */
+    /* The removal of the initial state: */
     const char *directory; /* NULL: not begun */
     struct job job;
     int result;
@@ -71,25 +71,30 @@ int creation_at_start(struct node *node, bool bootstrap, struct log_recovery *re
                       struct failure *failure);
 /* Implements service_node.create_cluster(). */
 int creation_request(void *data, struct failure *failure);
-/* Whether this node has the chosen proposal, and its member id is in there. */
+/* Whether this node has the chosen proposal, and is a member in its configuration. */
 bool creation_is_initial_member(const struct node *node);
-/* Begins to write that proposal. If the disk is full, the node stays empty. */
+/* Starts to write the chosen proposal as the first entry. If the disk is full, the node stays
+ * empty. */
 void creation_write_chosen(struct node *node);
-/* The chosen configuration, or else this node alone. The caller frees the entry's data. */
+/* Returns the first entry, with the chosen configuration or else with this node alone. The caller
+ * frees the entry's data. */
 struct log_entry creation_first_entry(const struct node *node, uint64_t cluster_id);
 /* Logs that the node's cluster was created with `content`. */
 void creation_announce(const struct node *node, const char *content);
 
 /* restored.c, in the order of a start. Without an initial state, these do nothing. */
-/* Before the directory is opened. Overrides the options that say how the node finds a cluster. */
+/* Loads the initial state, before the directory is opened. Overrides the options that say how the
+ * node finds a cluster. */
 int restored_load(struct node *node, struct node_options *options, struct failure *failure);
 int restored_adapt_list(const struct node *node, const struct node_options *options,
                         struct initial_cluster *list, struct failure *failure);
-/* Before the state is opened, after that, and after the log is opened. */
+/* Make the initial state the start of the new cluster. Call restored_activate() before opening the
+ * state, restored_begin_state() after opening it, and restored_begin_log() after opening the
+ * log. */
 int restored_activate(struct node *node, struct failure *failure);
 int restored_begin_state(struct node *node, struct failure *failure);
 int restored_begin_log(struct node *node, struct log_recovery *recovery, struct failure *failure);
-/* These remove the initial state once the node has the cluster's. */
+/* Remove the initial state once the node has received the cluster's state. */
 void restored_tick(struct node *node);
 uint64_t restored_deadline(const struct node *node);
 

@@ -20,10 +20,10 @@ void node_announced(struct node *node, const struct identity *from, struct annou
 /* Checks the welcome of a node that was dialled as member `expected`, like node_admit(). */
 int node_check_welcome(struct node *node, const struct identity *from, uint64_t expected,
                        struct failure *failure);
-/* Takes note of another node's standing. The links call it for a node that refuses this one; the
- * other functions here include it. */
+/* Records another node's standing. The links call it for a node that refuses this one; the other
+ * functions of this header call it themselves. */
 void node_meet(struct node *node, const struct identity *other);
-/* A link to a member was refused, or has failed in another way. */
+/* Reports that a link to a member was refused, or has failed in another way. */
 void node_link_failed(struct node *node, const struct peer *peer, const struct failure *failure);
 /* Adds the journal fields for a link: the term, and the member's id and name (empty if unknown). */
 void node_describe_peer(const struct node *node, uint64_t member_id, struct journal_event *event);

@@ -21,16 +21,16 @@ enum {
 struct known_member {
     uint64_t id;
     uint64_t incarnation;
-    uint64_t nonce; /* the random number of that incarnation; 0: unknown */
+    uint64_t nonce; /* the random number of the incarnation; 0: unknown */
     uint64_t cluster_id;
     struct cluster_ids replaces;
     uint32_t protocol;        /* the newest that it supports */
     uint64_t used;            /* when the hello arrived */
     uint64_t last_forward_id; /* of the requests that this incarnation has forwarded; 0: none */
-    bool has_new_link;        /* to this node, on which no message has arrived yet */
+    bool has_new_link;        /* no message has arrived yet on its newest link to this node */
     bool forwards_forgotten;  /* last_forward_id may have been evicted from the full table */
     char peer_address[ADDRESS_MAX + 1];
-    bool ended;                    /* that incarnation is gone, even if its links are up */
+    bool ended;                    /* the incarnation is gone, even if its links are up */
     uint64_t copies[COPIES_KNOWN]; /* nonces of incarnations on copies; 0: none */
     unsigned copy_count;
 };
@@ -47,23 +47,25 @@ struct incarnations {
     char *text; /* the content of the file, as last read or written */
 };
 
-/* For so long, a leader relies on the barrier that a node's question has caused, and the node asks
- * that leader again. */
+/* How long a leader relies on the barrier that a node's announcement has caused, and how long the
+ * node keeps asking the same leader. */
 enum { ANNOUNCE_REPEAT_MS = 5000 };
 
 struct announcement {
     char join[JOIN_ADDRESSES_MAX][ADDRESS_MAX + 1]; /* Join= */
     unsigned join_count;
-    bool misplaced;           /* the newest configuration has other addresses for this node */
-    uint64_t begun, patience; /* start time; ms without a leader before the first announcement */
-    bool under_way, followed; /* followed: the last reply was a redirection, which is followed */
-    bool was_heard;           /* by a leader */
+    bool misplaced;    /* the newest configuration has other addresses for this node */
+    uint64_t begun;    /* when this node started */
+    uint64_t patience; /* ms without a leader before the first announcement */
+    bool under_way;    /* an announcement is in flight */
+    bool followed;     /* the announcement follows a redirection from the last reply */
+    bool was_heard;    /* a leader has replied */
     uint64_t next_at;
     unsigned unreached;                   /* consecutive attempts without a reply */
     unsigned turn;                        /* selects the next address */
-    char leader_address[ADDRESS_MAX + 1]; /* if not empty, the next address instead */
-    char asked[ADDRESS_MAX + 1];          /* most recently */
-    uint64_t repeat_until;                /* 0, or until when that address is asked again */
+    char leader_address[ADDRESS_MAX + 1]; /* if not empty, the address to ask next */
+    char asked[ADDRESS_MAX + 1];          /* the address that was asked last */
+    uint64_t repeat_until;                /* until when `asked` is asked again; 0: it is not */
     char said[512];                       /* the text that was logged last */
 };
 
@@ -73,11 +75,11 @@ struct failed_move {
     char peer_address[ADDRESS_MAX + 1];
     struct failure failure; /* of the last attempt */
     struct attempts attempts;
-    uint64_t silent_until; /* further failures are not logged */
+    uint64_t silent_until; /* further failures are not logged before this time */
 };
 
 struct announce_replies {
-    struct change move; /* of another member, or of this one */
+    struct change move; /* the address change of another member, or of this one */
     bool moving;
     struct failed_move failed[MEMBERS_MAX];
 
@@ -125,7 +127,7 @@ struct survey {
 };
 
 struct rollback {
-    bool is_refused; /* as outdated, and no leader has accepted this node since */
+    bool is_refused; /* this node was refused as outdated, and no leader has accepted it since */
     struct outdated_member others[MEMBERS_MAX];
     struct survey survey;
     struct complaints complaints;
@@ -137,23 +139,25 @@ struct witness {
     char name[MEMBER_NAME_MAX + 1], address[ADDRESS_MAX + 1];
     bool is_voter;
     bool is_damaged;
-    uint64_t met_at, heard_at; /* the first time and the last */
-    uint64_t reported_at;      /* its standing, which a link that stays up does not renew */
+    uint64_t met_at;      /* when this node first heard from it */
+    uint64_t heard_at;    /* when this node last heard from it */
+    uint64_t reported_at; /* when `standing` arrived; a link that stays up does not renew it */
     struct standing standing;
 };
 
 struct witnesses {
     size_t count;
     uint64_t review_at;
-    uint64_t awaited, awaited_since; /* the voter whose log a candidate must have; 0: none */
-    struct log_position required;    /* the end of that log */
+    uint64_t awaited;             /* the voter whose log a candidate must have; 0: none */
+    uint64_t awaited_since;       /* when the wait for `awaited` began */
+    struct log_position required; /* the end of the awaited voter's log */
     uint64_t required_since;
-    char blocker[MEMBER_NAME_MAX + 1]; /* its name, once a majority has waited for long */
+    char blocker[MEMBER_NAME_MAX + 1]; /* the awaited voter's name, after a long wait */
     struct complaints complaints, leftovers;
     struct witness all[MEMBERS_MAX];
 };
 
-/* Where to dial a member while the configuration has that address for it. */
+/* Where to dial a member instead, as long as the configuration lists it at `configured`. */
 struct redirection {
     uint64_t id;
     char configured[ADDRESS_MAX + 1];
@@ -162,17 +166,18 @@ struct redirection {
 
 struct relocation {
     char hints[JOIN_ADDRESSES_MAX][ADDRESS_MAX + 1]; /* where members may be */
-    bool has_newcomer[JOIN_ADDRESSES_MAX];           /* by hint: one that this node does not list */
+    /* By hint: an unlisted node of this cluster answers there. */
+    bool has_newcomer[JOIN_ADDRESSES_MAX];
     size_t hint_count, turn;
     uint64_t patience;        /* ms without a leader before the search */
     uint64_t ask_at;          /* UINT64_MAX: a question is in flight */
-    struct redirection found; /* what that question is about */
+    struct redirection found; /* the redirection that the question in flight is about */
     uint64_t found_nonce;     /* of the incarnation that was found */
 
     struct redirection redirections[MEMBERS_MAX];
     size_t count;
-    uint64_t review_at; /* when to ask at their configured addresses again */
-    bool changed;       /* since the file was written */
+    uint64_t review_at; /* when to try the redirected members' configured addresses again */
+    bool changed;       /* `redirections` has changed since the file was written */
 };
 
 struct second_cluster {
@@ -182,7 +187,7 @@ struct second_cluster {
     /* While this node is empty: the cluster that last called it as a member, and when. */
     uint64_t caller_id, called_at;
     bool is_missed;        /* a caller expects data that was not set aside on purpose */
-    bool has_named_former; /* the journal has a notice about any other caller */
+    bool has_named_former; /* a caller that expects set-aside data has been logged */
 };
 
 struct other_cluster {
@@ -202,12 +207,14 @@ struct repaired_member {
     uint64_t id;
     char text[2 * REPAIR_TEXT_SIZE + 1]; /* the cause and the obstacle */
     uint64_t asked_at;
-    bool is_member; /* the node that asked has proved it */
+    bool is_member; /* the requester has proved that it is this member */
 };
 
 struct repair_replies {
     struct repaired_member members[MEMBERS_MAX];
-    char turn[MEMBER_NAME_MAX + 1]; /* the only member that may begin, until it reports so itself */
+    /* The only member that may begin a repair, until it reports that it has begun or turn_until has
+     * passed. */
+    char turn[MEMBER_NAME_MAX + 1];
     uint64_t turn_until;
 
     /* The entry that must commit before a stand-in may set files aside. */
@@ -223,15 +230,15 @@ struct repair_replies {
 struct callers {
     char addresses[MEMBERS_MAX][ADDRESS_MAX + 1];
     size_t count;
-    uint64_t older_at; /* of the last call of an earlier release, which is not listed; 0: none */
+    uint64_t older_at; /* when an earlier release last called; it is not in `addresses`; 0: never */
 };
 
 struct peers {
     struct node *node;
     enum join_policy allow_join;
     bool adapts_name; /* as in struct node_options */
-    /* Since it last had a leader, a cluster has expected another node here, or has refused or
-     * removed this one. */
+    /* Since this node last had a leader, a cluster has expected another node at its address, or has
+     * refused or removed it. */
     bool turned_away;
     bool cluster_unwritten; /* the cluster id waits for disk space; belongs to the log lane */
     uint64_t version;       /* the member_peers_version() last passed to the host */
@@ -273,7 +280,8 @@ uint32_t known_member_protocol(void *data, uint64_t member_id);
 /* The newest protocol that all members support; 0 if that of any member is unknown. */
 uint32_t known_common_protocol(void *data);
 uint32_t known_present_protocol(void *data);
-/* Records a hello. If the table is full, it replaces the oldest of a node that is no member. */
+/* Records a hello. If the table is full, replaces the oldest entry of a node that is not a
+ * member. */
 void known_remember(struct node *node, const struct identity *from);
 
 /* incarnations.c */
@@ -284,14 +292,14 @@ bool incarnations_name_others(const char *directory, bool otherwise);
 const struct past_incarnation *incarnations_past(const struct node *node, uint64_t id);
 /* Updates the file after a hello or a change of membership. */
 void incarnations_save(struct node *node);
-/* On the background lane. */
+/* Whether the file of incarnations has disappeared. On the background lane. */
 bool incarnations_file_is_missing(const struct node *node);
 void incarnations_save_again(struct node *node);
 void incarnations_deinit(struct node *node);
 
 /* announce.c */
 void announce_init(struct node *node, const char *join, uint64_t election_timeout);
-/* As if Join= had this address. */
+/* Adds an address to ask, as if it were in Join=. */
 void announce_add_join(struct node *node, const char *address);
 /* `peers` is the newest configuration. */
 void announce_update_peers(struct node *node, const struct configuration *peers);
@@ -311,8 +319,8 @@ void announce_replies_move(struct node *node, const struct identity *mover);
 #define REPAIR_NEEDS_UPGRADE                                                                      \
     "Waiting until all members run raftkv 0.4.0 or later. To go on now, remove this member, and " \
     "add it again with an empty data directory."
-/* For every announcement. Returns true if it was a request for a repair, and *ret is the reply;
- * with ERROR_NOT_LEADER, the caller names the leader. */
+/* Call it for every announcement. If that was a request for a repair, returns true with the reply
+ * in *ret. To a reply of ERROR_NOT_LEADER, the caller adds the leader. */
 bool repair_replies_answer(struct node *node, const struct identity *from,
                            struct announce_reply *ret);
 /* Whether a node that the leader refuses has an older data directory of the member at its address.
@@ -324,16 +332,16 @@ const struct server *repair_replies_find_older(struct node *node);
 const char *repair_replies_damage_of(void *data, uint64_t member_id);
 
 /* relocation.c */
-/* `hints` has addresses with spaces between, and may be NULL. */
+/* `hints` is a space-separated list of addresses, or NULL. */
 void relocation_init(struct node *node, const char *hints, uint64_t election_timeout);
 void relocation_add_hint(struct node *node, const char *address);
-/* After all hints were added. */
+/* Loads the saved redirections. Call it after all hints have been added. */
 void relocation_load(struct node *node);
 /* Where to dial this member. Empty: nowhere. */
 const char *relocation_address(const struct node *node, const struct server *server);
 /* `peers` is the newest configuration. */
 void relocation_update(struct node *node, const struct configuration *peers);
-/* A link with this node was admitted. */
+/* Updates a member's redirection after a link with it was admitted. */
 void relocation_note_hello(struct node *node, const struct identity *from);
 void relocation_tick(struct node *node);
 void relocation_flush(struct node *node);
@@ -345,9 +353,10 @@ void removal_begin(struct node *node);
 void removal_note(struct node *node);
 
 /* copies.c */
-/* Call it before anything is sent to other nodes. */
+/* Restricts the member if its directory may be a copy. Call it before anything is sent to other
+ * nodes. */
 void copies_begin(struct node *node);
-/* The configuration may have changed. */
+/* Updates RESTRICTION_MOVED. Call it when the configuration may have changed. */
 void copies_update(struct node *node);
 void copies_tick(struct node *node);
 uint64_t copies_deadline(const struct node *node);
@@ -358,50 +367,53 @@ int copies_check(struct node *node, const struct identity *from, struct failure 
 void copies_found(struct node *node, const char *why);
 
 /* rollback.c */
-/* Whether this node contradicts a leader, is superseded, or is refused as outdated. It must serve
- * nothing. */
+/* Whether this node contradicts a leader, is superseded, or is refused as outdated. If so, it must
+ * serve nothing. */
 bool rollback_is_suspected(const struct node *node);
-/* Whether a leader, or a member with a later member list, has contradicted its log. */
+/* Whether a leader, or a member with a later member list, has contradicted this node's log. */
 bool rollback_has_other_history(const struct node *node);
 /* Updates the standing in this node's identity. */
 void rollback_update(struct node *node);
-/* The leader has replied that this data directory is out of date. */
+/* Restricts this member after the leader has replied that its data directory is out of date. */
 void rollback_note_outdated(struct node *node, const struct announce_reply *reply);
 bool rollback_is_outdated(const struct node *node);
 void rollback_note_admitted(struct node *node, const struct identity *from);
 /* Whether to admit an outdated incarnation nevertheless. Otherwise records the refusal. */
 bool rollback_allows(struct node *node, const struct identity *from);
-/* Whether this node leads, and the other one reports that its log contradicts this one's. */
+/* Whether this node leads, and `from` reports that its log contradicts the leader's. */
 bool rollback_contradicts(const struct node *node, const struct identity *from);
-/* Whether this node refuses that incarnation as outdated. */
+/* Whether this node refuses the incarnation `from` as outdated. */
 bool rollback_refuses(const struct node *node, const struct identity *from);
-/* Whether a majority may have been rolled back with that node, or without it. The leader must then
- * confirm its leadership before it tells the node to give up its data. */
+/* Whether the leader must confirm its leadership before it tells `from` to give up its data. That
+ * is so if `from` contradicts the leader or is refused as outdated, because a majority may have
+ * been rolled back. */
 bool rollback_needs_majority(const struct node *node, const struct identity *from);
 /* Whether a member that the leader refuses may have acknowledged writes that the cluster lacks. */
 bool rollback_has_lost_writes(struct node *node, const struct announce_reply *reply);
-/* Says how to bring back such writes from a data directory. The caller frees the text. */
+/* Returns advice on how to recover lost writes from a data directory. The caller frees the text. */
 char *rollback_advise_salvage(const struct node *node, const char *directory);
 void rollback_tick(struct node *node);
 uint64_t rollback_deadline(const struct node *node);
 
 /* witnesses.c */
 void witnesses_note(struct node *node, const struct identity *from);
-/* Draws the conclusions again, after this node's standing or that of a witness has changed. */
+/* Evaluates the witnesses again, after this node's standing or that of a witness has changed. */
 void witnesses_review(struct node *node);
-/* Advises on a wait for the log of this voter. The caller frees the text. */
+/* Returns advice for a cluster that waits for the log of this voter. The caller frees the text. */
 char *witnesses_describe_wait(const char *name);
 void witnesses_tick(struct node *node);
-/* For a superseded node: the address of a witness that is not, selected by `turn`; or "". */
+/* For a superseded node: returns the address of a witness that is not superseded, selected by
+ * `turn`, or "". */
 const char *witnesses_address(const struct node *node, unsigned turn);
 
 /* other_cluster.c */
 /* Raises the alarm for some seconds, or for the rest of the run if this node is superseded. */
 void other_cluster_raise(struct node *node, const char *name, const char *address,
                          const char *message);
-/* A node has dialled this one by its name or by its member id. */
+/* Raises the alarm if the node that has dialled this one counts it as a member of another
+ * cluster. */
 void other_cluster_note_call(struct node *node, const struct identity *from);
-/* Adds the reason to the refusal of a link, if that call has raised the alarm. */
+/* Adds the reason to the refusal of a link, if the call of `from` has raised the alarm. */
 void other_cluster_explain(const struct node *node, const struct identity *from,
                            struct failure *failure);
 void other_cluster_tick(struct node *node);
@@ -411,13 +423,14 @@ uint64_t other_cluster_deadline(const struct node *node);
 void last_backup_load(struct node *node);
 /* Implements service_node.note_backup(), and takes the times that members send. */
 void last_backup_note(void *data, uint64_t time);
-/* 0: none is known. */
+/* Returns the Unix time of the last backup, or 0 if none is known. */
 uint64_t last_backup_time(const struct node *node);
 void last_backup_tick(struct node *node);
 uint64_t last_backup_deadline(const struct node *node);
 
 /* second_cluster.c */
-/* This node has just created its cluster. */
+/* Starts the period in which the cluster that this node has just created may turn out to be a
+ * second one. */
 void second_cluster_suspect(struct node *node);
 /* The cluster whose members keep calling this empty node as one of theirs; 0: none. */
 uint64_t second_cluster_expected_by(const struct node *node);

@@ -15,7 +15,8 @@ enum {
     REPAIR_LOOK_MS = 100,
     REPAIR_RETRY_MS = 500,
     REPAIR_ANSWER_MS = 2000,
-    /* Without a grant, a member that could still run does so again: a majority may need it. */
+    /* How long a member that could still run waits for a grant. It then resumes, because a majority
+     * may need it. */
     REPAIR_STAND_IN_MS = 15 * 1000,
 };
 
@@ -36,7 +37,7 @@ enum repair_phase {
 enum repair_wait {
     REPAIR_AWAITS_NOTHING,
     REPAIR_AWAITS_ANSWER,    /* to its request */
-    REPAIR_AWAITS_ALARM_END, /* of data-differs */
+    REPAIR_AWAITS_ALARM_END, /* the end of the alarm data-differs */
     REPAIR_AWAITS_DISK,
     REPAIR_AWAITS_REOPENING, /* the phase is that of the node that will be opened */
 };
@@ -44,14 +45,14 @@ enum repair_wait {
 /* What the closed files of a member hold, as far as they can be read. */
 struct holdings {
     struct standing standing;
-    struct buffer committed; /* the encoded lineage of the entries that are known to be */
+    struct buffer committed; /* the encoded lineage of the entries known to be committed */
     uint64_t last_write;     /* no later entry is a client's; UINT64_MAX: the log is damaged */
-    bool has_read_error;     /* so more may be committed */
-    bool hides_commit;       /* with that error, no saved commit index is known */
-    bool is_unknown;         /* that error hides whether the cluster has all of their writes */
+    bool has_read_error;     /* a read has failed, so more may be committed */
+    bool hides_commit;       /* after a read error, no saved commit index is known */
+    bool is_unknown; /* a read error hides whether the cluster has all writes in the files */
 };
 
-/* The request for a repair is in the node's identity. */
+/* The state of a node's repair. The request itself is in the node's identity. */
 struct repair {
     struct node *node;
     char *path;   /* of the member's data directory */
@@ -61,25 +62,26 @@ struct repair {
     struct wanted_repair wanted;
     struct last_repair last;
     uint64_t look_at;
-    uint64_t stuck_since; /* in RECEIVING, with a leader that cannot send its state; 0: it is not */
+    /* When RECEIVING found that the leader cannot send its state; 0: it can. */
+    uint64_t stuck_since;
     Raftkv__V1__RepairReason reason; /* for the status; changes together with the alarms */
-    bool has_alarm;                  /* one of those of a repair */
-    bool has_made_room;              /* or has tried to, since the node was opened */
+    bool has_alarm;                  /* one of the alarms of a repair is raised */
+    bool has_made_room;              /* it has tried to free disk space since the node was opened */
     uint64_t cleared; /* the revision that has ended the alarm data-differs; 0: none yet */
 
     /* Of a stand-in: an empty node that runs while the member's directory is closed. */
     struct directory damaged; /* holds the lock */
     char *stand_in_path;      /* in the phase VOTING, it holds the empty state */
-    bool cannot_vote;         /* that phase was tried */
+    bool cannot_vote;         /* the phase VOTING has already been tried */
     struct holdings holdings; /* belongs to the job of a recheck while that runs */
 
     /* asking.c */
     uint64_t found_at;
     unsigned turn;                /* selects the next caller */
-    char leader[ADDRESS_MAX + 1]; /* if not empty, the next address instead */
-    bool redirected;              /* the last request went there */
+    char leader[ADDRESS_MAX + 1]; /* if not empty, the address to ask next */
+    bool redirected;              /* the last request went to `leader` */
     struct failure answer, logged;
-    uint64_t answered_at; /* by a leader */
+    uint64_t answered_at; /* when a leader last answered */
     unsigned leaderless;  /* answers in a row from members without a leader */
     enum damage granted;  /* what the leader's last answer allows the stand-in to set aside */
 
@@ -105,12 +107,12 @@ struct repair {
         int (*run)(struct repair *repair);
         enum repair_phase during, then;
         bool reopens;
-        struct last_repair last; /* as it is after the write */
+        struct last_repair last; /* the record as it will be after the write */
 
         struct job job;
-        enum repair_phase before; /* to which a full disk leads back */
+        enum repair_phase before; /* the phase to return to if the disk is full */
         int result;
-        bool lacks_space; /* as the write began */
+        bool lacks_space; /* the alarm no-space was raised when the write began */
         bool has_freed;   /* it has deleted damaged files */
     } write;
 };
@@ -128,34 +130,35 @@ bool repair_suspects_hardware(const struct repair *repair);
 
 /* Whether the damaged files are still in place. */
 bool repair_is_pending(const struct repair *repair);
-/* Whether they have been set aside, and the member is catching up. */
+/* Whether the damaged files have been set aside, and the member is catching up. */
 bool repair_is_receiving(const struct repair *repair);
 
 /* start.c, in the order of a start */
-/* These two prepare a stand-in or the phase VOTING, or return NULL: before the directory is opened,
- * and after that has failed. */
+/* Prepare a stand-in or the phase VOTING, or return NULL if no repair is due. Call
+ * repair_if_wanted() before opening the directory, and repair_if_damaged() after that has
+ * failed. */
 struct repair *repair_if_wanted(const struct node_options *options);
 struct repair *repair_if_damaged(const struct node_options *options, const struct failure *failure);
 /* A stand-in for a member that could not be opened in the phase VOTING, or NULL. */
 struct repair *repair_instead_of_voting(const struct node_options *options,
                                         const struct wanted_repair *wanted);
-/* For an ordinary node. */
+/* Creates the repair state of an undamaged node. */
 struct repair *repair_new(const struct node_options *options);
-/* Gives it to the node, and overrides the options that do not apply during a repair. */
+/* Gives the repair to the node, and overrides the options that do not apply during a repair. */
 void repair_attach(struct node *node, struct repair *repair, struct node_options *options);
 /* The random number of this start, which is the member id of a new directory. */
 uint64_t repair_first_id(const struct node *node);
 /* The directory of the state that the node is to open. */
 const char *repair_state_path(const struct node *node);
-/* Once the state is open: whether it is empty because of a repair. */
+/* Whether the node's state is empty because of a repair. The state must be open. */
 bool repair_lacks_state(const struct node *node);
-/* Before raft starts. */
+/* Starts the work of the initial phase. Call it before raft starts. */
 void repair_start(struct node *node);
 void repair_free(struct repair *repair);
 
 /* former.c */
 void repair_list_former(struct repair *repair);
-/* Whether raftkvctl has set the data of that member aside, so that it is not lost. */
+/* Whether raftkvctl has set aside the data of the member with these ids, so that it is not lost. */
 bool repair_was_set_aside(const struct node *node, uint64_t cluster_id, uint64_t member_id);
 
 /* steps.c */
@@ -163,7 +166,7 @@ void repair_tick(struct node *node);
 uint64_t repair_deadline(const struct node *node);
 
 /* asking.c */
-/* Makes this the node's request. */
+/* Puts the repair request into the node's identity, and logs it. */
 void repair_request(struct node *node, const struct repair_request *request);
 /* Sends the request once. The leader's consent starts the next phase. */
 void repair_ask(struct node *node);
@@ -197,7 +200,7 @@ void lost_writes_tick(struct node *node);
 bool lost_writes_busy(const struct node *node);
 
 /* report.c */
-/* The repairs in a row, as of now. */
+/* Returns the current number of consecutive repairs. */
 uint32_t repair_count(const struct node *node);
 void repair_log(const struct node *node, int priority, const char *message_id, const char *format,
                 ...) __attribute__((format(printf, 4, 5)));

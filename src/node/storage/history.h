@@ -22,9 +22,9 @@ struct history_extent {
 /* The limits in force. */
 struct retention {
     uint64_t age, bytes;
-    struct kv_tail tail; /* does not expire by age */
-    uint64_t revisions;  /* before the last change; they do not either */
-    uint64_t old_bytes;  /* above this size, those two protect nothing; 0: no such limit */
+    struct kv_tail tail; /* the newest changes, which do not expire by age */
+    uint64_t revisions;  /* this many revisions before the last change do not expire by age */
+    uint64_t old_bytes;  /* above this size, `tail` and `revisions` protect nothing; 0: no limit */
 };
 
 /* Everything that decides a new floor, with the clocks already read. */
@@ -70,7 +70,7 @@ struct node_history {
     struct {
         struct job job;
         struct floor_limits limits;
-        uint64_t clock_step; /* a later one invalidates limits.expired_time */
+        uint64_t clock_step; /* a later clock step invalidates limits.expired_time */
         bool local;          /* trim without a command */
         bool summarizes;
         /* The results: */
@@ -84,11 +84,11 @@ struct node_history {
     struct proposal proposal;
 };
 
-/* On the state lane, for a state that was just opened or installed. */
+/* Reads the history's extent from a state that was just opened or installed. On the state lane. */
 int history_load(struct node *node);
-/* Follows it on the loop thread. */
+/* Takes over the result of history_load(), on the loop thread. */
 void history_start(struct node *node);
-/* On the state lane, after applying. */
+/* Returns the history's current extent. Call it on the state lane, after applying. */
 struct history_extent history_look(struct node *node);
 void history_applied(struct node *node, const struct service_batch *batch,
                      struct history_extent extent);

@@ -23,5 +23,5 @@ struct data_quota {
 
 void data_quota_configure(struct node *node, uint64_t bytes, bool spares_larger);
 void data_quota_applied(struct node *node, const struct service_batch *batch);
-/* At the end of each turn of the loop. */
+/* Updates the quota's level and alarms. Call it at the end of each turn of the loop. */
 void data_quota_update(struct node *node);

@@ -25,8 +25,8 @@ struct scrubbing {
 
 /* Raises the alarm for damage that earlier incarnations found. Needs the service. */
 void scrubbing_start(struct node *node, size_t step_bytes);
-/* A read of the state for a client or a follower has failed. If the cause is damage, the next step
- * raises the alarm. `data` is the node. */
+/* Reports that a read of the state for a client or a follower has failed. If the cause is damage,
+ * the next step raises the alarm. `data` is the node. */
 void scrubbing_note_failed_read(void *data, int error);
 void scrubbing_tick(struct node *node);
 uint64_t scrubbing_deadline(const struct node *node);

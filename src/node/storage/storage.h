@@ -28,7 +28,7 @@ struct space_look {
 enum shortage {
     SHORTAGE_NONE,
     SHORTAGE_LOW,   /* less than the reserve is free, and nothing has failed yet */
-    SHORTAGE_SPACE, /* this and the following: a write has failed, and waits */
+    SHORTAGE_SPACE, /* this and the following values: a write has failed, and waits */
     SHORTAGE_INODES,
     SHORTAGE_QUOTA,
     SHORTAGE_UNKNOWN,
@@ -37,19 +37,23 @@ enum shortage {
 struct space {
     bool under_way, failed;
     struct job job;
-    uint64_t look_at, seen_at; /* of the next and the last measurement */
-    uint64_t reserve;          /* with fewer free bytes, the data may not grow */
+    uint64_t look_at; /* when the next measurement is due */
+    uint64_t seen_at; /* when the last measurement was taken */
+    uint64_t reserve; /* with fewer free bytes, the data may not grow */
     struct space_look found;
     uint64_t free; /* bytes, less those that the state has yet to write */
     bool lacks_inodes;
     enum shortage shortage;
     bool alarm, snapshot_alarm;
-    uint64_t incoming_bytes;         /* the announced size of the last incoming state */
-    uint64_t snapshot_checked_until; /* an incoming state has filled the disk */
+    uint64_t incoming_bytes; /* the announced size of the last incoming state */
+    /* Host time; set after an incoming state has filled the disk. */
+    uint64_t snapshot_checked_until;
     struct {
-        uint64_t full, wanted; /* its target size, and what the next job grows it to */
-        uint64_t last;         /* its size at the last check */
-        bool used, asked;      /* its use has been logged; a write waits for space */
+        uint64_t full;   /* the ballast's target size */
+        uint64_t wanted; /* the size to which the next job grows the ballast */
+        uint64_t last;   /* its size at the last check */
+        bool used;       /* the use of the ballast has been logged */
+        bool asked;      /* a write waits for space */
         int result;
     } ballast;
 };
@@ -59,10 +63,11 @@ struct slow_disk {
     uint64_t limit;    /* a longer wait is a stall */
     uint64_t interval; /* between checks */
     uint64_t checked_at;
-    uint64_t ages[LANE_COUNT]; /* of the jobs that were running then */
+    uint64_t ages[LANE_COUNT]; /* of the jobs that were running at checked_at */
     bool slow;                 /* the alarm is raised */
     uint64_t stalled_at;       /* the last check that found a stall */
-    uint64_t worst, worst_at;  /* the longest recent stall */
+    uint64_t worst;            /* the longest recent stall */
+    uint64_t worst_at;         /* when `worst` was measured */
     uint64_t latest;           /* the stall at stalled_at */
     uint64_t probed_at;        /* 0: not since the last stall */
 };
@@ -70,19 +75,20 @@ struct slow_disk {
 struct merge {
     struct state_backlog backlog;               /* as of the last job that changed it */
     uint64_t first_applied_at, last_applied_at; /* of the active table */
-    uint64_t busy_until;                        /* tables fill up quickly */
-    uint64_t deadline;                          /* for the next merge_advance() */
-    struct retry retry;                         /* of a flush */
-    uint64_t scratch_retry_at;                  /* of a merge; 0: none lacks space */
-    enum merge_mode checked_mode;               /* of the last merge step */
+    uint64_t busy_until;          /* until this time, tables are assumed to fill up quickly */
+    uint64_t deadline;            /* for the next merge_advance() */
+    struct retry retry;           /* of a flush */
+    uint64_t scratch_retry_at;    /* of a merge; 0: none lacks space */
+    enum merge_mode checked_mode; /* of the last merge step */
     unsigned steps_since_flush;
     unsigned small_flushes; /* in a row */
     bool has_changes;       /* the active table has more than barriers and checkpoints */
     unsigned early_percent; /* the active table is flushed when it lacks this much of being full */
     uint64_t microseconds;  /* of all steps */
-    bool has_grown;         /* the heap, since it was last trimmed */
+    bool has_grown;         /* the heap has grown since it was last trimmed */
 
-    bool under_way, running; /* a step has started; it has been prepared */
+    bool under_way; /* a step has started */
+    bool running;   /* the step has been prepared */
     struct state_step_options options;
     uint64_t start_weight; /* of the active table when the step was prepared */
     uint64_t expected;     /* about how many bytes the step writes */
@@ -106,8 +112,8 @@ struct compaction {
     uint64_t begun;
     struct retry retry;
     int result;
-    uint64_t entries, bytes; /* applied since the last one began */
-    uint64_t covered_bytes;  /* applied between the last completed one and this one */
+    uint64_t entries, bytes; /* applied since the last compaction began */
+    uint64_t covered_bytes;  /* applied between the last completed compaction and this one */
     struct {
         uint64_t count, index, duration_ms, bytes;
     } stats;
@@ -142,8 +148,8 @@ struct measure {
 };
 
 struct saved_commit {
-    struct log_position taken; /* the last that was given to the log lane */
-    uint64_t due_at;           /* 0: there is no later one */
+    struct log_position taken; /* the last position that was given to the log lane */
+    uint64_t due_at;           /* when to save a later position; 0: there is none */
     bool in_flight;
 
     struct job job;
@@ -167,10 +173,12 @@ struct storage {
     /* A batch of entries is applied in parts, one for each job. */
     uint64_t apply_first;
     const struct log_entry *apply_entries;
-    size_t apply_count, apply_done, apply_part; /* in the batch; applied; in this part */
-    uint64_t apply_weight_max;                  /* of a part, see state_weight() */
-    struct state_backlog apply_backlog;         /* after this part */
-    struct history_extent apply_history;        /* after this part */
+    size_t apply_count;                  /* entries in the batch */
+    size_t apply_done;                   /* entries applied so far */
+    size_t apply_part;                   /* entries in this part */
+    uint64_t apply_weight_max;           /* of a part, see state_weight() */
+    struct state_backlog apply_backlog;  /* after this part */
+    struct history_extent apply_history; /* after this part */
     struct space_look apply_look;
     struct kv_changes apply_changes; /* of this part, for watches */
     bool apply_wants_changes, apply_awaited;
@@ -197,7 +205,7 @@ struct storage {
     struct wall_time wall_time;
 
     /* What storage needs to know of transfers. */
-    uint64_t staging_not_before; /* an incoming state did not fit on the disk */
+    uint64_t staging_not_before; /* set after an incoming state did not fit on the disk */
     bool (*is_staging)(const struct node *node);
     uint64_t (*log_needed_from)(const struct node *node);
 };
@@ -216,7 +224,8 @@ bool storage_waits(const struct node *node);
 void storage_note_flush(struct node *node, int result);
 /* Continues applying if the merge has caught up. */
 void storage_resume_apply(struct node *node);
-/* The log is being reset: drops the entries of a waiting write that are not in its buffer. */
+/* Drops the entries of a waiting write that are not in the log's buffer yet. Call it when the log
+ * is reset. */
 void storage_overtake(struct node *node);
 void storage_deinit(struct node *node);
 
@@ -227,11 +236,13 @@ void merge_note_applied(struct node *node, const struct state_backlog *backlog);
 void merge_advance(struct node *node);
 uint64_t merge_deadline(const struct node *node);
 bool merge_busy(const struct node *node);
-/* The bytes that the current step has written, and their estimated total. False: there is none. */
+/* Returns the bytes that the current step has written, and their estimated total. Returns false if
+ * no step is running. */
 bool merge_progress(const struct node *node, uint64_t *ret_done, uint64_t *ret_total);
 
 /* compaction.c */
-/* After a start or an install: the index of the log's mark, and how much was applied after it. */
+/* Sets the counters after a start or an install: the index of the log's mark, and how much was
+ * applied after it. */
 void compaction_begin(struct node *node, uint64_t mark_index, uint64_t entries, uint64_t bytes);
 /* Counts applied entries. Call compaction_start_if_due() once the member knows of them. */
 void compaction_count(struct node *node, const struct log_entry *entries, size_t count);
@@ -252,7 +263,8 @@ int lineage_file_read(const char *directory, uint64_t cluster_id, uint64_t membe
 void lineage_file_save(void *data, struct bytes lineage);
 
 /* saved_commit.c */
-/* For a write to the log, which must pass the result to log_store_set_committed(). */
+/* Returns the commit position to save with a write to the log. The write must pass it to
+ * log_store_set_committed(). */
 struct log_position saved_commit_take(struct node *node);
 void saved_commit_tick(struct node *node);
 void saved_commit_flush(struct node *node);
@@ -276,7 +288,7 @@ void space_update(struct node *node);
 const char *space_explain(const struct node *node);
 /* Whether the next write should measure the free space. */
 bool space_wants_look(const struct node *node);
-/* Measures on any lane. space_seen() takes the result on the loop thread. */
+/* Measures the free space, on any lane. space_seen() takes the result on the loop thread. */
 struct space_look space_look(const struct node *node);
 void space_seen(struct node *node, struct space_look look);
 /* The free bytes that puts may not use: ReserveBytes=, or more with large leases. */
@@ -286,7 +298,8 @@ uint64_t space_room(const struct node *node);
 void space_set_ballast(struct node *node, uint64_t size);
 /* Reduces a limit on the size of the log if the disk is nearly full. */
 uint64_t space_for_log(const struct node *node, uint64_t limit);
-/* The weight of a full table of the state: no more than there is space to merge. */
+/* Returns the weight at which a table of the state counts as full. It is lower if there is little
+ * space for merging. */
 uint64_t space_for_table(const struct node *node);
 void space_tick(struct node *node);
 uint64_t space_deadline(const struct node *node);
@@ -295,14 +308,14 @@ bool space_busy(const struct node *node);
 /* snapshot_space.c */
 /* Raises or clears the alarm that a second copy of the state would not fit. */
 void snapshot_space_check(struct node *node);
-/* An incoming state has filled the disk. */
+/* Reports that an incoming state has filled the disk. */
 void snapshot_space_exhausted(struct node *node);
 /* Whether to try receiving a state of about this size. Logs a refusal. */
 bool snapshot_space_admits(struct node *node, uint64_t index, uint64_t bytes);
 
 /* slow_disk.c */
 void slow_disk_init(struct node *node, uint64_t election_timeout, uint64_t heartbeat);
-/* In each turn of the loop, before the member is flushed. */
+/* Measures stalls of the disk. Call it in each turn of the loop, before the member is flushed. */
 void slow_disk_check(struct node *node);
 uint64_t slow_disk_deadline(const struct node *node);
 

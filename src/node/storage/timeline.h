@@ -10,8 +10,8 @@
 enum { TIMELINE_MARKS_MAX = 2048 };
 
 struct timeline_mark {
-    uint64_t revision; /* it and all before it were applied ... */
-    int64_t time;      /* ... by this host time, which may precede the start of the clock */
+    uint64_t revision; /* all revisions up to this one were applied by `time` */
+    int64_t time;      /* host time; may precede the start of the clock */
 };
 
 /* Oldest first. Zero-initialized is empty. */

@@ -11,17 +11,18 @@
 struct node;
 
 struct wall_time {
-    uint64_t inherited; /* the last revision from before this start, or of an installed state */
-    int64_t offset;     /* from host time to the recorded times, in ms; errs low */
-    int64_t started, start_offset; /* the host time of that start; from there to the wall clock */
-    bool disagrees;                /* the recorded time is far ahead of the wall clock */
+    uint64_t inherited;   /* the last revision from before this start, or of an installed state */
+    int64_t offset;       /* from host time to the recorded times, in ms; errs low */
+    int64_t started;      /* the host time of this start or install */
+    int64_t start_offset; /* the wall clock minus the host time, at `started` */
+    bool disagrees;       /* the recorded time is far ahead of the wall clock */
 };
 
-/* For a state with this index and time that was just opened or installed. */
+/* Starts from the applied index and the time of a state that was just opened or installed. */
 void wall_time_start(struct node *node, uint64_t applied, uint64_t time);
 /* member_effects.submitting: adds the time to the first command of each second. */
 void wall_time_stamp(void *data, struct proposal *proposal);
-/* The recorded time has changed at an applied revision. */
+/* Updates the offset after an applied revision has changed the recorded time. */
 void wall_time_applied(struct node *node, struct kv_moment moment);
 
 /* The host time by which an inherited change had been made; INT64_MAX for any other. */

@@ -26,15 +26,17 @@ struct part {
 };
 
 struct progress {
-    uint64_t bytes, total; /* acknowledged so far; estimated */
-    uint64_t begun, said;  /* said: when it was last logged */
+    uint64_t bytes; /* acknowledged so far */
+    uint64_t total; /* an estimate */
+    uint64_t begun;
+    uint64_t said; /* when the progress was last logged */
 };
 
 enum stream_phase {
     STREAM_UNUSED,
     STREAM_OPENING, /* the state lane opens the snapshot */
     STREAM_SENDING, /* chunks are made, sent and acknowledged */
-    STREAM_STAGED,  /* all have arrived; InstallSnapshot is repeated until it succeeds */
+    STREAM_STAGED,  /* all chunks have arrived; InstallSnapshot is repeated until it succeeds */
     STREAM_CLOSING, /* the state lane closes the snapshot */
 };
 
@@ -52,7 +54,9 @@ struct stream {
     bool job_under_way, abandoned;
     int result;
     struct part window[STREAM_WINDOW]; /* at sequence % STREAM_WINDOW */
-    uint64_t made, sent, arrived;      /* the highest sequence number of each kind */
+    uint64_t made;                     /* the sequence number of the last chunk made */
+    uint64_t sent;                     /* the sequence number of the last chunk sent */
+    uint64_t arrived;                  /* the sequence number of the last chunk acknowledged */
     bool all_made;
     size_t window_bytes;
     struct progress progress;
@@ -70,9 +74,10 @@ struct staging {
     char from_name[MEMBER_NAME_MAX + 1]; /* from the configuration in the stream */
     struct stage *stage;
     struct snapshot_header header;
-    uint64_t ballast; /* its size before staging began */
+    uint64_t ballast; /* the size of the ballast before staging began */
     struct part queue[STREAM_WINDOW];
-    uint64_t received, staged; /* the highest sequence number of each kind */
+    uint64_t received; /* the sequence number of the last chunk received */
+    uint64_t staged;   /* the sequence number of the last chunk written to the stage */
     bool all_received;
     struct job job;
     bool job_under_way, complete, abandoned;
@@ -93,17 +98,19 @@ struct backup {
     bool job_under_way, ended;
     int result;
     struct buffer header, chunk; /* the latest chunk */
-    uint64_t sequence;           /* of that chunk */
+    uint64_t sequence;           /* of the latest chunk */
     bool last;
-    bool known;               /* a client has received the token */
-    uint64_t begun, advanced; /* advanced: when the latest chunk was requested */
-    uint64_t taken, total;    /* bytes in chunks so far; estimated */
+    bool known; /* a client has received the token */
+    uint64_t begun;
+    uint64_t advanced; /* when the latest chunk was requested */
+    uint64_t taken;    /* bytes in the chunks so far */
+    uint64_t total;    /* the estimated size in bytes */
 };
 
 struct transfers {
     struct node *node;
     struct stream streams[STREAMS_MAX];
-    uint64_t streams_not_before; /* the history could not be read */
+    uint64_t streams_not_before; /* set after the history could not be read */
     struct staging staging;
     const char *state_path; /* of the open state, beside which another is staged */
     struct backup backups[BACKUP_PLACES];

@@ -8,7 +8,7 @@
 
 enum { EXPORT_SORTER_MEMORY = 16 * 1024 * 1024 };
 
-/* etcd's numbers have 8 bytes, big-endian. */
+/* Adds a number in etcd's format: 8 bytes, big-endian. */
 int bucket_add_number(struct bolt_writer *writer, const char *key, uint64_t number,
                       struct failure *failure);
 /* Adds an item whose value is an encoded message to a bucket that has yet to be sorted. */

@@ -6,7 +6,8 @@
 /* The directory for temporary files. Every release removes "aside-*" when it opens the state. */
 #define OLD_SCRATCH "aside-upgrade"
 
-/* The malloc'd path of the environment that `current` names. -EPROTO: it is not an old one. */
+/* Returns the malloc'd path of the environment that `current` names, or -EPROTO if that is not an
+ * old state. */
 int old_files_find(const char *directory, char **ret_environment);
 /* Like old_files_find(), but if `current` is damaged or missing, takes the only state if that is an
  * old one. */

@@ -15,7 +15,7 @@ struct old_state {
     bool salvaging;       /* do without `current` and `flushed` if they are damaged */
     DB_ENV *environment;
     DB *trees[OLD_TREES];
-    char message[200]; /* Berkeley DB's first */
+    char message[200]; /* Berkeley DB's first error message */
     struct failure *failure;
 
     /* Filled by old_records_read_summary(). */

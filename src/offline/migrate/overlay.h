@@ -11,7 +11,7 @@
 
 enum { OLD_PAGE_SIZE = 8192 };
 
-/* As the page journal numbers them. */
+/* The trees, numbered as in the page journal. */
 enum old_tree { OLD_KEYS, OLD_META, OLD_TREES };
 
 const char *old_tree_name(enum old_tree tree);

@@ -30,8 +30,8 @@ bool upgrade_can_salvage(const char *directory);
 /*
  * Copies the readable keys and shared records of an old state into a new one in `target`, an empty
  * directory elsewhere, and appends the gaps. Changes nothing in `directory`. *ret_keys: how many
- * keys there should be; UINT64_MAX if that record is lost, and with it the applied index, for which
- * the newest revision of a key then stands.
+ * keys there should be; UINT64_MAX if that record is lost. The applied index is then lost too, and
+ * the newest revision of a key replaces it.
  */
 int upgrade_salvage(const char *directory, const char *target, struct gaps *gaps,
                     uint64_t *ret_keys, struct failure *failure);

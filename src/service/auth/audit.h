@@ -8,14 +8,15 @@ struct audit_name {
     char text[USER_NAME_MAX + 1];
 };
 
-/* The user's name, or else "root", "account UID" or "nobody". */
+/* Returns the caller's name for the journal: the user's, or else "root", "account UID" or
+ * "nobody". */
 struct audit_name audit_name_of(const struct service *service, const struct asker *asker);
 
-/* Logs at most once a minute for the same user, address and request. */
+/* Logs a refused request, at most once a minute for the same user, address and request. */
 void audit_refusal(struct service *service, const struct asker *asker, const char *request,
                    enum error_code code);
 /* Logs that the call has changed this user or role. */
 void audit_access(const struct call *call, const char *subject);
-/* Logs that the call starts a change of this member, or has compacted the history to this
- * revision. */
+/* Logs an administrative request. `subject` is the member that it changes, or the revision to which
+ * it has compacted the history. */
 void audit_request(const struct call *call, const char *subject);

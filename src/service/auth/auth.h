@@ -21,18 +21,19 @@ extern const struct request_handler certificate_handlers[];
 extern const struct request_handler renewal_handlers[];
 
 /* execute_access.c */
-/* `what` is "user" or "role". */
+/* Validates the name of a user or role. `what` is "user" or "role", for the message. */
 int validate_access_name(const char *what, const char *name, struct failure *failure);
 
 /* without_roles.c */
-/* Whether the node has no roles, and yet does not take this caller for an administrator. */
+/* Whether the node has no roles, but still does not treat this caller as an administrator. */
 bool without_roles_distrusts(const struct service *service, const struct asker *asker);
-/* Returns ERROR_PERMISSION_DENIED if that rules the call out, or else 0. */
+/* Returns ERROR_PERMISSION_DENIED if the request is protected on a node without roles, and
+ * without_roles_distrusts() its caller. Otherwise returns 0. */
 int without_roles_check(const struct call *call, struct failure *failure);
 
 enum { RENEWALS_PER_SECOND = 20 };
 
-/* Who has asked for a renewal in the current second. */
+/* The users that have requested a certificate renewal in the current second. */
 struct renewals {
     uint64_t since; /* host time */
     size_t count;

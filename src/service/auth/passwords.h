@@ -19,7 +19,7 @@ struct password_queue {
     uint64_t round;        /* of the last job that was taken from the oldest end */
     struct job *running;   /* on the lane; NULL: none */
     bool took_newest;      /* the running job came from the newest end of the queue */
-    unsigned newest_first; /* how many more jobs to take from that end */
+    unsigned newest_first; /* how many more jobs to take from the newest end */
     struct verified_passwords verified;
 };
 
@@ -37,6 +37,7 @@ void password_hide(struct call *call, void (*next)(struct call *call));
 /* `revision` is the user's StoredUser.password_revision, or 0 if the password is wrong. */
 typedef void (*password_checked)(struct call *call, uint64_t revision,
                                  const struct ticket_secret *secret);
-/* `user` is NULL if the user does not exist. The check takes just as long then. */
+/* Checks a password against the user's hash. `user` is NULL if the user does not exist; the check
+ * then takes just as long. */
 void password_check(struct call *call, const char *password, const Raftkv__V1__StoredUser *user,
                     password_checked done);

@@ -24,8 +24,9 @@ enum {
     TICKET_MAX = USER_NAME_MAX + 1 + 2 * (TICKET_SECRET_SIZE + sizeof(uint64_t)),
 };
 
-/* This node refuses tickets that are older, and unbound ones once no member needs them. 0, the
- * default: tickets do not expire. If `is_renewed`, the age counts from a ticket's last use. */
+/* Makes this node refuse tickets older than `milliseconds`, and unbound ones once no member needs
+ * them. With 0, the default, tickets do not expire. If `is_renewed`, the age counts from a ticket's
+ * last use. */
 void ticket_set_lifetime(struct service *service, uint64_t milliseconds, bool is_renewed);
 
 /* Replaces the asker's user with the one in the ticket. An invalid ticket is refused later, when a
@@ -39,7 +40,7 @@ struct ticket_secret {
     uint8_t bytes[TICKET_SECRET_SIZE];
 };
 
-/* For PasswordHash.ticket_hash; the caller frees the data. */
+/* Returns the value for PasswordHash.ticket_hash. The caller frees the data. */
 ProtobufCBinaryData ticket_hash_new(const struct ticket_secret *secret);
 struct ticket_secret ticket_secret_of_old_password(const Raftkv__V1__PasswordHash *password);
 void ticket_issue(const struct service *service, const char *user,

@@ -9,7 +9,7 @@
 
 #include "service/core/feature.h"
 
-/* Gives `user` the certificates and revocations that are stored for its name. It borrows them. */
+/* Gives `user` the certificates and revocations stored for its name, without copying them. */
 void user_record_keep_certificates(const struct kv_access *access, Raftkv__V1__User *user);
 /* As write_propose_command(), for a command that may replace the record of this user. */
 void user_record_propose(struct call *call, const char *name, Raftkv__V1__Command *command);

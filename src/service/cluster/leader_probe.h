@@ -3,10 +3,11 @@
 
 #include "service/service.h"
 
-/* Whether the leader is of a release that keeps leading while its disk hangs. Its followers can
- * find that out only with service_confirm_leader(). */
+/* Whether the leader runs a release that keeps leading while its disk hangs. Its followers can
+ * detect such a hang only with service_confirm_leader(). */
 bool service_leader_may_hang(const struct service *service);
 /* Sends verify-leader with a short timeout. Returns as service_handle_for(). */
 struct call *service_confirm_leader(struct service *service, const struct service_caller *caller);
-/* Returns NULL if that succeeded, or else a static reason. */
+/* Takes the response to service_confirm_leader(). Returns NULL if the leader has answered, or else
+ * a static reason. */
 const char *service_why_not_confirmed(const Raftkv__V1__Response *response);

@@ -1,6 +1,7 @@
 /*
  * Keeps service->members equal to the member records in the state, and publishes this node's etcd
- * URL and name there. The records are replicated, so these are known while a member is down.
+ * URL and name there. The records are replicated, so a member's URL and name are known even while a
+ * member is down.
  */
 #pragma once
 
@@ -10,7 +11,7 @@ struct member_records {
     struct records_load *load; /* on the state lane; NULL: none */
     char etcd_url[ETCD_URL_MAX + 1];
     char etcd_name[MEMBER_NAME_MAX + 1];
-    uint64_t check_at;       /* when to compare them with the stored ones; UINT64_MAX: not due */
+    uint64_t check_at;       /* when to compare both with the stored record; UINT64_MAX: not due */
     struct call *publishing; /* NULL: none */
     uint64_t published;      /* the revision of the last publication */
 };
@@ -27,7 +28,7 @@ void member_records_check(struct service *service);
 void member_records_applied(struct service *service, const struct service_batch *batch);
 void member_records_reload(struct service *service, uint64_t index);
 
-/* Valid until the next batch is applied. */
+/* Return a member's etcd URL and etcd name, valid until the next batch is applied. */
 char *member_records_url(struct service *service, uint64_t id);
 char *member_records_name(struct service *service, uint64_t id);
 /* Whether this node's data differs, and a healthy member can be backed up instead. */

@@ -1,4 +1,4 @@
-/* What the daemon, which owns the TLS files, reports of its CRLs. */
+/* How the daemon, which owns the TLS files, reports its CRLs to the service. */
 #pragma once
 
 #include "base/cluster/crl_summary.h"

@@ -1,4 +1,4 @@
-/* What the daemon, which owns the configuration, reports of it. */
+/* How the daemon, which owns the configuration, reports the shared settings to the service. */
 #pragma once
 
 struct service;

@@ -1,7 +1,7 @@
 /*
  * A log entry does not say which client sent it. For LogWrites= (keys/write_log.h), the member that
- * proposes an entry therefore remembers its author until the proposal ends. That outlasts the call
- * if the client gives up, and the term if the leader steps down.
+ * proposes an entry therefore remembers its author until the proposal ends. The author is
+ * remembered even if the client gives up or the leader steps down.
  */
 #pragma once
 
@@ -28,7 +28,8 @@ static inline void authors_add(struct authors *authors, struct author *author,
     list_append(&authors->list, &author->link);
 }
 
-/* Call it when the proposal ends, even if the service has been freed. */
+/* Removes the author from its list. Call it when the proposal ends, even if the service has been
+ * freed. */
 static inline void author_forget(struct author *author) {
     if (author->proposal)
         list_remove(&author->link);

@@ -28,9 +28,9 @@ struct phase {
     void (*leave)(struct call *call);
     /* Answers the call at its deadline. NULL: it fails with ERROR_TIMEOUT. */
     void (*expire)(struct call *call);
-    /* For an operation: passes its progress to operation_report(). */
+    /* For an operation: passes the call's progress to operation_report(). */
     void (*report)(struct call *call);
-    /* A static, more precise name, for the log of slow requests. */
+    /* Returns a static text that is more precise than `name`, for the log of slow requests. */
     const char *(*activity)(const struct call *call);
     /* Continues the call when its wait is over. */
     void (*resume)(struct call *call);
@@ -56,7 +56,7 @@ struct call_forwarding {
 
 /* read.c */
 struct call_read {
-    uint64_t min_revision;   /* it waits until this is applied */
+    uint64_t min_revision;   /* the read waits until this revision is applied */
     uint64_t revision;       /* at which to read; 0: the latest */
     uint64_t inner_revision; /* the oldest that a part of the request reads at; 0: none */
     bool was_queued;         /* it has waited for other long reads */
@@ -64,7 +64,7 @@ struct call_read {
 
 /* read_index_ask.c */
 struct call_read_index {
-    uint64_t request;  /* the number of the first request that covers it */
+    uint64_t request;  /* the number of the first read index request that covers the call */
     uint64_t index;    /* from the leader; 0: none */
     uint64_t since;    /* host time */
     bool leader_reads; /* this member is too far behind, or cannot read its state */
@@ -77,7 +77,7 @@ struct call_turn {
     bool has_come; /* the queue is routing the write */
 };
 
-/* load.c: what it has cost this node so far, beyond what every request does. */
+/* load.c: what the call has cost this node so far, beyond the fixed cost of every request. */
 struct call_cost {
     uint64_t work, read_bytes;
 };
@@ -91,14 +91,14 @@ struct call {
     size_t bytes;                     /* counted against REQUESTS_WAITING_BYTES_MAX */
     bool writes, grows, needs_leader; /* of this request; see proto/requests.h */
 
-    /* Its origin. The caller's flow is not valid once the call has ended. */
+    /* Where the call came from. The caller's flow is not valid once the call has ended. */
     struct service_caller caller;
     uint64_t from;       /* the member that forwarded it; 0: this node received it from a client */
-    uint64_t connection; /* its ID on the node that received the request; 0: none */
-    bool unordered;      /* as in struct flow, on that node */
+    uint64_t connection; /* the connection's ID on the node that received the request; 0: none */
+    bool unordered;      /* as in the struct flow of the node that received the request */
     bool orphaned;       /* the caller is gone, but the call continues */
 
-    /* Its progress. */
+    /* The progress of the call. */
     const struct phase *phase;
     struct list link; /* in the list of its phase */
     struct list all;  /* in service->calls, or service->lingering once it has ended */
@@ -107,10 +107,10 @@ struct call {
     unsigned holds;
     bool ended;
     bool tried;          /* a session's write that an earlier attempt may have executed */
-    bool rechecks_roles; /* they refused it, and are checked again at the read index */
+    bool rechecks_roles; /* the roles refused the call; check them again at the read index */
 
-    /* What the other files of the core keep for it. */
-    struct tenant *tenant; /* NULL until tenant_of_call(), unless it is a user */
+    /* The state that the other files of the core keep for the call. */
+    struct tenant *tenant; /* NULL until tenant_of_call(), unless the caller is a user */
     struct quota_charge charge;
     struct call_reservation reservation;
     struct call_forwarding forwarding;
@@ -120,7 +120,7 @@ struct call {
     struct call_cost cost;
     struct proposal proposal;
     struct author author;
-    uint64_t written_time;        /* of its applied command (kv/mvcc/times.h); 0: not known */
+    uint64_t written_time; /* the time of the applied command (kv/mvcc/times.h); 0: not known */
     struct call_stream *stream;   /* NULL: it has one response */
     struct operation *operation;  /* NULL: not an operation, or the operation has ended */
     struct call_profile *profile; /* NULL: the call has not been sampled (slow.h) */

@@ -35,9 +35,9 @@ struct load_reference {
     "The client's certificate has been revoked. Ask an administrator for a new invitation."
 
 struct service_client {
-    /* Set it before service_client_certified(). It is called if the certificate is revoked later,
-     * and should end the connection, so that the client comes back with its current files. It may
-     * close this client, but no other. */
+    /* Called if the client's certificate is revoked later; set it before
+     * service_client_certified(). It should end the connection, so that the client reconnects with
+     * its current files. It may close this client, but no other. */
     void (*on_revoked)(struct service_client *client);
     bool is_revoked; /* the service refuses its requests */
 
@@ -50,8 +50,9 @@ struct service_client {
     struct asker *latest; /* may be NULL */
     uint64_t opened;      /* host time */
     uint64_t requests;
-    uint64_t window; /* host time at which the current window of the rate began */
-    struct client_window current, previous;   /* that window, and the one before it */
+    uint64_t window;               /* host time at which the current window of the rate began */
+    struct client_window current;  /* the window that began at `window` */
+    struct client_window previous; /* the window before `current` */
     struct load_reference load, machine_load; /* see load_of_client() */
     struct list leases;                       /* see lease/holders.h */
     uint32_t lease_count, watches;
@@ -61,11 +62,12 @@ struct service_client {
 /* Unless `latest` is NULL, the service stores the caller of the latest request there. */
 void service_client_open(struct service *service, struct service_client *client,
                          client_describe describe, struct asker *latest);
-/* Call it once before the first request, when `asker` has the user of the certificate. `asker`
- * must last as long as the client. */
+/* Records the client's certificate. Call it once before the first request, when `asker` has the
+ * user of the certificate. `asker` must last as long as the client. */
 void service_client_certified(struct service *service, struct service_client *client,
                               const struct asker *asker, struct client_certificate certificate);
-/* Call it after cancelling its calls and freeing its watchers, and before service_free(). */
+/* Call it after cancelling the client's calls and freeing its watchers, and before
+ * service_free(). */
 void service_client_close(struct service *service, struct service_client *client);
 
 /* ---- for the service ---- */

@@ -28,15 +28,17 @@ struct service {
     struct member *member;
     struct state *state;
     struct reader_lanes *reader_lanes;
-    struct kv_access *access;           /* users and roles, as last applied on this node */
-    Raftkv__V1__StoredMembers *members; /* the same for kv/members.h; may be NULL */
+    struct kv_access *access; /* users and roles, as last applied on this node */
+    /* Member records (kv/members.h), as last applied; may be NULL. */
+    Raftkv__V1__StoredMembers *members;
     uint64_t compacted_revision;
     struct pinning pinning;
     struct known_roles roles;
     struct tenants tenants;
     struct quotas quotas;
-    uint64_t data_quota;    /* see service_set_data_quota() */
-    uint64_t reserve_start; /* applies if it is above the quota; see data_limit.c */
+    uint64_t data_quota; /* see service_set_data_quota() */
+    /* Where the reserve for locks starts, if above the quota; data_limit.c. */
+    uint64_t reserve_start;
     bool data_quota_includes_reserve, data_quota_is_known;
     bool asks_to_join;
     bool etcd_access_rules; /* never changes once there are requests */
@@ -55,7 +57,7 @@ struct service {
     struct {
         uint64_t term, end;
     } backlog;         /* see OBSTACLE_BACKLOG */
-    bool data_differs; /* it has that alarm */
+    bool data_differs; /* this node has the alarm data-differs */
     struct due due;
     struct failed_writes failed_writes;
 
@@ -69,7 +71,7 @@ struct service {
     unsigned replying;    /* reply callbacks on the stack */
     bool beginning;       /* calls in `arrived` are being started */
     size_t count;         /* calls in memory, except those that wait for a quota */
-    size_t bytes;         /* of their requests */
+    size_t bytes;         /* of the requests of the calls in `count` */
     size_t unanswered;    /* calls that have not ended */
     uint64_t complain_at; /* the earliest time for the next warning about full queues */
     struct list calls;
@@ -78,14 +80,14 @@ struct service {
     struct deadlines deadlines;
 
     struct list waiting;           /* calls from this node's clients that wait for a leader */
-    struct list waiting_forwarded; /* the same for forwarded calls */
+    struct list waiting_forwarded; /* forwarded calls that wait for a leader */
     uint64_t retry_at;             /* UINT64_MAX: no retry is due */
 
     struct flow_control flow_control;
     struct forwards forwards;
     struct forward_answers forward_answers;
     struct list read_index_gathering;       /* reads for the next round */
-    struct index_questions index_questions; /* for the next round, too */
+    struct index_questions index_questions; /* other members' requests for the next round */
     struct index_rounds index_rounds;
     struct index_asked index_asked;
     struct reads reads;
@@ -109,8 +111,8 @@ struct service {
     struct common_start *common_start;
     struct cluster_clock *clock;
     struct list relayed_history_compactions;
-    /* As last reported in a ChangesRequest, and the host time at which that changed. */
-    uint64_t archived_time, archived_at;
+    uint64_t archived_time; /* as last reported in a ChangesRequest */
+    uint64_t archived_at;   /* host time at which archived_time last changed */
     struct leases *leases;
     struct monitor *monitor;
     struct range_deletes *range_deletes;
@@ -124,7 +126,7 @@ static inline int call_authorize(const struct call *call, struct failure *failur
     return call->service->authorizer->allows_call(call, failure);
 }
 
-/* As REQUEST_OF(). */
+/* Builds a temporary PeerMessage with this body, as REQUEST_OF() builds a request. */
 #define PEER_MESSAGE_OF(KIND, member, body)                                     \
     (&(Raftkv__V1__PeerMessage){                                                \
         .base = PROTOBUF_C_MESSAGE_INIT(&raftkv__v1__peer_message__descriptor), \
@@ -138,12 +140,12 @@ void service_send(struct service *service, uint64_t member, bool urgent,
  * Valid until the members change. */
 const char *service_receiver_name(const struct service *service, uint64_t from);
 
-/* Notifies the observer at the next tick, or by this host time. */
+/* Schedule a notification of the observer: at the next tick, or by the host time `time`. */
 void service_notice(struct service *service);
 void service_notice_at(struct service *service, uint64_t time);
 
 /* Whether the condition differs from seen_condition in a way that waiting requests, watches or the
  * observer must learn of. */
 bool service_condition_is_news(const struct service *service, struct node_condition condition);
-/* Updates seen_condition after `seen`, and returns whether it is news. */
+/* Updates seen_condition from service->seen, and returns service_condition_is_news(). */
 bool service_note_condition(struct service *service);

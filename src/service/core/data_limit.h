@@ -4,7 +4,8 @@
 
 #include "service/core/call.h"
 
-/* For a call that may grow the data, on a node with a quota. Never 0. */
+/* Returns the limit in bytes, never 0, for a call that may grow the data. The node must have a
+ * quota. */
 uint64_t data_limit_of(const struct call *call);
-/* A new leader has found this many bytes in keys with a lease. */
+/* Adjusts the start of the reserve after a new leader has found `bytes` in keys with a lease. */
 void data_limit_take_leased_bytes(struct service *service, uint64_t bytes);

@@ -8,7 +8,7 @@
 
 enum { DUE_MS = 5000, DUE_STEP_MS = 1000, DUE_MARKS = DUE_MS / DUE_STEP_MS + 2 };
 
-/* Valid when zeroed. */
+/* The recent ends of the log. Valid when zeroed. */
 struct due {
     uint64_t term;
     uint64_t step_end; /* host time until which marks[0] is updated in place */
@@ -17,7 +17,7 @@ struct due {
     } marks[DUE_MARKS]; /* the newest first */
 };
 
-/* To be called whenever the view may have changed. */
+/* Records where the log ends now. Call it whenever the member's view may have changed. */
 void due_note(struct due *due, const struct member_view *view, uint64_t now);
 /* The last index that the log had DUE_MS ago, or up to DUE_STEP_MS before that; 0: unknown. */
 uint64_t due_index(const struct due *due, uint64_t now);

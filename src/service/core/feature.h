@@ -37,16 +37,17 @@ struct request_handler {
     Raftkv__V1__Request__BodyCase body;
     /* The operation spans several calls, so execute() creates it instead of the core. */
     bool own_operation;
-    /* Needs nothing, but its answer depends on the roles; see known_roles.h. */
+    /* The request is NEEDS_NOTHING, but its answer depends on the roles; see known_roles.h. */
     bool shows_roles;
-    /* Unless it writes, followers execute it too, and it is authorized only by the state that
-     * `reader` reads. */
+    /* Followers execute the request too, unless it writes. It is then authorized only against the
+     * state that `reader` reads. */
     bool reads_state;
-    /* Programs send it as they exit, so it keeps waiting for its turn when its caller is gone. */
+    /* The request keeps waiting for its turn when its caller is gone, because programs send it as
+     * they exit. */
     bool outlives_caller;
     /* call->state points to this many zeroed bytes. With 0, the handler may set that pointer. */
     size_t state_size;
-    /* Frees what those bytes point to. */
+    /* Frees the memory that call->state refers to, but not the state itself. */
     void (*release)(void *state);
 
     /* ---- admission, on each node that the request passes ---- */
@@ -70,7 +71,8 @@ struct request_handler {
 
     /* ---- the work of a write, as in struct kv_slice; see write_queue.h ---- */
 
-    /* Apart from the request's size. WORK_UNKNOWN: it depends on stored data. */
+    /* Returns the write's work, not counting the request's size, or WORK_UNKNOWN if that depends on
+     * stored data. */
     uint64_t (*work)(const Raftkv__V1__Request *request);
     /* For WORK_UNKNOWN, on the state lane: spends as much of the slice's work as applying would
      * take. Returns 0, or anything else if it could not finish. */
@@ -86,8 +88,8 @@ struct request_handler {
     const struct reader *reader;
     /* After write_propose(): the command was applied, successfully or not. */
     void (*applied)(struct call *call, const struct kv_result *result);
-    /* On the node that forwarded it: the leader's response, unless it is an error. Without this
-     * hook, that response is the answer. */
+    /* Called on the node that forwarded the request, with the leader's response unless that is an
+     * error. Without this hook, the leader's response is the answer. */
     void (*relay)(struct call *call, const Raftkv__V1__Response *response);
     /* On the node that call->caller.client is connected to: the request has succeeded. */
     void (*succeeded)(struct call *call, const Raftkv__V1__Response *response);

@@ -10,7 +10,7 @@ struct forward {
     uint64_t id; /* 0: this slot is free */
     uint64_t member;
     struct call *call;
-    uint64_t link_epoch; /* in which it was sent */
+    uint64_t link_epoch; /* the link epoch in which the request was sent */
     uint64_t lost_at;    /* if its response may have been lost: when to stop waiting; otherwise 0 */
     size_t seat;         /* for a request to all members: this member's position */
     Raftkv__V1__Response__BodyCase answer;
@@ -25,7 +25,7 @@ struct forwards {
                            earlier incarnation do not match */
     uint64_t target;    /* the member that all of `reads` were sent to */
     struct list reads;  /* calls that may be sent again, including writes of sessions */
-    struct list writes; /* calls that may not */
+    struct list writes; /* calls that must not be sent again */
     uint64_t leaving[MEMBERS_MAX]; /* members that are stopping; 0: a free slot */
     size_t next_leaving;           /* the slot to use next */
 };

@@ -6,7 +6,7 @@
 struct forward_answers {
     struct flow flow; /* of all forwarded requests */
     struct list held;
-    size_t count, bytes; /* of those held */
+    size_t count, bytes; /* of the held responses */
 };
 
 void forward_answers_init(struct forward_answers *answers);

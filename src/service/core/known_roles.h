@@ -24,16 +24,17 @@ struct known_roles {
 };
 
 void roles_init(struct service *service, uint64_t grace_ms);
-/* Call when service->seen or service->access has changed. */
+/* Updates whether the roles are known. Call it when service->seen or service->access has
+ * changed. */
 void roles_update(struct service *service);
 uint64_t roles_deadline(const struct service *service);
 void roles_tick(struct service *service);
 
 /* Whether the node can decide what this caller may do. */
 bool roles_known_for(const struct service *service, const struct asker *asker);
-/* Whether a new call has to join `waiting`. */
+/* Whether a new call must wait until the roles are known. */
 bool roles_must_wait(const struct call *call);
-/* The error for a request that has waited in vain. */
+/* Fills in the error for a request that has waited too long for the roles. */
 void roles_explain(const struct service *service, struct failure *failure);
-/* Answers the call with that error. */
+/* Fails the call with the error of roles_explain(). */
 void roles_expire(struct call *call);

@@ -22,7 +22,7 @@ struct load_counts {
 struct load_source {
     char address[sizeof((struct asker){0}).address]; /* empty over D-Bus */
     bool is_local;   /* it is a member's machine, which the address does not identify */
-    uint64_t member; /* that member, as `from` of a call; 0 unless is_local */
+    uint64_t member; /* if is_local: that member, as in call->from; otherwise 0 */
 };
 
 /* The load of a user, or of one of the user's machines. When a table is full, a quiet entry is
@@ -32,21 +32,23 @@ struct user_load {
     struct load_source source; /* zeroed in the table of users */
     uint64_t generation;       /* rises with each reuse */
     uint64_t connections;
-    uint64_t period_end;                      /* host time; of periods[0] */
+    uint64_t period_end;                      /* host time at which periods[0] ends */
     struct load_counts periods[LOAD_PERIODS]; /* the newest first */
 };
 
-/* Zero-initialized is empty. */
+/* Empty when zeroed. */
 struct loads {
-    struct user_load *users[LOAD_USERS_MAX];    /* a hash table; entries may be NULL */
-    struct user_load *machines[LOAD_USERS_MAX]; /* likewise, by user and source; counts only work */
+    struct user_load *users[LOAD_USERS_MAX]; /* a hash table; entries may be NULL */
+    /* A hash table by user and source; counts only work. */
+    struct user_load *machines[LOAD_USERS_MAX];
 };
 
 void loads_deinit(struct loads *loads);
 
-/* The call ends at this host time. The response is NULL if the caller has given up. */
+/* Adds the cost of an ending call to its user's load. `now` is the host time. The response is NULL
+ * if the caller has given up. */
 void load_count_call(const struct call *call, const Raftkv__V1__Response *response, uint64_t now);
-/* A request about watches, which is no call. */
+/* Counts a request about watches, which has no struct call. */
 void load_count_watch_request(struct service *service, struct service_client *client,
                               const struct asker *asker, uint64_t now);
 void load_count_events(struct service *service, struct service_client *client,
@@ -54,14 +56,14 @@ void load_count_events(struct service *service, struct service_client *client,
                        uint64_t now);
 void load_forget_client(struct service_client *client);
 
-/* The user of the connection's latest request, or NULL. */
+/* Returns the load of the user who made the connection's latest request, or NULL. */
 const struct user_load *load_of_client(const struct service_client *client);
-/* The sum of the last 50 to 60 seconds. */
+/* Returns the user's load over the last 50 to 60 seconds. */
 struct load_counts load_recent(struct user_load *user, uint64_t now);
 
 static inline uint64_t load_microseconds(uint64_t work) {
     return work * 1000 / KV_SLICE_WORK;
 }
 
-/* Only for users that exist, not for addresses. */
+/* Adds the recent load of each existing user. Loads that are counted by address are left out. */
 void loads_add_statistics(struct service *service, struct statistics *statistics);

@@ -13,7 +13,7 @@ struct read;
 struct long_reads {
     struct list waiting;
     unsigned running;
-    size_t bytes;   /* of the partial results of both */
+    size_t bytes;   /* of the partial results of waiting and running reads */
     uint64_t turns; /* the last long_read_turn that a tenant was given */
     uint64_t slice_work;
 };
@@ -29,10 +29,10 @@ void long_reads_start(struct long_reads *reads, struct call *call, struct admitt
 /* Drops the reads whose calls have ended, and removes the one to run next; NULL if none may run
  * now. The caller frees it. */
 struct read *long_reads_next(struct long_reads *reads);
-/* Must follow, with the `bytes` that the read had at that time. */
+/* Ends the slice of a read from long_reads_next(). `bytes` is read->bytes before the slice. */
 void long_reads_end_slice(struct long_reads *reads, const struct read *read, size_t bytes);
 
-/* On the loop thread, before the first slice. */
+/* Calls the reader's prepare() hook. On the loop thread, before the first slice. */
 void read_prepare(struct read *read);
 /* Frees the reader's data, and releases the pin and the call. */
 void read_release(struct read *read);

@@ -4,8 +4,8 @@
 #include "base/cluster/signer.h"
 #include "service/core/call.h"
 
-/* Returns service_members_speak(). If that is false, fails the call with an error that names the
- * feature `what`, in the plural. */
+/* Returns whether all members speak the protocol. If not, fails the call with an error that names
+ * the feature `what`, which is a plural noun. */
 bool call_require_protocol(struct call *call, uint32_t protocol, const char *what);
 /* Returns the node's signer, which is valid for this turn of the loop. Without one, fails the call
  * and returns NULL. */

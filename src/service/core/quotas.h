@@ -7,10 +7,11 @@
 #include "service/core/tenants.h"
 
 struct quotas {
-    struct list over_quota;      /* a rotation of the users with waiting calls */
-    struct quota_amount waiting; /* these do not count toward the node's limits */
-    bool has_capacity;           /* quotas_resume() is due */
-    uint64_t refused;            /* see quota_report_refusal() */
+    struct list over_quota; /* a rotation of the users with waiting calls */
+    /* The waiting calls, which do not count toward the node's limits. */
+    struct quota_amount waiting;
+    bool has_capacity; /* quotas_resume() is due */
+    uint64_t refused;  /* see quota_report_refusal() */
     struct complaints complaints;
 };
 
@@ -31,7 +32,7 @@ void quota_release(struct service *service, const struct quota_charge *charge);
 /* Charges a new call, and sets its tenant. False: the call waits for its user's earlier ones, or
  * has been refused because too many wait. */
 bool quota_admits(struct call *call);
-/* The call goes on without its connection, and no longer counts as waiting there. */
+/* Stops counting the call as waiting on its connection, which it is about to outlive. */
 void quota_detach_flow(struct call *call);
 /* Charges the waiting calls that fit now, and passes them to admit(). A stopping node refuses
  * them instead. */

@@ -7,7 +7,7 @@
 struct read {
     struct call *call;             /* on the lane, only its request and its asker may be used */
     struct state *state;           /* or a view; it may be another one in each slice */
-    struct kv_access *access;      /* the users and roles of that state */
+    struct kv_access *access;      /* the users and roles of `state` */
     _Alignas(uint64_t) void *data; /* reader->size bytes for the reader; they start as zero */
     int result;                    /* of step() */
     bool done;                     /* false: the batch was full before its turn */
@@ -20,17 +20,18 @@ struct read {
     bool started;
     uint64_t generation;             /* kv_generation() at the first slice */
     uint64_t view_number;            /* of the last slice; see struct reader_job */
-    uint64_t oldest;                 /* the revision that it may go back to */
+    uint64_t oldest;                 /* the oldest revision that the read may go back to */
     struct kv_pin pin;               /* of a long read */
     uint64_t work;                   /* of all slices so far */
-    uint64_t counted_work;           /* what the cost of the call includes */
+    uint64_t counted_work;           /* the part of the work that is already in call->cost */
     struct admitted_read *admission; /* NULL: none yet, or it needs none */
     size_t bytes;
     struct list link;
 };
 
 struct reads {
-    struct list ready, cold; /* rotations: for the state lane, and for the reader lanes */
+    struct list ready; /* a rotation of the reads for the state lane */
+    struct list cold;  /* a rotation of the reads for the reader lanes */
     size_t cold_count;
     struct list batches; /* in flight */
     bool has_first_batch;
@@ -41,9 +42,9 @@ struct reads {
 /* How one kind of request reads the state. Only answer() is required. */
 struct reader {
     size_t size;
-    /* Its answer must keep its order among applied entries, so it waits on the state lane. */
+    /* The answer must keep its order among applied entries, so the read stays on the state lane. */
     bool is_ordered;
-    /* On the loop thread, before the job is submitted. */
+    /* Prepares the read on the loop thread, before the job is submitted. */
     void (*prepare)(struct read *read);
     /* On the lane: replaces the usual authorization of the request. */
     int (*authorize)(const struct read *read, struct failure *failure);
@@ -55,7 +56,7 @@ struct reader {
      * all that the read holds to *bytes. To free memory, after -EAGAIN, or after a state transfer,
      * the core may call release(), zero `data` and start again with prepare(). */
     int (*step)(struct read *read, size_t *bytes);
-    /* On the loop thread, unless the call has ended or was refused. */
+    /* Answers the call, on the loop thread. Not called if the call has ended or was refused. */
     void (*answer)(struct read *read);
     /* Frees what `data` points to. Always called, even if step() was not. */
     void (*release)(struct read *read);
@@ -63,11 +64,11 @@ struct reader {
 
 /* Runs the handler's reader once min_revision is applied and, unless stale, the read index too. */
 void read_start(struct call *call, bool stale, uint64_t min_revision);
-/* Like read_start(), at a revision; 0 is the latest. The core answers if it is compacted or in the
- * future. */
+/* Like read_start(), but reads at `revision`; 0 is the latest. If that revision is compacted or in
+ * the future, the core answers with the error. */
 void read_start_at(struct call *call, bool stale, uint64_t min_revision, uint64_t revision);
-/* Only the leader can tell a future revision from one that this node lacks. If a stale read names
- * one, this routes the call again as a linearizable read and returns true. */
+/* If a stale read names a revision that this node has not applied, routes the call again as a
+ * linearizable read and returns true. Only the leader can tell whether the revision exists. */
 bool read_needs_catching_up(struct call *call, uint64_t revision);
 /* Answers with ERROR_COMPACTED or KV_FUTURE_REVISION. `revision` is 0 if it is not known. */
 void read_fail_revision(struct call *call, int result, uint64_t revision, uint64_t latest);

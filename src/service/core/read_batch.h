@@ -5,20 +5,20 @@
 
 enum batch_kind {
     BATCH_FIRST, /* new reads, on the state lane */
-    BATCH_COLD,  /* those that would have waited there, on a reader lane */
+    BATCH_COLD,  /* reads that would have blocked the state lane, on a reader lane */
     BATCH_LONG,  /* a slice of one long read, on a reader lane */
 };
 
-/* What it reads stays in the calls, which it holds. */
+/* The job holds the calls of its reads until it is done. */
 struct read_batch {
     struct job job;
     struct reader_job reader_job;
     enum batch_kind kind;
     struct service *service; /* NULL once it is gone */
-    struct list link;        /* in its batches */
+    struct list link;        /* in service->reads.batches */
     struct state *state;
-    struct kv_access *access; /* of that state */
-    int result;               /* of reading them */
+    struct kv_access *access; /* the users and roles of `state` */
+    int result;               /* of loading `access` */
     const struct authorizer *authorizer;
     uint64_t slice_work;
     struct kv_pin pin;      /* covers the revisions at which reads may start */
@@ -30,7 +30,8 @@ struct read_batch {
     struct read reads[]; /* followed by the data of their readers */
 };
 
-/* A read that needs a lane of the next kind gets the result -EAGAIN. */
+/* These functions run a batch. A read that must move to the next batch_kind gets the result
+ * -EAGAIN. */
 void read_batch_run_first(struct job *job);
 bool read_batch_attempt_first(struct job *job);
 void read_batch_run_on_view(struct reader_job *job, struct state *view);

@@ -13,8 +13,9 @@ struct index_questions {
 };
 
 /*
- * Whether another round or request may start. On a fast network, reads that wait for the one in
- * flight lose little time, and share the next. On a slow one, they would lose half a round trip.
+ * Whether another read index round or request may start. On a fast network, reads lose little time
+ * by waiting for the one in flight, and then share the next. On a slow network, they would lose
+ * half a round trip.
  */
 static inline bool read_index_may_start(uint64_t in_flight, uint64_t last_took_ms) {
     enum { SLOW_MS = 5, OVERLAP_MAX = 32 };
@@ -33,7 +34,7 @@ struct index_asked {
     uint64_t leader;   /* 0: no request, and no read is waiting */
     uint64_t number;   /* of the latest request; starts at random, like the IDs of forwards */
     uint64_t time;     /* host time at which it was last sent */
-    uint64_t answered; /* the requests after this one are in flight */
+    uint64_t answered; /* the requests with a higher number are in flight */
     uint64_t last_took_ms;
     struct list gathering; /* reads for the next request */
     struct list reads;     /* reads that the requests in flight cover */
@@ -45,9 +46,9 @@ void read_index_wait(struct call *call);
 /* Requests one read index for all reads that have gathered. */
 void read_index_flush(struct service *service);
 void read_index_deinit(struct service *service);
-/* read_index_ask.c: the same on a member that is not the leader. */
+/* read_index_ask.c: like read_index_wait(), on a member that is not the leader. */
 void read_index_ask(struct call *call);
-/* Sends the request for the reads that have gathered, if one is due. */
+/* Sends the leader a read index request for the reads that have gathered, if one is due. */
 void read_index_ask_flush(struct service *service);
 /* Whether this member can answer the call itself although it is not the leader. */
 bool read_index_suffices(const struct call *call);

@@ -41,7 +41,8 @@ void read_queue_add(struct call *call);
 struct call *read_queue_take(struct service *service, struct admitted_read **ret_admission);
 /* Ends an admission. The service is NULL if it has been freed. */
 void read_queue_release(struct service *service, struct admitted_read *admission);
-/* The caller of a call that has not ended gives up. */
+/* Notes that the caller of a queued read has given up, to learn how long callers wait. The call
+ * must not have ended yet. */
 void read_queue_note_cancelled(struct call *call);
 
 uint64_t read_queue_deadline(const struct service *service);

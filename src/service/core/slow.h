@@ -15,7 +15,8 @@ struct slow_calls {
 
 uint64_t slow_deadline(const struct service *service);
 void slow_tick(struct service *service);
-/* A call ends that has reached the threshold. Reports it, unless it is expected to take long. */
+/* Reports an ending call that has reached the threshold, unless it is expected to take long. */
 void slow_report(struct call *call, const char *outcome);
-/* For a reported call: writes a list such as "480 ms writing the log, 25 ms applying". */
+/* Describes where a slow call has spent its time, as in "480 ms writing the log, 25 ms
+ * applying". */
 void slow_describe(const struct call *call, char *text, size_t size);

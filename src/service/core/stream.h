@@ -30,8 +30,8 @@ void stream_read(struct call *call);
 /* The leader has answered a forwarded stream with a page that is not the last. Drops that page,
  * and starts again on this node's state once that has applied `revision`. */
 void stream_restart_locally(struct call *call, uint64_t revision);
-/* Gives the reader of a sorted list memory to look ahead, if it has none and the node has some
- * left. */
+/* Gives the reader of a sorted list memory to look ahead, if it has none yet and the node's budget
+ * allows it. */
 void stream_reserve_ahead(struct call *call);
 /* Passes on a page that is not the last, or drops it if the flow is full. The handler's execute()
  * is called again for the next page. */

@@ -20,11 +20,14 @@ struct tenant_queue {
     struct list link;
 };
 
-/* Callers may give up before the timeout that they have stated (read_queue.c). */
+/* An estimate of how long callers really wait, which may be less than their stated timeout
+ * (read_queue.c). */
 struct patience {
-    unsigned abandoned;        /* rises with each that does, and falls with each admission */
-    uint64_t time, connection; /* of the last one that was counted */
-    uint64_t ms, until;        /* how long they wait, and until when that is assumed */
+    unsigned abandoned;  /* rises when a caller gives up, and falls with each admission */
+    uint64_t time;       /* host time at which the last caller gave up */
+    uint64_t connection; /* the connection of the last caller that gave up */
+    uint64_t ms;         /* how long callers are assumed to wait */
+    uint64_t until;      /* host time until which `ms` is valid */
 };
 
 struct tenant_key {
@@ -52,15 +55,15 @@ struct tenant {
     struct patience patience; /* of a user */
 
     /* watch_history.c */
-    uint64_t history_slice; /* the last one that was its turn */
+    uint64_t history_slice; /* the number of the last history slice that was this tenant's turn */
 
     /* write_queue.c */
     struct tenant_queue writes;
-    uint64_t write_work;              /* on the queue's clock */
-    struct deadline_entry write_turn; /* the same after its next write */
+    uint64_t write_work; /* the work that the tenant has had, on the write queue's clock */
+    struct deadline_entry write_turn; /* write_work plus the work of the tenant's next write */
 };
 
-/* Zero-initialized is empty. */
+/* Empty when zeroed. */
 struct tenants {
     void *by_key; /* a tsearch(3) tree */
     uint64_t last_connection;
@@ -70,13 +73,14 @@ struct tenants {
  * without a user share one tenant, the anonymous one. */
 struct tenant *tenant_of_user(struct service *service, const struct asker *asker);
 bool tenant_is_anonymous(const struct tenant *tenant);
-/* The connection keeps the reference until it is closed. */
+/* Returns the tenant of a connection, which keeps the reference until it is closed. */
 struct tenant *tenant_of_client(struct service *service, struct service_client *client);
-/* Returns call->tenant, after setting it to the call's connection if it is not a user. */
+/* Returns call->tenant. If the caller is not a user, first sets it to the tenant of the call's
+ * connection. */
 struct tenant *tenant_of_call(struct call *call);
-/* Takes NULL. */
+/* Releases a reference. Accepts NULL. */
 void tenant_release(struct tenants *tenants, struct tenant *tenant);
-/* References that are left must not be released afterwards. */
+/* Frees all tenants. References that remain must not be released afterwards. */
 void tenants_deinit(struct tenants *tenants);
 
 /* ---- rotations: lists of tenant queues that take turns ---- */

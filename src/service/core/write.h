@@ -3,7 +3,7 @@
 
 #include "service/core/call.h"
 
-/* As REQUEST_OF(). */
+/* Builds a temporary Command with this body, as REQUEST_OF() builds a request. */
 #define COMMAND_OF(KIND, member, body)                                                         \
     (&(Raftkv__V1__Command){.base = PROTOBUF_C_MESSAGE_INIT(&raftkv__v1__command__descriptor), \
                             .body_case = RAFTKV__V1__COMMAND__BODY_##KIND,                     \

@@ -18,7 +18,7 @@ struct write_queue {
     size_t count;                  /* of waiting writes */
     uint64_t clock;                /* the work that a tenant with waiting writes has had */
 
-    /* In flight, of this term: */
+    /* The writes in flight, counted only for this term: */
     uint64_t term;
     uint64_t work; /* of the writes that are not large */
     bool has_large;
@@ -31,13 +31,15 @@ void write_queue_init(struct write_queue *queue);
 /* All calls must have ended. */
 void write_queue_deinit(struct write_queue *queue);
 
-/* Before an authorized write is executed. True: it now waits, and will be routed again. */
+/* Queues an authorized write that must wait for its turn, and then returns true. The call is routed
+ * again later. Call it before the write is executed. */
 bool write_queue_delays(struct call *call);
 /* Routes the writes whose turn has come, and starts to measure others. */
 void write_queue_resume(struct service *service, call_step route);
 /* Call when service->seen has changed. If the term is over, the writes wait for the next leader. */
 void write_queue_follow(struct service *service, call_step wait_for_leader);
 
-/* These two take a call whose `work` is not 0. The result is NULL if it was not applied. */
+/* Add a write to the work in flight, and subtract it again. call->turn.work must not be 0. `result`
+ * is NULL if the write was not applied. */
 void write_queue_proposed(struct call *call);
 void write_queue_completed(struct call *call, const struct kv_result *result);

@@ -9,14 +9,14 @@
 extern const struct feature history_feature;
 
 /*
- * On the leader, before it proposes a command that reads `revision`. False: the members first have
- * to agree on where their histories start. The call is then routed again later, or fails.
+ * Whether the leader may propose a command that reads `revision`. If not, the members must first
+ * agree on where their histories start, and the call is routed again later, or fails.
  */
 bool history_is_common(struct call *call, uint64_t revision);
 
-/* For the node: the revision that Compacted errors report. */
+/* For the node: sets the revision that Compacted errors report. */
 void service_set_compacted_revision(struct service *service, uint64_t revision);
-/* For the node, when it has loaded a state: the fields of its StoredHistory. */
+/* For the node: passes on the fields of StoredHistory from a state that it has loaded. */
 void service_set_common_history(struct service *service, uint64_t revision, bool agreed);
 /* Whether a compaction has been applied, so that all members have the revisions after it. */
 bool service_has_common_history(const struct service *service);

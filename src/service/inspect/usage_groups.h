@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "proto/unpack.h"
 
-/* Zeroed is uninitialized, but may be passed to usage_groups_deinit(). */
+/* A zeroed structure is not initialized, but may be passed to usage_groups_deinit(). */
 struct usage_groups {
     size_t prefix_size, depth, limit;
     uint8_t separator;

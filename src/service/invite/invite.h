@@ -29,7 +29,7 @@ enum {
 
 struct former_member {
     char name[MEMBER_NAME_MAX + 1];
-    uint64_t index; /* of a configuration without it; 0: the entry is unused */
+    uint64_t index; /* of a configuration that lacks the member; 0: the entry is unused */
 };
 
 struct invite {
@@ -37,21 +37,24 @@ struct invite {
     struct former_member former[MEMBERS_MAX]; /* the latest ones, as a ring */
     size_t former_count;
     bool has_new_former;
-    struct complaints complaints; /* its own, so that a flood hides no other refusal */
+    /* A separate rate limit, so that a flood hides no other refusal. */
+    struct complaints complaints;
 
     struct rotator *rotator;        /* NULL: none */
     uint64_t rotation_paused_until; /* host time */
     struct client_machines machines;
 };
 
-/* The feature's hooks view_changed and flush. */
+/* The first records the members that have left the cluster, and the second revokes their
+ * invitations. They are the feature's hooks view_changed and flush. */
 void former_members_follow(struct service *service);
 void former_members_flush(struct service *service);
 
 /*
- * The hash of the secret, followed by the CA's fingerprint, so that a token ends with its CA. The
- * secret is random, so a fast hash without a salt suffices. Before protocol 7, an invitation has
- * only the hash. After a rotation the hash is keyed, so that no earlier record can match it.
+ * Writes the hash of the secret, followed by the CA's fingerprint, so that a token is valid only
+ * with its CA. The secret is random, so a fast hash without a salt suffices. Before protocol 7, an
+ * invitation has only the hash. After a rotation the hash is keyed, so that no earlier record can
+ * match it.
  */
 void invite_hash_secret(const uint8_t secret[static INVITATION_SECRET_SIZE],
                         const struct signer *signer, uint8_t ret[static BOUND_HASH_SIZE]);

@@ -10,32 +10,35 @@
 enum { CLIENT_MACHINES_MAX = 10000 };
 
 struct client_machine {
-    /* These three identify it. Renewals keep the invitation, and each key has its own. */
+    /* `user`, `id` and `address` identify the machine. A renewed certificate keeps its invitation,
+     * and each key has its own invitation. */
     char user[USER_NAME_MAX + 1];
     struct certificate_id id;
     char address[sizeof((struct asker *)NULL)->address];
 
     struct client_certificate certificate; /* of its latest connection */
     struct {
-        uint64_t issuer, at; /* host time */
-    } presented[2];          /* its last two CAs, the latest first */
+        uint64_t issuer; /* the CA, as in client_certificate.issuer */
+        uint64_t at;     /* host time at which a certificate of the CA was last seen */
+    } presented[2];      /* its last two CAs, the latest first */
     size_t connections;
     uint64_t left_at; /* host time at which its last connection ended */
     struct list link;
 };
 
 struct client_machines {
-    void *tree;                  /* for tsearch() */
-    struct list connected, idle; /* the longest idle first */
+    void *tree;            /* for tsearch() */
+    struct list connected; /* machines with a connection */
+    struct list idle;      /* machines without one, the longest idle first */
     size_t count;
 };
 
 void machines_init(struct client_machines *machines);
 void machines_deinit(struct client_machines *machines);
-/* The feature's hook. */
+/* Marks the client's machine as idle if this was its last connection. */
 void machines_client_closed(struct service *service, struct service_client *client);
 
 /* Notes that the machine has a certificate of this CA now. */
 void machine_note_issuer(struct client_machine *machine, uint64_t issuer, uint64_t now);
-/* The milliseconds since that was last noted, or UINT64_MAX. */
+/* Returns the milliseconds since the machine last had a certificate of this CA, or UINT64_MAX. */
 uint64_t machine_issuer_age(const struct client_machine *machine, uint64_t issuer, uint64_t now);

@@ -21,8 +21,9 @@ struct rotator {
     /* Starts to read the TLS files that a stage would reload, without using them. The daemon calls
      * service_finish_preview() later. Only one preview runs at a time. */
     void (*start_preview)(struct rotator *rotator);
-    /* Adds their CRLs to the result of describe(), and corrects it if they cannot be loaded or lack
-     * the CA's key. A node without a signer needs no preview, and reports the CRLs in use. */
+    /* Adds the CRLs of the previewed files to the result of describe(), and corrects that result if
+     * the files cannot be loaded or lack the CA's key. A node without a signer needs no preview,
+     * and reports the CRLs in use. */
     void (*add_preview)(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response);
     /* Fills in all but the users and machines, with borrowed strings. Sets *ret_issuers if there is
      * a rotation. */
@@ -32,9 +33,9 @@ struct rotator {
     /* Private to the service. */
     bool preview_runs;
     struct list previewing; /* the calls that the running preview answers */
-    struct list waiting;    /* later calls: the files may have changed since it started */
+    struct list waiting;    /* calls that need a new preview, because the files may have changed */
 };
 
-/* It must live as long as the service. */
+/* The rotator must live as long as the service. */
 void service_set_rotator(struct service *service, struct rotator *rotator);
 void service_finish_preview(struct service *service);

@@ -36,5 +36,5 @@ void answer_transacted(struct call *call, Raftkv__V1__TransactionResponse *respo
 /* Answers TooLarge, and names the limit. */
 void fail_too_large(struct call *call, enum kv_limit limit);
 
-/* lock_writes.c: for a put or a transaction. */
+/* lock_writes.c: whether a put or a transaction takes a lock or enters an election. */
 enum lock_write lock_write_of(const Raftkv__V1__Request *request);

@@ -40,7 +40,8 @@ struct range_deletes {
 };
 
 void range_deletes_deinit(struct service *service);
-/* Call it when the member may have started or stopped serving. */
+/* Starts or stops driving range deletes. Call it when the member may have started or stopped
+ * serving. */
 void range_deletes_follow(struct service *service);
 /* Tracks the range deletes that a batch has started or continued. */
 void range_deletes_applied(struct service *service, const struct service_batch *batch);

@@ -25,18 +25,20 @@ struct counted_range {
 struct total_derivation {
     bool is_wanted, is_latest;
     struct counted_range own;     /* of the list */
-    struct counted_range earlier; /* that `update` has the total of */
+    struct counted_range earlier; /* the range whose total is in `update` */
     struct kv_total_update update;
     bool has_gap; /* `earlier` is wider than `own` */
     struct kv_scan gap;
-    uint64_t gap_keys_left; /* that may still be subtracted; 0: the scan is over */
+    uint64_t gap_keys_left; /* how many more keys may be subtracted; 0: the scan is over */
 };
 
-/* Looks for an earlier total. `revision` is that of the request; 0: the latest. On the loop. */
+/* Looks for an earlier total. `revision` is that of the request; 0: the latest. On the loop
+ * thread. */
 void totals_find(const struct totals *totals, const struct kv_list_options *options,
                  uint64_t revision, struct total_derivation *derivation);
-/* Returns 0 with the total, which is 0 if the list has to count its keys. Otherwise it returns as
- * kv_scan() does. Further calls after 0 return the same total. On any lane. */
+/* Derives the list's total, on any lane. Returns 0 when it is done; *ret_total is then 0 if the
+ * list must count its keys itself. Other results are those of kv_scan(). Further calls after 0
+ * return the same total. */
 int total_derive(struct total_derivation *derivation, struct kv_slice *slice, uint64_t *ret_total);
 /* Records the total of the finished page. On the loop. */
 void totals_remember(struct totals *totals, const struct total_derivation *derivation,

@@ -12,7 +12,8 @@
 
 #include "service/service.h"
 
-/* Sets the prefixes, with one blank between two. The text is copied. "" turns the log off. */
+/* Sets the prefixes of the keys to log, separated by single spaces. The text is copied. "" turns
+ * the log off. */
 void service_set_logged_prefixes(struct service *service, const char *prefixes);
 
 /* ---- hooks of struct feature ---- */

@@ -16,8 +16,8 @@ enum { SKETCH_ROWS = 4, SKETCH_COLUMNS = 16384, OMITTED_KEYS_MAX = 20 };
 struct omitted_key {
     struct buffer key;
     uint64_t count;
-    uint64_t revision; /* of the last omitted write, as is the origin */
-    struct write_origin origin;
+    uint64_t revision;          /* of the last omitted write */
+    struct write_origin origin; /* of the last omitted write */
 };
 
 /* Valid when zeroed. Times are host times. */
@@ -32,7 +32,7 @@ struct write_messages {
     struct omitted_key omitted[OMITTED_KEYS_MAX];
     size_t omitted_count;
     uint64_t omitted_others; /* writes of keys that `omitted` does not name */
-    bool is_incomplete;      /* there may be more of those */
+    bool is_incomplete;      /* omitted_others is only a lower bound */
 };
 
 /* Logs the change of one key, or counts it as omitted. */

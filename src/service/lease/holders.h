@@ -10,5 +10,6 @@ void holders_granted(struct call *call, const Raftkv__V1__Response *response);
 void holders_renewed(struct call *call, const Raftkv__V1__Response *response);
 void holders_lease_ended(struct service *service, uint64_t lease);
 void holders_client_closed(struct service *service, struct service_client *client);
-/* It is unknown which leases have ended. The others are counted again at their next renewal. */
+/* Forgets the leases of all connections, because it is unknown which have ended. Each lease is
+ * counted again at its next renewal. */
 void holders_state_replaced(struct service *service, uint64_t index);

@@ -16,5 +16,5 @@ extern const struct request_handler grant_handlers[], lease_handlers[];
 bool leases_ready(struct call *call);
 /* NULL if the lease does not exist, or the caller may not renew it. */
 struct lease *leases_find_for(const struct call *call, uint64_t id);
-/* Gives the leases of a renewal their full TTL from now, and fills in its state. */
+/* Gives the leases of a renewal their full TTL from now, and fills in the call's struct renewal. */
 void leases_renew(struct call *call);

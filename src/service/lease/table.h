@@ -7,15 +7,15 @@
 
 struct service;
 
-/* All times are on the lease clock. A renewal moves only expires_at: the two deadlines may be
- * early, and are corrected when they are reached. */
+/* All times are on the lease clock. A renewal moves only expires_at: the deadlines `expiry` and
+ * `review` may be early, and are corrected when they are reached. */
 struct lease {
     uint64_t id;
     uint64_t granted; /* the revision of the grant, which tells leases with the same ID apart */
     uint64_t ttl_ms;
     uint64_t user; /* the owner, as in Command */
     uint64_t expires_at;
-    uint64_t idle_ms;    /* it is idle this long after its last renewal */
+    uint64_t idle_ms;    /* the lease counts as idle this long after its last renewal */
     uint64_t cleared_by; /* the number of the checkpoint item that last cleared its expiry */
     struct deadline_entry expiry, review;
     bool saved;       /* its expiry is in the state, or queued for a checkpoint */
@@ -25,10 +25,11 @@ struct lease {
 
 /* The state of a call that renews leases. */
 struct renewal {
-    uint64_t term, time; /* of its arrival; the time is on the lease clock */
-    uint64_t item;       /* of a checkpoint, which must be applied before the answer */
-    bool checked;        /* its unrenewable leases have been checked again */
-    uint64_t *shared;    /* the leases of other users that it may renew; sorted */
+    uint64_t term;    /* in which the renewal arrived */
+    uint64_t time;    /* of its arrival, on the lease clock */
+    uint64_t item;    /* the checkpoint item that must be applied before the answer */
+    bool checked;     /* its unrenewable leases have been checked again */
+    uint64_t *shared; /* the leases of other users that it may renew; sorted */
     size_t shared_count;
 };
 
@@ -40,23 +41,24 @@ enum { CLOCK_PERIODS_MAX = 30 };
 struct checkpoints {
     struct deadlines reviews; /* all leases except those that stay saved until renewed */
     struct buffer queue;      /* of struct kv_lease_expiry: the items that are not applied yet */
-    uint64_t applied;         /* the number of items before those */
+    uint64_t applied;         /* the number of items that were applied before those in `queue` */
     struct checkpoint *in_flight;
-    size_t saved;                                  /* leases */
-    size_t saved_by_period[CLOCK_PERIODS_MAX + 1]; /* the same, by the reviews that may pass between
-                                                      saves of the clock */
-    uint64_t review_at, proposed_at;               /* on the lease clock */
-    uint64_t retry_at;                             /* host time, after a proposal was refused */
+    size_t saved; /* the number of leases whose expiry is saved */
+    /* The saved leases, counted by how many review periods may pass between two saves of the lease
+     * clock. */
+    size_t saved_by_period[CLOCK_PERIODS_MAX + 1];
+    uint64_t review_at, proposed_at; /* on the lease clock */
+    uint64_t retry_at;               /* host time, after a proposal was refused */
     enum handover handover;
     uint64_t handover_until; /* host time */
 };
 
 struct leases {
     void *holdings;   /* a tsearch() tree, on every node; see holders.h */
-    uint64_t last_id; /* that this node has generated; 0: none */
+    uint64_t last_id; /* the last lease ID that this node has generated; 0: none */
     uint64_t term;    /* in which this member serves; 0: it does not, and the table is empty */
     void *by_id;      /* a tsearch(3) tree */
-    void *owners;     /* another, with the number of leases of each owner */
+    void *owners;     /* a tsearch(3) tree with the number of leases of each owner */
     size_t count;
 
     bool known;               /* all leases have been read from the state */
@@ -66,12 +68,12 @@ struct leases {
     bool outdated;            /* users or roles have changed since the first page was read */
 
     uint64_t time;       /* the lease clock, in ms */
-    uint64_t resumed_at; /* its value at the start of this term */
-    uint64_t grace_ms;   /* no lease expires for this long after that */
-    uint64_t seen_at;    /* the host time up to which it has counted */
-    uint64_t step_at;    /* the host time of its next step */
-    uint64_t stepped;    /* its value at the last step */
-    uint64_t due;        /* its value one step earlier: leases expired by then are ended */
+    uint64_t resumed_at; /* the lease clock at the start of this term */
+    uint64_t grace_ms;   /* no lease expires for this long after resumed_at */
+    uint64_t seen_at;    /* the host time up to which the lease clock has counted */
+    uint64_t step_at;    /* the host time of the lease clock's next step */
+    uint64_t stepped;    /* the lease clock at its last step */
+    uint64_t due; /* the lease clock one step earlier; leases that had expired by then are ended */
 
     struct deadlines expiries; /* of the leases that are not ending */
     struct list ends;          /* proposals in flight */
@@ -96,7 +98,7 @@ struct lease *leases_find(const struct service *service, uint64_t id);
 size_t leases_owned_by(const struct leases *leases, uint64_t user);
 /* Adds a lease that is not in the table, with its full TTL. */
 struct lease *leases_add(struct leases *leases, uint64_t id, uint64_t ttl_ms, uint64_t user);
-/* These free leases, whose deadlines must have been removed. */
+/* Free one lease, or all. Their deadlines must have been removed. */
 void leases_remove(struct leases *leases, struct lease *lease);
 void leases_remove_all(struct leases *leases);
 

@@ -11,21 +11,23 @@ extern const struct feature monitor_feature;
 /* ---- private to this folder ---- */
 
 struct monitor {
-    /* These wait for service_measured(); the last two only until scrape_deadline. */
+    /* Calls that wait for service_measured(). metrics_calls and scrapes wait only until
+     * scrape_deadline. */
     struct list stats_calls, metrics_calls, scrapes;
     uint64_t scrape_deadline; /* UINT64_MAX: none is waiting */
     bool measuring;           /* for the metrics */
     struct {
         struct call *call;        /* the status request in flight, or NULL */
         Raftkv__V1__Health *last; /* NULL: none has been answered */
-        uint64_t time;            /* of `last` */
-        size_t differences;       /* between the members, at that time */
+        uint64_t time;            /* when `last` was received */
+        size_t differences;       /* the number of differences between the members in `last` */
         void (*done)(struct service *service);
     } health;
     unsigned load_collections; /* clients requests that wait for other members */
     service_doors doors;
     void *doors_data;
-    uint64_t leader_changes, led_term; /* the last term in which a leader was known */
+    uint64_t leader_changes; /* the number of terms in which a leader was known */
+    uint64_t led_term;       /* the last term in which a leader was known */
     struct {
         uint64_t taken, revision, size;
     } backup;
@@ -44,7 +46,8 @@ uint64_t collect_deadline(const struct service *service);
 void collect_tick(struct service *service);
 
 /* health.c */
-/* Asks all members for their status, unless that is in flight. Calls `done` after an answer. */
+/* Requests the status of all members, unless such a request is in flight. Calls `done` after an
+ * answer. */
 void health_refresh(struct service *service, void (*done)(struct service *service));
 void health_drain(struct service *service);
 void health_add_statistics(const struct service *service, struct statistics *statistics);

@@ -13,7 +13,7 @@ enum { SCRAPE_WAIT_MS = 250 };
 struct scrape {
     /* Called once, after service_scrape() has returned. The text is valid during the call. */
     void (*done)(struct scrape *scrape, const char *text);
-    struct list link; /* the service's */
+    struct list link; /* private to the service */
 };
 
 /* Requests the metrics in the Prometheus text format. Concurrent scrapes share the work. */

@@ -4,11 +4,12 @@
 
 #include "service/service.h"
 
-/* Zero-initialized is empty. */
+/* Empty when zeroed. */
 struct user_loads {
     void *by_name; /* a tsearch(3) tree of the rows, by user and address */
     Raftkv__V1__UserLoad **rows;
-    size_t count, user_count; /* of all rows, and of those without an address */
+    size_t count;      /* all rows */
+    size_t user_count; /* the rows without an address */
 };
 
 void user_loads_deinit(struct user_loads *loads);
@@ -20,5 +21,5 @@ void user_loads_sort(struct user_loads *loads);
 /* After user_loads_sort(): returns a malloc'd array with a copy of each user's row, which names the
  * user's most costly machine. The strings still belong to `loads`. */
 Raftkv__V1__UserLoad *user_loads_summarize(const struct user_loads *loads);
-/* 0 for a user without a row. */
+/* Returns the user's cost, or 0 for a user without a row. */
 uint64_t user_loads_cost(const struct user_loads *loads, const char *user);

@@ -19,7 +19,8 @@ struct watched_range {
     const struct watched_range *highest;
     uint64_t number; /* orders ranges with the same first key */
     uint32_t priority;
-    bool hidden, has_hidden; /* this range; any of its subtree */
+    bool hidden;     /* searches skip this range */
+    bool has_hidden; /* a range in this subtree is hidden */
 };
 
 /* A zeroed index is valid and empty. */

@@ -7,10 +7,11 @@
 
 enum {
     WATCH_ANSWER_BYTES =
-        1024 * 1024,           /* of changes in one response; a single change may exceed it */
-    WATCH_PROGRESS_MS = 5000,  /* between responses that only report progress */
-    WATCH_NO_LEADER_MS = 3000, /* before it is reported; longer than a normal election */
-    WATCH_GRACE_MS = 10000,    /* to receive a large batch, even if it is compacted meanwhile */
+        1024 * 1024,          /* of changes in one response; a single change may exceed it */
+    WATCH_PROGRESS_MS = 5000, /* between responses that only report progress */
+    /* Before watches report that there is no leader; longer than an election. */
+    WATCH_NO_LEADER_MS = 3000,
+    WATCH_GRACE_MS = 10000, /* to receive a large batch, even if it is compacted meanwhile */
 };
 
 /* A watcher is one client connection, with up to WATCHES_OF_WATCHER_MAX watches. Each watch is
@@ -20,28 +21,31 @@ struct watcher_options {
     struct asker asker;
     struct service_client *client; /* may be NULL; must outlive the watcher */
     /* Sends a response, which is valid only during the call. An error with the ID of a watch ends
-     * that watch. The functions below may call this, and it must not call any of them. */
+     * that watch. Any watcher_*() function may call this hook, and the hook must not call them. */
     service_reply send;
-    /* Whether the watcher accepts more changes now, as it should while little output is unread. A
-     * response holds about WATCH_ANSWER_BYTES, unless a single change is larger. After returning
-     * false, call watcher_resume() when that changes; nothing is queued meanwhile. */
+    /* Returns whether the watcher accepts more changes now, which it should while little output is
+     * unread. A response holds about WATCH_ANSWER_BYTES, unless a single change is larger. After
+     * returning false, call watcher_resume() once there is space again; nothing is queued
+     * meanwhile. */
     bool (*takes)(void *data);
     void *data;
-    /* Its watches may start at any future revision: they get their first response at once. */
+    /* The watcher's watches may start at any future revision, and get their first response at
+     * once. */
     bool allows_future;
-    /* Its clients resume at a revision that they may already have seen. If the history has lost
-     * that revision, its events are rebuilt from the state, as in struct kv_gap. */
+    /* The watcher's clients resume at a revision that they may already have seen. If the history
+     * has lost that revision, its events are rebuilt from the state, as in struct kv_gap. */
     bool resumes_early;
 };
 struct watcher *watcher_new(struct service *service, const struct watcher_options *options);
 /* Takes ownership of a decoded watch, unwatch or watch_progress request. An invalid one gets an
  * error response. */
 void watcher_handle(struct watcher *watcher, Raftkv__V1__Request *request);
-/* Whether all its watches have been sent everything that this node has applied, which is then
- * *ret_revision. That is at least the revision of any read on this node. Takes constant time. */
+/* Whether all watches of the watcher have been sent everything that this node has applied. If so,
+ * *ret_revision is that revision, which is at least that of any read on this node. Takes constant
+ * time. */
 bool watcher_is_current(const struct watcher *watcher, uint64_t *ret_revision);
-/* For a response that is being sent: a number that only responses with the same events have, so
- * that these can be encoded once for all watchers. 0: there is none. */
+/* Returns an ID for the events of a response that is being sent, or 0. Responses with the same ID
+ * have the same events, which can thus be encoded once for all watchers. */
 uint64_t watcher_events_id(const struct watcher *watcher,
                            const Raftkv__V1__WatchResponse *response);
 /* Changes the watcher's user, and ends the watches that the new user is not allowed. */

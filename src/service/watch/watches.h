@@ -46,7 +46,7 @@ enum watch_phase {
     WATCH_ENDED
 };
 
-/* Each has its own index, so that a change costs nothing for watches that filter it out. */
+/* Each filter has its own index, so that a change costs nothing for watches that filter it out. */
 enum watch_filter { WATCH_ALL, WATCH_PUTS, WATCH_DELETES, WATCH_FILTERS };
 
 struct watch;
@@ -70,7 +70,7 @@ struct watch {
     uint64_t requested_at;   /* host time */
     uint64_t expires_at;     /* WATCH_EARLY: host time */
     bool begun;              /* its first response has been sent */
-    bool no_leader;          /* as of its last response */
+    bool no_leader;          /* the flag that its last response had */
     bool more;               /* its last response left a revision incomplete */
     bool without_puts, without_deletes;
     bool of_lock;             /* see watch_is_of_lock() */
@@ -78,12 +78,12 @@ struct watch {
     uint64_t slice;           /* the number of a slice of the history that has its events */
     uint64_t read_to;         /* the revision at which the last slice that it used ends; 0: none */
     uint64_t suspended_until; /* WATCH_SUSPENDED, WATCH_DEFERRED: host time at which it fails */
-    struct kv_gap *gap;       /* WATCH_IN_GAP: in the job that checks it; NULL: in none yet */
+    struct kv_gap *gap; /* WATCH_IN_GAP: its entry in the job that checks it; NULL: none yet */
 
     struct kv_pin grace; /* see watch_grace.c */
 
     /* Used while a feed is delivered (watch_feed.c): */
-    uint32_t first_match, last_match; /* from 1; 0: none */
+    uint32_t first_match, last_match; /* positions among the feed's matches, from 1; 0: none */
     struct watch *next_matched;
     uint64_t stopped_in; /* the last feed that it did not accept completely */
 
@@ -106,7 +106,7 @@ struct watcher {
     size_t matches; /* the number of matches in that feed */
 };
 
-/* Events to be delivered: all that its watches want before `end`. */
+/* Events to be delivered: all events before `end` that the receiving watches want. */
 struct watch_feed {
     const struct kv_event *events;
     size_t count;
@@ -138,7 +138,7 @@ struct watch_history {
     uint64_t long_before;    /* a catch-up from before this revision has taken several slices */
     uint64_t gather_until;   /* host time; see watch_history_gather() */
     bool is_tenants_turn;    /* otherwise the watch that is farthest behind starts the next slice */
-    bool is_gathering;       /* all watches that are behind wait for that time */
+    bool is_gathering;       /* all watches that are behind wait until gather_until */
 };
 
 struct gap_job;
@@ -149,15 +149,17 @@ struct watches {
     struct watch_index indexes[WATCH_FILTERS];
     struct list watchers;
     struct list early, behind, suspended, deferred, ended;
-    uint64_t early_revision, early_expiry; /* before these, no early watch needs attention */
-    struct list live;                      /* sorted by the time of the last response */
-    uint64_t newest; /* live watches have received all changes up to this revision */
+    uint64_t early_revision; /* no early watch starts before this revision */
+    uint64_t early_expiry;   /* no early watch times out before this host time */
+    struct list live;        /* sorted by the time of the last response */
+    uint64_t newest;         /* live watches have received all changes up to this revision */
     size_t count, bytes;
-    size_t with_values, with_previous; /* watches that want values, and previous ones */
-    uint64_t events;                   /* sent so far */
+    size_t with_values;   /* the number of watches that want values */
+    size_t with_previous; /* the number of watches that want previous values */
+    uint64_t events;      /* sent so far */
 
     uint64_t leader_check_at; /* host time */
-    uint64_t no_leader_at;    /* host time at which to set the flag; 0: there is a leader */
+    uint64_t no_leader_at;    /* host time at which to set no_leader; 0: there is a leader */
     bool no_leader;
 
     /* watch_progress.c */
@@ -190,7 +192,7 @@ void watches_expire_deferred(struct service *service);
 /* watch_early.c */
 /* Starts the early watches whose revision this node has reached. */
 void watches_settle_early(struct service *service);
-/* Fails those whose request has timed out. Due at watches->early_expiry. */
+/* Fails the early watches whose request has timed out. Due at watches->early_expiry. */
 void watches_expire_early(struct service *service, uint64_t now);
 
 /* watcher.c */
@@ -212,7 +214,8 @@ void watcher_send_error(struct watcher *watcher, uint64_t id, const struct failu
                         uint64_t resume_revision);
 /* The first revision that has not been sent completely. */
 uint64_t watch_resume_revision(const struct watch *watch);
-/* What the watch still wants of one of its ranges. The keys are those of the watch, or copies. */
+/* Return what the watch still wants of one of its ranges. watch_interest() points to the watch's
+ * keys, and watch_copy_interest() copies them. */
 struct kv_interest watch_interest(const struct watch *watch, size_t range);
 struct kv_interest watch_copy_interest(const struct watch *watch, size_t range,
                                        struct arena *memory);
@@ -220,17 +223,19 @@ struct bytes watch_copy_key(struct bytes key, struct arena *memory);
 
 void watch_move_to(struct watch *watch, enum watch_phase phase);
 void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *response);
-/* Whether its watcher accepts another response now. If not, it is resumed once it does. */
+/* Whether the watch's watcher accepts another response now. If not, watcher_resume() is called once
+ * it does. */
 bool watch_takes_more(const struct watch *watch);
-/* Whether a response without events would be news to a live watch, and can be sent. */
+/* Whether a live watch needs a progress response, and can accept one. */
 bool watch_needs_progress(const struct watch *watch);
-/* Reports that it has been sent everything up to a revision. */
+/* Tells the client that the watch has been sent everything up to `revision`. */
 void watch_send_progress(struct watch *watch, uint64_t revision);
-/* Sends the first response unless it has been sent: the history reaches back far enough. */
+/* Sends the watch's first response, unless that was done. It confirms that the history reaches back
+ * far enough. */
 void watch_confirm(struct watch *watch);
-/* Copies the key. */
+/* Sets watch->next, and copies its key. */
 void watch_set_next(struct watch *watch, struct kv_position next);
-/* Moves a watch to the phase that its `next` calls for. */
+/* Moves a watch to the phase that matches watch->next. */
 void watch_settle(struct watch *watch);
 /* Like watch_settle(), for a new or resumed watch, which may be early. */
 void watch_start(struct watch *watch);
@@ -243,15 +248,15 @@ void watch_end_compacted(struct watch *watch);
 /* Delivers an applied batch to the live watches. */
 void watch_feed_give(struct service *service, const struct watch_feed *feed);
 /* Delivers the next events of a slice to a watch that is behind, and advances its position. The
- * caller settles it. Returns the work that it took, in bytes of events. */
+ * caller then calls watch_settle(). Returns the work done, in bytes of events. */
 size_t watch_feed_give_slice(struct watch *watch, const struct watch_slice *slice);
 
 /* watch_history.c */
 /* Serves the watches that are behind, and reads the next slice if they need one. It runs at the end
  * of each turn of the loop, so that the watches of one connection continue together. */
 void watch_history_advance(struct service *service);
-/* For a new watch. If it needs what has just been read for others, more are likely to follow, and
- * the new watches with a long way to go wait a little for them. */
+/* Delays a new watch that is far behind if the history was just read for others. More such watches
+ * are likely to follow, and they can then share one read. */
 void watch_history_gather(struct watch *watch);
 uint64_t watch_history_deadline(const struct service *service);
 void watch_history_tick(struct service *service, uint64_t now);
@@ -268,33 +273,37 @@ uint64_t watch_slices_deadline(const struct watch_slices *slices);
 void watch_slices_expire(struct watch_slices *slices, uint64_t now);
 
 /* watch_gap.c */
-/* For a watch whose next change has been compacted. It may end at once. */
+/* Moves a watch whose next change has been compacted to WATCH_IN_GAP. Ends it instead if it has
+ * received only a part of a revision. */
 void watch_gap_enter(struct watch *watch);
-/* Checks the watches that wait for it, unless a check is in flight. */
+/* Starts to check the watches in WATCH_IN_GAP, unless a check is in flight. */
 void watch_gap_advance(struct service *service);
 void watch_gap_deinit(struct service *service);
 
 /* watch_grace.c */
-/* Call it when `newest` changes, and when the first watch starts or the last one ends. */
+/* Moves the pin next_batch. Call it when `newest` changes, and when the first watch starts or the
+ * last one ends. */
 void watch_grace_follow(struct service *service);
-/* For a live watch that has to read the batch being delivered from the history. */
+/* Retains the batch being delivered for WATCH_GRACE_MS, for a live watch that has to read it from
+ * the history. */
 void watch_grace_begin(struct watch *watch);
 bool watch_is_in_grace(const struct watch *watch);
-/* Whether its next change is known to be compacted, and it has no grace. */
+/* Whether the watch's next change is known to be compacted, and no grace period retains it. */
 bool watch_is_compacted(const struct watch *watch);
 
 /* watch_suspend.c */
-/* The watch gets nothing, and is not authorized, until the node knows the roles. */
+/* Suspends a watch: it gets no events, and is not authorized, until the node knows the roles. */
 void watch_suspend(struct watch *watch);
 /* Suspends or resumes all watches after service->roles.known has changed. */
 void watches_follow_roles(struct service *service);
-/* Has no deadline of its own: it runs with each check of the leader. */
+/* Fails the watches that have been suspended for too long. Runs with each check of the leader, and
+ * has no deadline of its own. */
 void watches_expire_suspended(struct service *service);
 
 /* watch_progress.c */
 void watch_progress_request(struct watcher *watcher, const Raftkv__V1__Request *message,
                             uint64_t expires_at);
-/* Answers the requests that need not wait any longer. */
+/* Answers the progress requests that need not wait any longer. */
 void watch_progress_answer(struct service *service);
-/* Drops the requests of a watcher that has gone. */
+/* Drops the progress requests of a watcher that is being freed. */
 void watch_progress_cancel(struct watcher *watcher);

@@ -29,8 +29,9 @@ uint64_t ballast_size(const struct ballast *ballast);
 /* The bytes that writes may still take. */
 uint64_t ballast_available(const struct ballast *ballast);
 
-/* Frees space after a write to this descriptor, or the creation of this path, found none. False if
- * no ballast is available on that file system, or if it lacks inodes rather than blocks. */
+/* Shrink the ballast after a write to this descriptor, or the creation of this path, has found no
+ * space. Return false if no ballast is available on that file system, or if it lacks inodes rather
+ * than blocks. */
 bool ballast_give(int descriptor);
 bool ballast_give_for(const char *path);
 /* Lets this thread's writes take half of the reserve for the next start. This is for an incoming

@@ -8,11 +8,11 @@
 
 #include "base/memory.h"
 
-/* Zero-initialized is ready. The owner frees the buffer. */
+/* Valid when zeroed. The owner frees `data`. */
 struct fetch {
     bool waits;
     size_t ahead;
-    bool refused; /* the following read has failed since fetch_begin() */
+    bool refused; /* the read described by fd, offset and size has failed since fetch_begin() */
     int fd;
     off_t offset;
     size_t size;
@@ -30,7 +30,8 @@ void fetch_end(void);
  * file. Returns a negative errno. */
 int fetch_read(struct fetch *fetch, int fd, off_t offset, size_t size);
 
-/* For the library's hooks. */
+/* The pread() that Berkeley DB's hook calls. */
 ssize_t fetch_pread(int fd, void *data, size_t size, off_t offset);
-/* After a failed pread() the library tries a seek and a read(), so the seek must fail too. */
+/* Whether a read was refused. After a failed pread(), Berkeley DB tries a seek and a read(), so the
+ * seek must fail too. */
 bool fetch_has_refused(void);

@@ -3,10 +3,11 @@
 
 #include <stdbool.h>
 
-/* Calls `visit` with each name in the directory, until it returns nonzero, and returns that. */
+/* Calls `visit` with each name in the directory. Stops at the first nonzero result, and returns
+ * it. */
 int store_each_entry(const char *path, int (*visit)(void *data, const char *name), void *data);
 bool store_is_missing(const char *directory, const char *name);
-/* For both, a missing file is no error. */
+/* Remove a file. A missing file is not an error. */
 int store_unlink(const char *path);
 int store_remove_file(const char *directory, const char *name);
 /* Removes a directory that contains only files. */

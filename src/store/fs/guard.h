@@ -12,9 +12,10 @@
 
 #include <stdbool.h>
 
-/* Remembers which directory is at the path, and with `with_stores` which are its log and its state.
- * One that is already remembered stays so. `replaced` must not return. */
+/* Remembers which directory is at the path, and with `with_stores` also its log and state
+ * directories. Directories that are already remembered are kept. `replaced` must not return. */
 void guard_watch(const char *path, bool with_stores, void (*replaced)(const char *reason));
 void guard_end(void);
-/* On any thread, before a file is opened, replaced or removed. Preserves errno. */
+/* Calls `replaced` if a watched directory has been replaced. Call it, on any thread, before a file
+ * is opened, replaced or removed. Preserves errno. */
 void guard_check(void);

@@ -18,11 +18,11 @@ struct initial_state {
 /* Creates the empty directory for the state. The caller frees *ret_state_path. */
 int initial_state_begin(const char *directory, char **ret_state_path);
 int initial_state_write(const char *directory, const struct initial_state *initial);
-/* -ENOENT: there is none. -EBADMSG: it is damaged. */
+/* Returns -ENOENT if there is no initial state, or -EBADMSG if it is damaged. */
 int initial_state_read(const char *directory, struct initial_state *ret);
-/* 1 if there is one, or a part of it; otherwise 0. */
+/* Returns 1 if an initial state, or a part of one, exists; otherwise 0. */
 int initial_state_exists(const char *directory);
 /* Durably replaces the node's state, which must not be open. Does nothing the second time. */
 int initial_state_activate(const char *directory, const char *state_path);
-/* Removes what is left of it. */
+/* Removes what is left of the initial state. */
 int initial_state_remove(const char *directory);

@@ -6,13 +6,14 @@
 #include "base/memory.h"
 #include "store/log/log.h"
 
-/* Whether the start of that log file consists of its header and whole, intact records. */
+/* Whether `data`, the start of the log file number `file`, consists of its header and whole, intact
+ * records. */
 bool log_check_records(uint32_t file, struct bytes data);
 
 /* Set position.file and zero the rest. */
 struct log_check {
     struct position position; /* of the next record */
-    uint64_t sequence;        /* of the one before it; 0: none */
+    uint64_t sequence;        /* of the previous record; 0: none */
     bool finished;
 };
 

@@ -4,7 +4,7 @@
 #include "store/log/log.h"
 
 struct log_salvage {
-    /* The entries that follow the given one, up to the first that is lost. */
+    /* The entries after `after_index` of log_salvage_read(), up to the first that is lost. */
     struct log_entry *entries;
     size_t count;
     uint64_t last_index; /* of the log, as far as it is known */

@@ -1,8 +1,8 @@
 /*
  * log_synced: the file that names the last synced record, so that a start can tell a damaged end of
- * the log from a torn write. It is overwritten after each flush, and synced later. So with the
- * floor it is exact after the process was killed, and may be behind after a power failure, but
- * never ahead.
+ * the log from a torn write. It is overwritten after each flush, and synced later. Together with
+ * the log's floor file, it is exact after the process was killed. After a power failure it may be
+ * behind, but never ahead.
  *
  * Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018), call this a
  * persist record. The file also names the last entry that is known to be committed
@@ -25,13 +25,13 @@ struct log_synced {
 int log_synced_replace(const char *directory, struct log_synced synced);
 /* Returns a descriptor for log_synced_write(). */
 int log_synced_open(const char *directory);
-/* Does not sync. */
+/* Overwrites the file, without syncing it. */
 int log_synced_write(int fd, struct log_synced synced);
 /* -EBADMSG: the file is damaged. */
 int log_synced_read(const char *directory, struct log_synced *ret);
 /* *ret is zero after an error, or if the log is another member's. An id of 0 matches any. */
 int log_synced_read_committed(const char *directory, uint64_t member_id, struct log_position *ret);
-/* Raises the floor's sequence to that in the file, unless the floor is from a release without it.
- * ret_committed may be NULL. */
+/* Raises the floor's sequence to the one in the file, unless the floor was written by a release
+ * that lacks the file. ret_committed may be NULL. */
 int log_synced_raise_floor(const char *directory, struct log_floor *floor,
                            struct log_position *ret_committed);

@@ -17,7 +17,7 @@ struct lsm_cursor {
     bool reads_once; /* see struct file_cursor */
 
     struct row row;    /* valid until the cursor moves; `fresh` is that of the oldest source */
-    bool from_table;   /* or from a file */
+    bool from_table;   /* `row` comes from a table, not from a file */
     uint64_t examined; /* rows so far, including hidden ones */
 
     struct lsm_source *sources;
@@ -32,10 +32,11 @@ void lsm_cursor_add_run(struct lsm_cursor *cursor, const struct sorted_run *run)
 void lsm_cursor_add_file(struct lsm_cursor *cursor, struct file_entry *entry);
 void lsm_cursor_deinit(struct lsm_cursor *cursor);
 
-/* To the first row at or after `key`; backwards, to the last one before it. */
+/* Moves to the first row at or after `key`; backwards, to the last one before it. */
 int lsm_cursor_seek(struct lsm_cursor *cursor, const struct row_key *key);
 int lsm_cursor_next(struct lsm_cursor *cursor);
-/* Seeks ahead, but only in the sources without old versions. The cursor's row must be from one. */
+/* Seeks ahead, but only in the sources without old versions. The cursor's row must come from such a
+ * source. */
 int lsm_cursor_skip_current(struct lsm_cursor *cursor, const struct row_key *key);
 
 /* Going forwards: the file that starts at the cursor's row, if no other source has a row within

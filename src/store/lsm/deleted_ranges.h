@@ -14,7 +14,7 @@
 struct deleted_range {
     struct saved_key low, high; /* low <= key < high; both have the number 0 */
     uint64_t tombstones;        /* an estimate */
-    uint64_t since;             /* the owner's time, from which on it has been empty */
+    uint64_t since; /* since when the range has been empty, in the owner's unit of time */
 };
 
 struct deleted_ranges {
@@ -36,7 +36,7 @@ bool deleted_ranges_find(struct deleted_ranges *ranges, const struct row_key *ke
                          bool lower, struct saved_key *ret_bound);
 /* Copies a range, and joins it with those that it overlaps or touches. */
 void deleted_ranges_add(struct deleted_ranges *ranges, const struct deleted_range *range);
-/* Must be called for each key that is created. */
+/* Removes a key from the ranges. Must be called for each key that is created. */
 void deleted_ranges_exclude(struct deleted_ranges *ranges, const struct row_key *key);
 /* Must be called when deletes are undone. Frees all memory. */
 void deleted_ranges_clear(struct deleted_ranges *ranges);

@@ -34,7 +34,7 @@ void lsm_header_count(struct lsm_header *header, const struct row *row, int sign
 struct sorted_run {
     struct file_list files;
     struct saved_key start; /* a merge has consumed the rows before this key */
-    uint64_t inputs;        /* not 0: that many following runs are being merged into this one */
+    uint64_t inputs; /* if not 0: this many of the following runs are being merged into this one */
 };
 
 struct layout {
@@ -60,7 +60,7 @@ void layout_remove_run(struct layout *layout, size_t index);
 
 /* All files, sorted by number. The caller frees the list. */
 struct file_list layout_files(const struct layout *layout);
-/* Searches such a list. */
+/* Whether a list from layout_files() has the file with this number. */
 bool layout_files_have(const struct file_list *files, uint64_t number);
 /* The files of `before` that `after` does not have. The caller frees the list. */
 struct file_list layout_dropped_files(const struct layout *before, const struct layout *after);

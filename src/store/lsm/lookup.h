@@ -5,7 +5,8 @@
 #include "store/lsm/layout.h"
 
 /* A row with the block that it points into. Zero-initialize it; a lookup replaces its content.
- * Lookups in key order are quicker if they use the same one, because they try its blocks first. */
+ * Lookups in key order are quicker if they reuse one found_row, because they try its blocks
+ * first. */
 struct found_row {
     struct row row;
     struct block *block;

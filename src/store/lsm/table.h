@@ -23,10 +23,10 @@ struct table *table_ref(struct table *table);
 /* Takes NULL; returns NULL. */
 struct table *table_unref(struct table *table);
 
-/* These include what was undone. */
+/* Return the number of keys and the size of the table, including changes that were undone. */
 size_t table_keys(const struct table *table);
 size_t table_bytes(const struct table *table);
-/* The part that is values copied by table_inherit(). */
+/* The part of table_bytes() that table_inherit() has copied as values. */
 size_t table_inherited_bytes(const struct table *table);
 
 /* ---- changes ---- */
@@ -68,14 +68,16 @@ struct table_cursor {
     uint32_t index, count; /* of the node's versions */
 };
 
-/* As for a file_cursor. False: there is no such row. */
+/* Move the cursor like file_cursor_seek() and file_cursor_step(). Return false if there is no such
+ * row. */
 bool table_cursor_seek(struct table_cursor *cursor, const struct row_key *key, bool backwards);
 bool table_cursor_step(struct table_cursor *cursor, bool backwards);
 void table_cursor_row(const struct table_cursor *cursor, struct row *ret);
 
 uint64_t table_first_value_id(const struct table *table);
 uint64_t table_next_value_id(const struct table *table);
-/* The version with that id, which is the table's. One that was never visible has number 0. */
+/* Reads the version whose large value has this id, which must be one of the table's. A version that
+ * was never visible has the number 0. */
 void table_large_value(const struct table *table, uint64_t id, struct row *ret);
 /* Reads the index-th inherited version that has an id. False: there are no more. */
 bool table_inherited_value(const struct table *table, size_t index, struct row *ret);

@@ -8,7 +8,7 @@
 #include "store/lsm/file/reader.h"
 #include "store/lsm/layout.h"
 
-/* Zero-initialized is empty. */
+/* Empty when zeroed. */
 struct value_batch {
     struct buffer requests;
     struct arena keys;

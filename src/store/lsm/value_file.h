@@ -11,7 +11,7 @@
 
 /* Sorts rows that have a value_id into the order of the file. */
 void value_file_sort(const struct file *file, struct row *rows, size_t count);
-/* Add all values in that order, then all owners. */
+/* Add all values in the order of value_file_sort(), and then all owners. */
 int value_file_add_value(struct file_writer *writer, const struct row *row);
 int value_file_add_owner(struct file_writer *writer, const struct row *row);
 

@@ -13,23 +13,24 @@
 /* Has a data directory for each set of files with lost writes. The node never deletes them. */
 #define REPAIR_DIVERGED_DIRECTORY "diverged"
 #define REPAIR_STAND_IN_DIRECTORY "stand-in"
-/* Damage that the next start might not find by itself. */
+/* The file that records damage which the next start might not find by itself. */
 #define REPAIR_WANTED_FILE "repair.wanted"
-/* The last repair that has begun. */
+/* The file that records the last repair that has begun. */
 #define REPAIR_LAST_FILE "repair"
 
-/* Both files store only the damage, the ids, the count and the cause of a request. Their times are
- * in ms since 1970. */
+/* The content of REPAIR_WANTED_FILE. Of a request, this file and REPAIR_LAST_FILE store only the
+ * damage, the ids, the count and the cause. Their times are in ms since 1970. */
 struct wanted_repair {
     struct repair_request request;
     bool unusable;        /* the member cannot run on the damaged files */
-    bool has_failed;      /* they can be opened, but their damage has ended the process */
+    bool has_failed;      /* the files can be opened, but their damage has ended the process */
     bool log_only;        /* the next start is to run the member without its state */
     uint64_t granted_at;  /* 0: no file has been moved yet */
-    uint64_t diverged_at; /* not 0: the files have lost writes; their set is named after this */
+    uint64_t diverged_at; /* not 0: the files have lost writes, and are kept under this time */
 };
 
-/* Whether a stored record holds even for intact files: some were moved, or they are out of date. */
+/* Whether the repair is needed even if the files turn out to be intact, because some were already
+ * moved or they are out of date. */
 static inline bool wanted_repair_is_final(const struct wanted_repair *wanted) {
     return wanted->granted_at != 0 || (wanted->unusable && wanted->request.damage == DAMAGE_MEMBER);
 }
@@ -69,7 +70,7 @@ bool repair_examine(struct directory *ret, const char *path, const char *name,
  * locked. They also read the sorted files that have failed before, and change nothing.
  */
 enum damage repair_recheck(const char *path);
-/* While the log is open. It is compacted up to `mark_index`. */
+/* Like repair_recheck(), but skips the log, which is open and compacted up to `mark_index`. */
 enum damage repair_recheck_state(const char *path, uint64_t mark_index);
 
 /*

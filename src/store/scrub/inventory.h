@@ -5,7 +5,7 @@
 #include "store/log/log_check.h"
 #include "store/lsm/layout.h"
 
-/* In the order of a pass. The numbers are stored. */
+/* In the order in which a pass checks them. The numbers are stored on disk. */
 enum item_kind { ITEM_METADATA, ITEM_SORTED, ITEM_LOG, ITEM_KINDS };
 
 enum { ITEM_NAME_SIZE = 80 };
@@ -37,12 +37,13 @@ const struct item *inventory_find(const struct inventory *inventory, const char 
 const struct item *inventory_seek(const struct inventory *inventory, enum item_kind kind,
                                   uint64_t number);
 
-/* Changes whenever a file is created or removed. 0: that is happening just now. Does no I/O. */
+/* Returns a number that changes whenever a file is created or removed, or 0 while that is in
+ * progress. Does no I/O. */
 uint64_t inventory_stamp(const struct inventory *inventory);
 
 /* The checks return a negative errno; -EBADMSG: the file is damaged. */
 
-/* Whether the file is there and has its size. */
+/* Checks that the file exists and has the expected size. */
 int inventory_check_presence(const struct inventory *inventory, const struct item *item);
 
 /* How far the check of one file has come. Zero-initialized is its beginning. */

@@ -13,23 +13,23 @@ struct scrub;
 struct scrub_options {
     uint64_t interval;       /* ms from the end of a pass to the next one; 0: no passes */
     size_t budget;           /* about how many bytes to read */
-    bool looks;              /* for files that have gone, if a directory has changed */
-    bool retries;            /* the files that have failed, because the error may have passed */
+    bool looks;              /* look for missing files if a directory has changed */
+    bool retries;            /* read the failed files again, because the error may have passed */
     struct position log_end; /* from log_store_durable_end() */
     uint64_t suspect;        /* the number of a sorted file that has failed a read; 0: none */
-    uint64_t log_suspect;    /* the same for a log file */
+    uint64_t log_suspect;    /* the number of a log file that has failed a read; 0: none */
     int suspect_error;       /* from state_damage_cause(); 0 stands for -EBADMSG */
 };
 
 struct scrub_status {
     size_t files, damaged_files;
-    size_t damaged_in_state; /* the others belong to the log or the identity */
-    bool affects_keys;       /* a file with current keys or values is among them */
+    size_t damaged_in_state; /* the other damaged files belong to the log or the identity */
+    bool affects_keys;       /* a file with current keys or values is damaged */
     char damage[256];     /* names the first damaged file and what is wrong; empty: there is none */
     enum damage lost;     /* the worst of the findings that this incarnation has confirmed */
-    bool has_more;        /* to read */
+    bool has_more;        /* more remains to be read */
     uint64_t bytes;       /* read since scrub_open() */
-    uint64_t passes;      /* finished since then */
+    uint64_t passes;      /* finished since scrub_open() */
     uint64_t looks;       /* how often a directory was found changed */
     uint64_t finished_at; /* the end of the last pass, in seconds since 1970; 0: there was none */
 };
@@ -39,12 +39,13 @@ struct scrub *scrub_open(const struct directory *directory);
 /* Takes NULL; returns NULL. */
 struct scrub *scrub_close(struct scrub *scrub);
 
-/* Does what is due, and logs each new finding. Does no I/O if nothing is. */
+/* Does the work that is due, and logs each new finding. Does no I/O if nothing is due. */
 void scrub_step(struct scrub *scrub, const struct scrub_options *options);
 struct scrub_status scrub_get_status(const struct scrub *scrub);
 
 /* For a process that is about to end: makes this sorted file a finding of the next scrub_open(). On
  * any thread. */
 void scrub_leave_suspect(const struct directory *directory, uint64_t number);
-/* The number of that file, until a scrub has recorded it; 0: there is none. */
+/* Returns the file number from scrub_leave_suspect(), until a scrub has recorded it; otherwise
+ * 0. */
 uint64_t scrub_read_suspect(const struct directory *directory);

@@ -3,16 +3,15 @@
 
 #include "store/scrub/inventory.h"
 
-/* A damaged file. */
 #define SCRUB_RECORD_NAME "scrub"
 
-struct finding {
+struct finding {               /* A damaged file. */
     char name[ITEM_NAME_SIZE]; /* of its item */
     int error;                 /* of its check */
     bool absent;               /* it has failed the check of its presence */
     bool doubtful;             /* it may have been repaired or replaced, and is to be read again */
     bool retries;              /* it is to be read again, and counts as damaged meanwhile */
-    bool is_invalid;           /* a reader has rejected its contents, which checksums may not */
+    bool is_invalid; /* a reader has rejected its contents, although the checksums may match */
 };
 
 struct scrub_record {
@@ -30,7 +29,7 @@ struct scrub_record scrub_record_read(const char *directory);
 int scrub_record_write(const char *directory, const struct scrub_record *record);
 void scrub_record_deinit(struct scrub_record *record);
 
-/* NULL: there is none for this name. */
+/* Returns the finding for the file of this name, or NULL. */
 struct finding *scrub_record_find(const struct scrub_record *record, const char *name);
 struct finding *scrub_record_add(struct scrub_record *record, const char *name);
 void scrub_record_remove(struct scrub_record *record, struct finding *finding);

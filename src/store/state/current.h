@@ -10,7 +10,8 @@
 int state_read_current(const char *directory, char **ret_name, struct failure *failure);
 /* ERROR_INVALID_ARGUMENT if the state of that name has data of a newer release. Ignores damage. */
 int state_check_release(const char *directory, const char *name, struct failure *failure);
-/* Returns that error for the state at the path. */
+/* Returns ERROR_INVALID_ARGUMENT, with the message that the state at `path` is of a newer
+ * release. */
 int state_refuse_newer(const char *path, struct failure *failure);
 /* `protocol` is the state's, and determines its format. */
 int state_write_current(const char *directory, const char *name, uint64_t protocol);
@@ -18,8 +19,8 @@ int state_format_of(uint64_t protocol);
 
 /* Creates directory/state-N with an N above all that exist. The caller frees the name. */
 int state_make_next_directory(const char *directory, char **ret_name);
-/* Creates the empty directory of the first state, in place of what an interrupted start left.
- * -EEXIST: there is a state that no such start has left. */
+/* Creates the empty directory of the first state, replacing what an interrupted start has left.
+ * Returns -EEXIST if there is any other state. */
 int state_begin_first(const char *directory, const char *name);
 
 /* Removes all states but the current one, and the marker of state_begin_first(). */
@@ -29,5 +30,5 @@ int state_remove_unlisted(const char *path, const struct file_list *files);
 /* Logs that obsolete files could not be removed. */
 void state_say_left_over(const char *directory, int error);
 
-/* 1: it is empty; 0: it is not. */
+/* Returns 1 if the directory is empty, and 0 if it is not. */
 int state_is_empty_directory(const char *directory);

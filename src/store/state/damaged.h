@@ -10,21 +10,21 @@
 struct damaged_state;
 
 /*
- * Reads all key and value files, and appends the gaps of the former. Uses the newest state with a
- * readable manifest if `current` does not lead to one. ERROR_INTERNAL: there is none. Other errors
- * are those of state_open().
+ * Reads all key and value files, and appends the gaps of the key files to `gaps`. If `current` does
+ * not lead to a readable manifest, uses the newest state that has one, or returns ERROR_INTERNAL if
+ * none has. Other errors are those of state_open().
  */
 int damaged_state_open(struct damaged_state **ret, const char *directory, struct gaps *gaps,
                        struct failure *failure);
-/* An empty one, for replaying a log from its first entry. */
+/* Creates an empty state, for replaying a log from its first entry. */
 struct damaged_state *damaged_state_new(void);
 /* Takes NULL; returns NULL. */
 struct damaged_state *damaged_state_close(struct damaged_state *damaged);
 
 struct state *damaged_state_get(const struct damaged_state *damaged);
-/* Whether all of its key and value files could be read. */
+/* Whether all key and value files of the state could be read. */
 bool damaged_state_is_whole(const struct damaged_state *damaged);
-/* The gaps hide only changes to shared records that are later than this revision. */
+/* Returns the revision after which the gaps may hide changes to shared records. */
 uint64_t damaged_state_hidden_after(const struct damaged_state *damaged);
 /* What a walk finds in an intact state: the number of keys, or the bytes of the shared names. */
 uint64_t damaged_state_total(const struct damaged_state *damaged, bool shared);

@@ -14,7 +14,7 @@ struct gap {
     char *file; /* the path of the damaged file */
 };
 
-/* Zero-initialized is empty. */
+/* Empty when zeroed. */
 struct gaps {
     struct gap *items;
     size_t count;

@@ -1,4 +1,4 @@
-/* hash: the start of state_hash(), and its step for each key and then each shared record. */
+/* hash: the steps of state_hash(). Begin, then add each key, and then each shared record. */
 #pragma once
 
 #include "store/state/state.h"

@@ -19,20 +19,22 @@ uint64_t state_floor(const struct state *state);
 /* Raises the floor, as part of the open transaction if there is one. Ignores a lower revision. */
 int state_set_floor(struct state *state, uint64_t revision);
 
-/* What an old version counts for. The key is stored a second time in its change. */
+/* Returns what an old version adds to state_history_bytes(). The key counts twice, because it is
+ * also stored in its change. */
 uint64_t state_version_bytes(size_t key_size, size_t value_size);
 /* The sum over all retained old versions; the same on all members. Does no I/O. */
 uint64_t state_history_bytes(const struct state *state);
 /* The lowest floor, from the present one to the applied index, that leaves at most `bytes`. */
 int state_floor_for_bytes(struct state *state, uint64_t bytes, uint64_t *ret_floor);
 
-/* Keeps this revision and the changes after it readable once the floor has passed it; 0: no
- * longer. It replaces the previous pin, cannot bring back a revision, and ends when the state is
- * replaced. Unlike a view it holds no memory. */
+/* Keeps this revision and the changes after it readable once the floor has passed it; 0 releases
+ * the pin. The pin replaces the previous one, cannot bring back a revision, and ends when the state
+ * is replaced. Unlike a view, it holds no memory. */
 void state_pin(struct state *state, uint64_t revision);
 
-/* A state that was converted from an earlier format lacks some versions below this revision. The
- * state only stores the number; callers must not present such a revision as complete. */
+/* Returns the revision below which a state that was converted from an earlier format lacks some
+ * versions. The state only stores the number; callers must not present a lower revision as
+ * complete. */
 uint64_t state_complete_from(const struct state *state);
 
 /* ---- keys ---- */

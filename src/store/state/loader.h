@@ -26,9 +26,9 @@ const char *loader_path(const struct loader *loader);
 void loader_announce(struct loader *loader, uint32_t protocol, uint64_t first, uint64_t last);
 
 /*
- * These can be mixed in any order, but each item is added once, and the old versions of one key
- * oldest first. Current versions (end STATE_CURRENT) in key order, followed by shared records in
- * name order, need no merging.
+ * Add an item to the new state. Calls can be mixed in any order, but each item is added once, and
+ * the old versions of one key oldest first. No merging is needed if the current versions (end
+ * STATE_CURRENT) come in key order, followed by the shared records in name order.
  */
 int loader_add_version(struct loader *loader, struct bytes key, const struct state_record *record,
                        uint64_t end);
@@ -51,8 +51,8 @@ int loader_finish(struct loader *loader, const struct loader_summary *summary);
  * directory from then on. On failure, *ret_done says whether it may have happened anyway. */
 int loader_make_current(struct loader *loader, bool *ret_done);
 /*
- * The same for an open state, which then serves the new content; its old files are removed. On the
- * state lane, between transactions. -ENOSPC: nothing has changed, and it can be retried. After
- * other errors the node has to stop.
+ * Like loader_make_current(), for an open state, which then serves the new content; its old files
+ * are removed. On the state lane, between transactions. After -ENOSPC nothing has changed, and the
+ * call can be retried. After other errors the node has to stop.
  */
 int loader_switch(struct loader *loader, struct state *state, struct failure *failure);

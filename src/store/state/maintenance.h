@@ -11,9 +11,9 @@
 struct state_backlog {
     uint64_t durable_index; /* the applied index of the files */
     uint64_t weight;        /* of commits in the active table, see state_weight(); 0: none */
-    uint64_t copied;        /* of that weight: small values that were overwritten or deleted */
-    unsigned merge_steps;   /* to take between two flushes, for merges to keep up */
-    bool changes_header;    /* a flush would store a new floor, configuration or protocol */
+    uint64_t copied; /* the part of `weight` in small values that were overwritten or deleted */
+    unsigned merge_steps; /* the steps needed between two flushes for merges to keep up */
+    bool changes_header;  /* a flush would store a new floor, configuration or protocol */
 };
 struct state_backlog state_get_backlog(const struct state *state);
 
@@ -26,18 +26,18 @@ bool state_wants_merge(const struct state *state);
 uint64_t state_step_progress(const struct state *state);
 
 struct state_step_options {
-    bool flush; /* the frozen table, or else the active one; otherwise merge */
+    bool flush; /* flush the frozen table, or else the active one; false: merge */
     enum merge_mode mode;
     uint64_t scratch; /* bytes of disk that a merge may use; a flush is not limited */
 };
 
 void state_prepare_step(struct state *state, const struct state_step_options *options);
 void state_run_step(struct state *state);
-/* A negative errno: the files are as before, nothing is lost, and the step can be repeated.
- * ERROR_NO_SPACE: a merge is due, but needs more scratch space. */
+/* Makes the step's result current. After a negative errno the files are as before, nothing is lost,
+ * and the step can be repeated. ERROR_NO_SPACE: a merge is due, but needs more scratch space. */
 int state_finish_step(struct state *state);
 
-/* All three, on the calling thread. */
+/* Prepares, runs and finishes a step on the calling thread. */
 int state_take_step(struct state *state, const struct state_step_options *options);
 /*
  * A flush may have failed for lack of space for its old versions. If the floor has risen since,

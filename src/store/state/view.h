@@ -10,7 +10,8 @@
 
 #include "store/state/state.h"
 
-/* A view of a state, between its transactions; or on any thread a copy of a view. Does no I/O. */
+/* Opens a view of a state, between its transactions. Given a view, it copies that view, on any
+ * thread. Does no I/O. */
 struct state *state_view_open(struct state *state);
 /* On any thread. Takes NULL; returns NULL. */
 struct state *state_view_close(struct state *view);
@@ -21,7 +22,8 @@ void state_view_read_once(struct state *view);
  * do not nest. Replacing the owner waits for them. */
 void state_enter_views(struct state *owner);
 void state_leave_views(struct state *owner);
-/* Whether its owner was replaced. Between those calls. */
+/* Whether the view's owner was replaced. Call it between state_enter_views() and
+ * state_leave_views(). */
 bool state_view_is_stale(const struct state *view);
 
 /* On any thread. Whether the view may be holding tables or files that its owner has dropped. */
@@ -36,7 +38,7 @@ void state_refuse_waiting(struct state *state, size_t bytes);
 
 /* During an attempt, the state uses only memory, and works for a fraction of a millisecond. It
  * fails when it needs a file, more time, or a scan within a transaction. Reads and state_commit()
- * then return -EAGAIN. The end returns whether the attempt has succeeded. */
+ * then return -EAGAIN. state_end_attempt() returns whether the attempt has succeeded. */
 void state_begin_attempt(struct state *state);
 bool state_attempt_failed(const struct state *state);
 bool state_end_attempt(struct state *state);

@@ -16,7 +16,8 @@ void authority_deinit(struct authority *authority);
 int authority_check(const struct authority *authority, struct failure *failure);
 /* Whether both certificates have the same key, and so stand for the same CA. */
 bool authority_is_same(const X509 *a, const X509 *b);
-/* A number that a CA has in common with the certificates that it has issued; 0: it has none. */
+/* Return a number that is equal for a CA and the certificates that it has issued, or 0 if there is
+ * none. */
 uint64_t authority_id(X509 *authority);
 uint64_t certificate_issuer_id(X509 *certificate);
 
@@ -25,7 +26,7 @@ uint64_t certificate_issuer_id(X509 *certificate);
  * for this many more days. What the CA has issued keeps its dates.
  */
 int authority_extend(struct authority *authority, unsigned days, struct failure *failure);
-/* When that was done, in seconds since 1970; 0: never. */
+/* When authority_extend() extended the CA, in seconds since 1970; 0: never. */
 int64_t authority_extended_at(const X509 *authority);
 
 /* Erases the contents, then frees the buffer. */

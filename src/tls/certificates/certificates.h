@@ -65,22 +65,23 @@ struct certificate_summary {
 void certificate_summary_deinit(struct certificate_summary *summary);
 void certificate_summarize(X509 *certificate, struct certificate_summary *ret);
 void certificate_summarize_request(const X509_REQ *request, struct certificate_summary *ret);
-/* Whether less than a tenth of its lifetime is left. */
+/* Whether less than a tenth of the certificate's lifetime is left. */
 bool certificate_ends_soon(const struct certificate_summary *summary, int64_t now);
 /* When the last tenth of a lifetime starts. */
 int64_t certificate_warn_from(int64_t end, int64_t lifetime);
-/* When a renewal is due: after half of its lifetime, or now if it is not valid yet. */
+/* When a renewal is due: after half of the certificate's lifetime, or now if it is not valid
+ * yet. */
 int64_t certificate_renewal_due(const X509 *certificate, int64_t now);
 /* Seconds since 1970; 0 for an invalid time. */
 int64_t certificate_seconds(const ASN1_TIME *time);
-/* Whether it names serverAuth. OpenSSL accepts a certificate without extended key usages for any
- * purpose, which would let such a user act as a node. */
+/* Whether the certificate has the extended key usage serverAuth. OpenSSL accepts a certificate
+ * without extended key usages for any purpose, which would let its user act as a node. */
 bool certificate_is_of_node(X509 *certificate);
 bool certificates_contain(const STACK_OF(X509) * list, const X509 *wanted);
 bool certificate_is_signed_by(X509 *certificate, const X509 *authority);
-/* The CA in the list that has signed it, or NULL. */
+/* The CA in the list that has signed the certificate, or NULL. */
 X509 *certificates_find_issuer(const STACK_OF(X509) * list, X509 *certificate);
-/* The SHA-256 of its DER form. */
+/* The SHA-256 of the certificate's DER form. */
 void certificate_fingerprint(const X509 *certificate, uint8_t ret[static 32]);
 
 struct certificate_text {
@@ -89,9 +90,10 @@ struct certificate_text {
 
 /* A subject or issuer for a message, with control characters escaped. */
 struct certificate_text certificate_label(const X509_NAME *name);
-/* In the format of RFC 3339, whose first 10 characters are the date. */
+/* Formats a time as in RFC 3339, so the first 10 characters are the date. */
 struct certificate_text certificate_time(int64_t seconds);
-/* Identifies its public key for a person: half of the SHA-256 hash, in hexadecimal. */
+/* Identifies the certificate's public key for a person: half of its SHA-256 hash, in
+ * hexadecimal. */
 struct certificate_text certificate_key_id(const X509 *certificate);
 
 /* Generates an ECDSA key on P-256, which every TLS library supports. */
@@ -112,19 +114,21 @@ struct terms {
     int64_t lifetime;     /* seconds */
     bool renewable;       /* nodes renew it at its holder's request */
     int64_t first_issued; /* when the key got its first certificate for this name; 0: now */
-    uint64_t invitation;  /* of a user: its ID, as the subject's serialNumber; 0: none */
+    /* The ID of a user's invitation, stored as the subject's serialNumber; 0: none. */
+    uint64_t invitation;
 };
 
 #define CERTIFICATE_KEY_REVOKED                                                                  \
     "The certificate for this key has been revoked. Remove tls.key and tls.crt, and create new " \
     "ones."
 
-/* As certificate_new(), for a node or user. `crls` are those of the CA, and may be NULL.
- * InvalidArgument: they would reject the new certificate. */
+/* Like certificate_new(), for a node or user. `crls` are those of the CA, and may be NULL.
+ * InvalidArgument: the CRLs would reject the new certificate. */
 int certificate_issue(const struct identity *identity, EVP_PKEY *key,
                       const struct authority *authority, STACK_OF(X509_CRL) * crls,
                       const struct terms *terms, X509 **ret, struct failure *failure);
-/* The terms for renewing a certificate. Without a record of them, only the lifetime is set. */
+/* Returns the terms for renewing a certificate. If the certificate does not record its terms, only
+ * the lifetime is set. */
 struct terms certificate_terms(const X509 *certificate, int64_t lifetime);
 
 struct crl_entry {
@@ -135,7 +139,8 @@ struct crl_entry {
 /* What to add to a CRL; see serial.h. All of it is optional. */
 struct crl_change {
     STACK_OF(X509) * certificates; /* with the renewals of renewable ones */
-    /* All that were first issued to it until now or `issued_until`, whichever is later. */
+    /* Revokes all certificates first issued to this holder up to now or `issued_until`, whichever
+     * is later. */
     const struct identity *holder;
     int64_t issued_until;
     struct crl_entry *entries;
@@ -161,13 +166,13 @@ int in_file(const char *path, int code, struct failure *failure);
 int certificates_from_pem(struct bytes text, STACK_OF(X509) * *ret, struct failure *failure);
 int certificate_request_from_pem(struct bytes text, X509_REQ **ret, struct failure *failure);
 int certificate_key_from_pem(struct bytes text, EVP_PKEY **ret, struct failure *failure);
-/* The first certificate, which must exist. */
+/* Parses the first certificate, which must exist. */
 int certificate_from_pem(struct bytes text, X509 **ret, struct failure *failure);
-/* Appends to *list, which may start as NULL. */
+/* Parses CRLs, and appends them to *list, which may start as NULL. */
 int crls_from_pem(struct bytes text, STACK_OF(X509_CRL) * *list, struct failure *failure);
 /* Like crls_from_pem(), for a file that must have at least one CRL, and may be in DER format. */
 int crls_parse_file(struct bytes text, STACK_OF(X509_CRL) * *list, struct failure *failure);
-/* Skips the blocks that are damaged, as etcd does. Never NULL. */
+/* Like certificates_from_pem(), but skips damaged blocks, as etcd does. Never returns NULL. */
 STACK_OF(X509) * certificates_from_damaged_pem(struct bytes text);
 
 /* Append the PEM form. */

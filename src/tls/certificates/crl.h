@@ -6,14 +6,14 @@
 
 /* Whether the CRL has the certificate's issuer name, and an entry that rejects it (serial.h). */
 bool crl_lists(X509_CRL *crl, X509 *certificate);
-/* Whether any of them does. The list may be NULL. */
+/* Whether crl_lists() is true for any of the CRLs. The list may be NULL. */
 bool crls_list(STACK_OF(X509_CRL) * crls, X509 *certificate);
 /* When the certificates of this name were last revoked; 0: never. */
 int64_t crl_name_revoked_at(X509_CRL *crl, const struct identity *identity);
 /* Whether the CRL claims to come from this CA, by name and key identifier. */
 bool crl_names_issuer(X509_CRL *crl, X509 *authority);
 bool crl_is_signed_by(X509_CRL *crl, X509 *authority);
-/* Whether any of the CAs passes one of these two tests. */
+/* Whether any of the CAs passes the test, which is crl_names_issuer() or crl_is_signed_by(). */
 bool crl_has_issuer(X509_CRL *crl, STACK_OF(X509) * authorities, bool (*test)(X509_CRL *, X509 *));
 /* Whether the list has `other` itself or a later issue of it. */
 bool crls_supersede(STACK_OF(X509_CRL) * list, X509_CRL *other);
@@ -23,9 +23,10 @@ void crls_merge(STACK_OF(X509_CRL) * *list, X509_CRL *crl);
 bool crl_has_serial(X509_CRL *crl, const uint8_t serial[static CERTIFICATE_SERIAL_SIZE]);
 
 /*
- * An entry may repeat a revocation that the cluster enforces by itself, and other members do not
- * need it then. Its local date is the date that it would have without such revocations, or 0 if it
- * would not exist. That is stored as the invalidity date, which does not affect verification.
+ * Returns an entry's local date. An entry may repeat a revocation that the cluster enforces by
+ * itself, which other members then do not need. The local date is the date that the entry would
+ * have without such revocations, or 0 if it would not exist. It is stored as the invalidity date,
+ * which does not affect verification.
  */
 int64_t crl_entry_local_date(const X509_REVOKED *entry);
 bool crl_entry_set_date(X509_REVOKED *entry, int64_t seconds, int64_t local_seconds);

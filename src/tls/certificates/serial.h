@@ -15,15 +15,15 @@
 #include "base/cluster/certificate_id.h"
 #include "tls/certificates/certificates.h"
 
-/* As the time of the first issue, this is later than any revocation of a name. */
+/* A time of first issue that is later than any revocation of a name. */
 #define SERIAL_TIME_MAX ((INT64_C(1) << 40) - 1)
 
-/* Returns NULL if there is no randomness. */
+/* Creates the serial number of a new certificate. Returns NULL if there is no randomness. */
 ASN1_INTEGER *serial_new(const struct terms *terms);
 ASN1_INTEGER *serial_of_name(const struct identity *identity);
 ASN1_INTEGER *serial_of_key(const X509 *certificate);
 ASN1_INTEGER *serial_from_bytes(const uint8_t bytes[static CERTIFICATE_SERIAL_SIZE]);
 bool serial_is_ours(const ASN1_INTEGER *serial);
 
-/* Zeroed unless it is a user's certificate with such a serial number. */
+/* The result is zeroed unless the certificate is a user's, and serial_is_ours(). */
 struct certificate_id certificate_identify(X509 *certificate);

@@ -14,16 +14,17 @@ int signer_open(struct signer **ret, const char *directory, const struct trust *
                 struct failure *failure);
 /* Whether the directory certainly lacks the CA's key. */
 bool signer_key_is_missing(const char *directory);
-/* Makes it renew users' certificates of both CAs with the new one. It takes its own references. */
+/* Makes the signer renew users' certificates from the old and the new CA with the new one. The
+ * signer takes its own references. */
 void signer_set_successor(struct signer *signer, const struct authority *new, X509 *old,
                           const struct trust *trust);
-/* The certificate of its CA, and its certificate_key_id(). */
+/* Return the certificate of the signer's CA, and its certificate_key_id(). */
 const X509 *signer_authority(const struct signer *signer);
 const char *signer_key_id(const struct signer *signer);
 /* Accepts NULL, and returns NULL. */
 struct signer *signer_free(struct signer *signer);
 
-/* How long to wait after a failed renewal that followed this many others. */
+/* The seconds to wait after a failed renewal. `failures` counts the earlier ones. */
 static inline unsigned renewal_retry_seconds(unsigned failures) {
     return failures < 12 ? 1U << failures : 3600;
 }

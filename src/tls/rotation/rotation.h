@@ -13,7 +13,8 @@
 
 enum { ROTATION_SIZE_MAX = 16 * 1024 }; /* of the packed message */
 
-/* Zeroed: there is none. The functions that fill it need rotation_deinit() even after a failure. */
+/* A zeroed structure means no rotation. After a function has filled it, call rotation_deinit() even
+ * if that function failed. */
 struct rotation {
     Raftkv__V1__Rotation *message;
     X509 *old;
@@ -30,14 +31,14 @@ int rotation_create(struct rotation *rotation, const struct authority *current, 
 /* Validates a packed message, including that the old CA in it has endorsed the new one. */
 int rotation_unpack(struct rotation *rotation, struct bytes packed, struct failure *failure);
 void rotation_pack(const Raftkv__V1__Rotation *message, struct buffer *buffer);
-/* Leaves it zeroed if the directory has none. */
+/* Loads the directory's rotation. Leaves *rotation zeroed if there is none. */
 int rotation_load(struct rotation *rotation, const char *directory, struct failure *failure);
 
 Raftkv__V1__RotationStage rotation_stage(const struct rotation *rotation);
 bool rotation_is_unfinished(const struct rotation *rotation);
 /* Whether users can exchange their certificates now. */
 bool rotation_renews_users(const struct rotation *rotation);
-/* Whether both exist, and differ at most in their stage. */
+/* Whether both rotations exist, and differ at most in their stage. */
 bool rotation_is_same(const struct rotation *a, const struct rotation *b);
 bool rotation_has_reached(const struct rotation *reached, const struct rotation *wanted);
 

@@ -7,5 +7,6 @@ struct actions {
     const char *names[3]; /* one or two, then NULL */
 };
 
-/* Takes the permission of the method. A write that reveals data also needs the action for reads. */
+/* Returns the actions for a request, given the permission of its method. A write that reveals data
+ * also needs the action for reads. */
 struct actions actions_of(const Raftkv__V1__Request *request, enum bus_permission permission);

@@ -27,10 +27,10 @@
 /* The query about all callers. All zero at first. */
 struct survey {
     LIST_HEAD(, unread) callers;
-    bool is_used;    /* instead of the queries about single callers */
-    bool is_refused; /* the bus answers neither kind, so the counts mean nothing */
+    bool is_used;    /* this query replaces those about single callers */
+    bool is_refused; /* the bus answers neither kind of query, so the counts mean nothing */
     sd_bus_slot *question;
-    uint64_t not_before; /* for the next one; CLOCK_MONOTONIC, us */
+    uint64_t not_before; /* the earliest time for the next query; CLOCK_MONOTONIC, us */
 };
 
 void survey_deinit(struct survey *survey);
@@ -54,7 +54,7 @@ void unread_init(struct unread *unread, sd_bus *connection, struct survey *surve
                  struct shares *shares, struct share *share, const char *name);
 /* Whether a reply of this size can be sent now. */
 bool unread_has_capacity(const struct unread *unread, size_t size);
-/* Whether a refusal can be sent. A caller that leaves too many unread gets no more. */
+/* Whether a refusal can be sent. A caller that leaves too many refusals unread gets no more. */
 bool unread_can_refuse(const struct unread *unread);
 /* Counts a sent reply of at most this size. */
 void unread_add(struct unread *unread, size_t size);

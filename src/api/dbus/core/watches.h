@@ -29,7 +29,7 @@ struct bus_watches {
     struct service *service;
     struct service_client *client;
     uint64_t sent;         /* bytes of changes */
-    size_t unchecked;      /* bytes sent since the bus has refused to report what is unread */
+    size_t unchecked;      /* bytes sent since the bus began refusing to report what is unread */
     struct asker asker;    /* known before the first watch is started */
     struct unread *unread; /* also has the connection's bus, name and share */
     struct backlog *backlog;
@@ -49,7 +49,8 @@ struct bus_watch *bus_watches_find(const struct bus_watches *watches, uint64_t n
  * ERROR_INVALID_ARGUMENT if it was already started. */
 int bus_watch_start(struct bus_watches *watches, struct bus_watch *watch, sd_bus_message *call,
                     struct failure *failure);
-/* Takes over the request on success. The call is answered after the progress mark. */
+/* Requests a progress mark, and takes over the request on success. The call is answered after the
+ * mark has been sent. */
 int bus_watch_request_progress(struct bus_watches *watches, struct bus_watch *watch,
                                Raftkv__V1__Request **request, sd_bus_message *call,
                                struct failure *failure);

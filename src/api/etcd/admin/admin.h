@@ -20,18 +20,18 @@ void etcd_add_health(struct etcd *etcd, struct rpc_server *server, struct http_s
 #define ETCD_USER_NOT_FOUND "etcdserver: user name not found"
 #define ETCD_ROLE_NOT_FOUND "etcdserver: role name not found"
 
-/* Continues a call that reveals the cluster's status, unless that requires a user and the caller is
- * none. */
+/* Calls `next` for a call that reveals the cluster's status, unless the status requires a user and
+ * the caller is not one. */
 void etcd_authorize_status(struct etcd_call *call, etcd_handler next);
 /* Reads the users and roles, which only an administrator may do. */
 void etcd_read_access(struct etcd_call *call, etcd_done done);
 /* Like etcd_read_access(), but reads only this user, or no user if `name` is empty. */
 void etcd_read_user(struct etcd_call *call, const char *name, etcd_done done);
-/* `user` may be NULL. */
+/* Whether the user has this role. `user` may be NULL. */
 bool etcd_has_role(const Raftkv__V1__User *user, const char *role);
 /* "http://" or "https://". */
 const char *etcd_peer_scheme(const struct etcd *etcd);
-/* In the same order. The result points into `members`. */
+/* Converts the members to etcd's messages, in the same order. The result points into `members`. */
 Etcd__Member **etcd_list_members(struct etcd_call *call,
                                  const Raftkv__V1__MembersResponse *members);
 /* Replies with a MemberListResponse. */

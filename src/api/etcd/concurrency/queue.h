@@ -11,7 +11,7 @@ struct etcd_contender {
     ProtobufCBinaryData name;
     const ProtobufCBinaryData *value; /* NULL: empty for a new key, unchanged for an existing one */
     int64_t lease;                    /* 0: grant one */
-    /* The contender is first in the queue at this revision. Must end the call. */
+    /* Called when the contender is first in the queue, as of `revision`. Must end the call. */
     void (*first)(struct etcd_call *call, const Etcd__LeaderKey *key, uint64_t revision);
 };
 
@@ -23,5 +23,5 @@ void etcd_queue_enter(struct etcd_call *call, const struct etcd_contender *conte
 Raftkv__V1__ListRequest *etcd_queue_head(struct etcd_call *call, ProtobufCBinaryData name);
 /* The condition that a key has this create revision. */
 Raftkv__V1__Compare etcd_created_at(int64_t revision);
-/* Like etcd_fail_native(), with the codes that etcd uses in these two services. */
+/* Like etcd_fail_native(), with the codes that etcd uses in the Lock and Election services. */
 void etcd_queue_fail(struct etcd_call *call, const Raftkv__V1__Response *response);

@@ -21,7 +21,7 @@ struct etcd {
     struct service *service;
     struct etcd_settings settings;
     uint64_t revision; /* the highest in any response */
-    /* The newest that a change of members on this port has returned. */
+    /* The newest configuration index that a membership change on this port has returned. */
     uint64_t configuration_index;
     bool peer_tls;
     bool has_had_leader, is_stranded; /* from etcd_follow() */
@@ -30,8 +30,9 @@ struct etcd {
     struct list tasks;
     uv_timer_t task_timer;
     size_t assembly_bytes;
-    uint64_t events_id;           /* of the events that a watch was sent last */
-    struct buffer encoded_events; /* those events, once a second watch has needed them */
+    uint64_t events_id; /* watcher_events_id() of the events that a watch was sent last */
+    /* The events of events_id, encoded once a second watch needs them. */
+    struct buffer encoded_events;
     unsigned open_handles;
 };
 

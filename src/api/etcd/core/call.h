@@ -17,7 +17,7 @@ struct etcd_call;
 typedef void (*etcd_handler)(struct etcd_call *call);
 /* The response is valid until this returns. */
 typedef void (*etcd_done)(struct etcd_call *call, const Raftkv__V1__Response *response);
-/* As service_page. If it ends the call, it returns false. */
+/* Receives a page of a list, like service_page. Must return false if it ends the call. */
 typedef bool (*etcd_page)(struct etcd_call *call, const Raftkv__V1__ListResponse *page,
                           const struct kv_extent *extent);
 
@@ -51,7 +51,7 @@ struct etcd_call {
     uint64_t leaderless_ms;
     struct kv_pin pin;
     size_t assembly_bytes;
-    bool is_too_large; /* to be assembled even if no other response were */
+    bool is_too_large; /* the response alone exceeds ETCD_ASSEMBLY_MAX */
     Etcd__ResponseHeader header;
 };
 
@@ -76,14 +76,15 @@ struct etcd_call {
         .detail = (text), .message = etcd_call_refuse,                                     \
     }
 
-/* These rows need it. */
+/* The gate that the rows of ETCD_METHOD() need; see rpc_server_set_gate(). */
 extern const struct rpc_gate etcd_gate;
-/* Their callbacks. */
+/* The callbacks of the rows from ETCD_METHOD() and ETCD_UNIMPLEMENTED(). */
 void etcd_call_dispatch(struct rpc_call *rpc, const ProtobufCMessage *request);
 void etcd_call_refuse(struct rpc_call *rpc, const ProtobufCMessage *request);
 void etcd_call_writable(struct rpc_call *rpc);
 void etcd_call_cancelled(struct rpc_call *rpc);
-/* For the open() of a bidirectional method. Returns NULL if it has refused the call. */
+/* Creates the call in the open() hook of a bidirectional method. Returns NULL if it has refused the
+ * call. */
 struct etcd_call *etcd_call_open(struct rpc_call *rpc);
 
 /* Zeroed memory that lasts until the call ends. */
@@ -91,15 +92,15 @@ void *etcd_alloc(struct etcd_call *call, size_t size);
 /* Accounts for memory in which a response is assembled from several native ones. Returns false if
  * that would exceed ETCD_ASSEMBLY_MAX; the call can then end with etcd_fail_assembly(). */
 bool etcd_reserve(struct etcd_call *call, size_t size);
-/* Releases all that the call has reserved. Its end does so too. */
+/* Releases all memory that the call has reserved. Ending the call does so too. */
 void etcd_unreserve(struct etcd_call *call);
 /* Retains this revision and later ones until the call ends, as service_pin() does. */
 void etcd_hold_revision(struct etcd_call *call, uint64_t revision);
 
 /*
- * Submits a copy of the request as the caller; one at a time. The timeout defaults to
- * ETCD_TIMEOUT_MS. `done` may run before this returns, so do not use the call afterwards. An error
- * ends the call, and `done` is not called.
+ * Submits a copy of the request on behalf of the caller. A call may have only one in flight. The
+ * timeout defaults to ETCD_TIMEOUT_MS. `done` may run before this returns, so do not use the call
+ * afterwards. An error ends the call, and `done` is not called.
  */
 void etcd_submit(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done);
 /* Like etcd_submit(), but `done` also gets errors. */

@@ -21,17 +21,19 @@ struct etcd_status {
     const char *text;
 };
 
-/* For a write that has, or may have, taken effect. */
+/* The status of a write that has, or may have, taken effect. */
 extern const struct etcd_status etcd_outcome_unknown;
 
-/* The text is static, or the error's own message if etcd has no such error. */
+/* Converts a native error. The text is static, or the error's own message if etcd has no such
+ * error. */
 struct etcd_status etcd_status_of(const Raftkv__V1__Error *error, const struct asker *asker,
                                   bool has_token);
 
-/* For a caller that is not a known user. */
+/* Returns the status for a caller that is not a known user. */
 struct etcd_status etcd_unauthenticated(const struct asker *asker, bool has_token);
 
-/* Another user's lease does not count as missing, because etcd's clients take that for expired. */
+/* Whether the response has this error. Another user's lease does not count as missing, because
+ * etcd's clients would conclude that it has expired. */
 static inline bool etcd_error_is(const Raftkv__V1__Response *response, enum error_code code) {
     return response->error && (enum error_code)response->error->code == code &&
            response->error->reason != REASON(LEASE_OF_OTHER_USER);

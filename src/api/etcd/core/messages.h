@@ -20,7 +20,7 @@ size_t etcd_copy_size(const ProtobufCMessage *message, size_t items);
 
 /* The results of the following functions point to the bytes of their arguments. */
 
-/* Returns NULL for NULL. */
+/* Converts an item to etcd's message. Returns NULL for NULL. */
 Etcd__KeyValue *etcd_item(struct arena *arena, const Raftkv__V1__KeyValue *item);
 Etcd__KeyValue **etcd_items(struct arena *arena, Raftkv__V1__KeyValue *const *items, size_t count);
 
@@ -29,6 +29,6 @@ int etcd_compare_keys(ProtobufCBinaryData a, ProtobufCBinaryData b);
 bool etcd_is_single_key(ProtobufCBinaryData key, ProtobufCBinaryData end);
 /* Whether a request's key and range_end select only keys before `other`. */
 bool etcd_ends_before(ProtobufCBinaryData key, ProtobufCBinaryData end, ProtobufCBinaryData other);
-/* The valid native range with the same keys as any key and range_end. */
+/* Converts any key and range_end to a valid native range with the same keys. */
 Raftkv__V1__KeyRange *etcd_range(struct arena *arena, ProtobufCBinaryData key,
                                  ProtobufCBinaryData end);

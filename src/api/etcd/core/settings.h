@@ -8,10 +8,12 @@
 struct etcd_settings {
     uint64_t token_lifetime_ms; /* 0: unlimited */
     bool status_requires_user;
-    bool renews_tokens; /* with access_rules */
+    bool renews_tokens; /* a token's lifetime counts from its last use; only with access_rules */
     bool access_rules;  /* EtcdAccessRules= */
     size_t max_write_bytes;
     size_t max_txn_operations;
-    uint64_t progress_ms; /* 0: sooner if the revision has changed */
+    /* Between progress notifications; 0: the default, which is shorter if the revision has
+     * changed. */
+    uint64_t progress_ms;
     uint64_t quota_bytes; /* only to report it; 0: none */
 };

@@ -9,6 +9,7 @@ void etcd_send_range(struct etcd_call *call, Raftkv__V1__ListRequest *list);
 void etcd_stream_range(struct etcd_call *call, Raftkv__V1__ListRequest *list);
 /* Answers a DeleteRange call with the items that the delete at this revision has removed. */
 void etcd_send_deleted(struct etcd_call *call, uint64_t revision);
-/* Counts those items. `done` gets a list with their number as its total. */
+/* Counts the items that the delete at this revision has removed. `done` gets a list with their
+ * number as its total. */
 void etcd_count_deleted(struct etcd_call *call, const Etcd__DeleteRangeRequest *request,
                         uint64_t revision, etcd_done done);

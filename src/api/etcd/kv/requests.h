@@ -1,4 +1,4 @@
-/* Valid KV requests as native ones, which point to the same keys and values. */
+/* Converts valid KV requests to native ones, which point to the same keys and values. */
 #pragma once
 
 #include "api/etcd/core/messages.h"

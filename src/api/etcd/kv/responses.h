@@ -1,5 +1,5 @@
-/* Native results as KV responses, which point to the same keys and values. The caller adds the
- * header. */
+/* Converts native results to KV responses, which point to the same keys and values. The caller adds
+ * the header. */
 #pragma once
 
 #include "api/etcd/core/messages.h"
@@ -10,13 +10,14 @@ Etcd__RangeResponse *etcd_list_response(struct arena *arena, const Raftkv__V1__L
 Etcd__PutResponse *etcd_put_response(struct arena *arena, const Raftkv__V1__PutResponse *put);
 Etcd__DeleteRangeResponse *etcd_delete_response(struct arena *arena,
                                                 const Raftkv__V1__DeleteResponse *deleted);
-/* The nested responses get their headers here. */
+/* Converts a transaction's result, and gives the nested responses their headers. */
 Etcd__TxnResponse *etcd_txn_response(struct arena *arena,
                                      const Raftkv__V1__TransactionResponse *transaction);
 
 /* The encoded size of an item in a RangeResponse or a DeleteRangeResponse; a kv_item_size. */
 size_t etcd_item_size(const Raftkv__V1__KeyValue *item);
-/* The encoded size of the items of a list that was measured in that way, and of `more`. */
+/* The encoded size of a list's items, as measured with etcd_item_size(), and of its field
+ * `more`. */
 uint64_t etcd_extent_size(const struct kv_extent *extent);
 
 /* Whether the request asks for more items than this page has. */

@@ -4,7 +4,7 @@
 #include "api/etcd/core/messages.h"
 #include "api/rpc/rpc.h"
 
-/* The end of a RangeResponse. */
+/* A place at the end of a RangeResponse, where the caller sends further items. */
 struct txn_gap {
     const Etcd__ResponseOp *operation;
     uint64_t size; /* of the pieces that fill it; JSON does not need it */

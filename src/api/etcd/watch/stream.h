@@ -17,7 +17,7 @@ struct etcd_watch {
     struct list waiting; /* in stream->held or stream->ended, or in no list */
     uint64_t start_revision;
     uint64_t sent_revision; /* of the last events or progress notification */
-    uint64_t quiet_ms;      /* since then */
+    uint64_t quiet_ms;      /* since the last events or progress notification */
     bool announced;         /* `created` has been sent */
     bool progress_notify, fragment;
     bool muted;               /* its filters exclude all events */
@@ -28,8 +28,8 @@ struct etcd_watch {
 struct etcd_split_revision {
     struct etcd_watch *watch; /* NULL: there is none */
     bool fragmented;          /* some of it has been sent */
-    struct buffer events;     /* pointers to the events collected so far, */
-    struct arena arena;       /* which are here */
+    struct buffer events;     /* pointers to the events collected so far */
+    struct arena arena;       /* the memory of the collected events */
     size_t bytes;
 };
 
@@ -42,10 +42,10 @@ struct etcd_stream {
     bool half_closed;      /* the client sends no more requests */
     struct list held;      /* watches that were refused events, and must be resumed */
     struct list ended;     /* watches whose error the client has not been sent yet */
-    struct etcd_task task; /* attends to both lists, and to progress requests */
+    struct etcd_task task; /* serves `held`, `ended` and the progress requests */
     struct etcd_split_revision split;
-    unsigned progress_requests; /* unanswered ones, */
-    uint64_t progress_revision; /* and the revision that their answer must reach */
+    unsigned progress_requests; /* the number of unanswered progress requests */
+    uint64_t progress_revision; /* the revision that the answer to progress requests must reach */
     unsigned progress_polls;    /* quick retries that are left */
 };
 

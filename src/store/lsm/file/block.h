@@ -21,7 +21,7 @@ size_t block_address_encode(const struct block_address *address,
 /* Consumes an address from `rest`. False: it is invalid. */
 bool block_address_decode(struct bytes *rest, struct block_address *ret);
 
-/* Zero-initialized is empty. */
+/* Empty when zeroed. */
 struct block_builder {
     struct buffer data;
     struct saved_key last;
@@ -56,15 +56,15 @@ static inline bool stored_entry_take(struct bytes *rest, struct stored_entry *re
     return true;
 }
 
-/* Lanes may share it once it is decoded. */
+/* A block in memory. Lanes may share it once it is decoded. */
 struct block {
     atomic_uint references;
     bool used; /* since the cache last considered evicting it */
     size_t memory;
     uint64_t file_number;
     struct block_address address;
-    struct block *next_in_bucket; /* the cache's */
-    struct list by_use;           /* the cache's */
+    struct block *next_in_bucket; /* private to the cache */
+    struct list by_use;           /* private to the cache */
     uint8_t *data;                /* the bytes from the file, followed by the whole keys */
     struct block_entry {
         uint64_t number;

@@ -36,9 +36,9 @@ void block_cache_count(struct block_cache *cache, uint64_t *ret_hits, uint64_t *
 
 /* ---- with the lock held ---- */
 
-/* Takes its own reference, unless the block would displace too much. */
+/* Adds the block with a reference of the cache's own, unless it would displace too much. */
 void block_cache_add(struct block_cache *cache, struct block *block);
-/* Neither takes a reference nor counts as a use. */
+/* Like block_cache_find(), but takes no reference and does not count as a use. */
 struct block *block_cache_peek(struct block_cache *cache, uint64_t file_number, uint64_t offset);
 void block_cache_remove(struct block_cache *cache, struct block *block);
 

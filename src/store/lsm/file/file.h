@@ -26,11 +26,11 @@ struct file {
     uint64_t first_end, last_end; /* the range of row_end() */
     uint64_t first_modify;        /* no version is visible before this revision */
     uint64_t version_bytes;
-    uint64_t large_values; /* versions that refer to one */
+    uint64_t large_values; /* the number of versions that refer to a large value */
 
     /* Of a value file: */
     uint64_t first_id, last_id;
-    bool by_key;         /* or ordered by id alone */
+    bool by_key;         /* the values are ordered by key; otherwise by id alone */
     uint8_t *dead_marks; /* see file_mark_dead(); only steps use it */
 
     atomic_bool damaged; /* a read has failed, so merges avoid it */
@@ -50,9 +50,9 @@ bool file_is_marked_dead(const struct file *file, uint64_t id);
  * for the others. */
 int file_read_error(const struct file *file);
 
-/* The caller frees it. */
+/* Returns the file's path, which the caller frees. */
 char *file_path(const struct file *file, const char *directory);
-/* False if no sorted file has such a name. */
+/* Parses the name of a sorted file. Returns false for any other name. */
 bool file_parse_name(const char *name, uint64_t *ret_number);
 
 /* Holds a reference to each file. Zero-initialized is empty. */
@@ -70,7 +70,8 @@ void file_list_append(struct file_list *list, struct file *file);
 void file_list_append_all(struct file_list *list, const struct file_list *from);
 void file_list_remove(struct file_list *list, size_t index);
 struct file_list file_list_copy(const struct file_list *list);
-/* Required after a failed step, whose values are still referred to. */
+/* Forgets the marks of file_mark_dead(). Required after a failed step, because the values that it
+ * has marked are still in use. */
 void file_list_clear_marks(const struct file_list *list);
 void file_list_deinit(struct file_list *list);
 /* In a list in key order: the index of the first file that ends at or after `key`, or the count. */

@@ -12,7 +12,7 @@
 
 enum { FUTEX_LOCK_FREE, FUTEX_LOCK_HELD, FUTEX_LOCK_CONTENDED };
 
-/* Zero-initialized is free. */
+/* Unlocked when zeroed. */
 struct futex_lock {
     atomic_int state;
 };

@@ -11,7 +11,7 @@ enum {
 
 struct page_format {
     size_t page_size;
-    bool library_checksum; /* Berkeley DB's as well, which state format 5 requires */
+    bool library_checksum; /* Berkeley DB's checksum as well, which state format 5 requires */
 };
 
 /* The content follows Berkeley DB's headers of a queue page and of a record. */
@@ -25,7 +25,8 @@ static inline size_t page_content_size(struct page_format format) {
     return format.page_size - page_content_offset(format) - PAGE_CHECKSUM_SIZE - padding;
 }
 
-/* As it is stored. A page from another place or file has a different one. */
+/* Returns the checksum as it is stored. It depends on the file and the page number, so a misplaced
+ * page fails the check. */
 uint32_t page_checksum(const struct file *file, uint32_t number, struct bytes content);
 /* Whether `content` is followed by its checksum. */
 bool page_content_is_intact(const struct file *file, uint32_t number, struct bytes content);
@@ -33,10 +34,11 @@ bool page_content_is_intact(const struct file *file, uint32_t number, struct byt
 /* Stores raftkv's checksum in the header of a file that lacks Berkeley DB's. */
 void page_seal_header(const struct file *file, uint8_t *header);
 
-/* These two verify every byte, and overwrite the checksum in the header. */
+/* The next two functions verify every byte, and overwrite the checksum in the header. */
 
-/* Takes the first PAGE_SIZE_MIN bytes of a file. False: they are damaged. */
+/* Reads the format from the first PAGE_SIZE_MIN bytes of a file. Returns false if they are
+ * damaged. */
 bool page_format_from_header(const struct file *file, uint8_t *header, struct page_format *ret);
-/* For all pages but the first. */
+/* Whether a page other than the first is intact. */
 bool page_is_intact(const struct file *file, uint32_t number, uint8_t *page,
                     struct page_format format);

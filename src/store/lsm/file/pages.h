@@ -17,9 +17,10 @@
 struct file_error {
     pthread_mutex_t lock;
     char message[256];
-    _Atomic uint64_t damaged_file; /* the number of the last one found; 0: none */
-    atomic_int cause;              /* of that: a negative errno, or -EBADMSG for wrong contents */
-    atomic_bool has_passed;        /* see state_forget_damage() */
+    _Atomic uint64_t damaged_file; /* the number of the last damaged file found; 0: none */
+    /* Why damaged_file failed: a negative errno, or -EBADMSG for wrong contents. */
+    atomic_int cause;
+    atomic_bool has_passed; /* see state_forget_damage() */
 };
 
 struct pages;
@@ -48,8 +49,9 @@ void pages_close(struct pages *pages, const struct file *file);
  * it, because Berkeley DB reopens a written file by name when it evicts its last page. */
 void pages_close_all(struct pages *pages);
 
-/* One file is written at a time, and ends with a successful pages_finish() or pages_discard().
- * Smaller pages than usual go to the disk in batches of as many bytes. */
+/* Starts to write a file, which ends with a successful pages_finish() or with pages_discard(). Only
+ * one file is written at a time. If its pages are smaller than `usual_page_size`, each batch still
+ * has as many bytes as with usual pages. */
 int pages_create(struct pages *pages, struct file *file, struct page_format format,
                  size_t usual_page_size);
 int pages_append(struct pages *pages, struct bytes data);

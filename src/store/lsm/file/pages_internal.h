@@ -9,8 +9,8 @@ struct open_file {
     uint64_t number;
     DB *database;
     struct page_format format;
-    db_pgno_t page;   /* the one in which the last read ended; 0: none */
-    uint8_t *content; /* of that page */
+    db_pgno_t page;   /* the page in which the last read ended; 0: none */
+    uint8_t *content; /* the content of `page` */
     unsigned waiters; /* lanes that are using its descriptor without the lock */
 };
 
@@ -18,7 +18,7 @@ struct pages {
     char *directory;
     struct file_error *error;
     struct raw_pages *raw;
-    bool avoids_waiting;  /* in the library, because other lanes need it */
+    bool avoids_waiting;  /* never wait for the disk inside Berkeley DB, which other lanes need */
     pthread_mutex_t lock; /* for the environment and the open files */
     DB_ENV *environment;  /* opened on demand */
     bool writes;          /* it has created a file */

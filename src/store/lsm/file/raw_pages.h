@@ -9,7 +9,7 @@
 /* An offset at which no file can be read. */
 #define RAW_PAGES_NOWHERE (UINT64_MAX / 2)
 
-/* Zero-initialized is ready. */
+/* Ready for use when zeroed. */
 struct raw_pages {
     struct buffer memory;
     struct page_format format; /* of the last intact page */

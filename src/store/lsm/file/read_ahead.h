@@ -10,7 +10,7 @@
 
 struct read_ahead;
 
-/* For at most this many different files. Returns NULL if those can stay open anyway. */
+/* Creates windows for at most `files` files. Returns NULL if that many can stay open anyway. */
 struct read_ahead *read_ahead_new(struct pages *pages, size_t files);
 struct read_ahead *read_ahead_free(struct read_ahead *ahead);
 /* Copies stored bytes, and may wait for the disk. False: the caller has to read them itself. */

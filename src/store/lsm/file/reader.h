@@ -14,10 +14,10 @@ struct file_reader {
     struct pages *pages;
     struct block_cache *cache;
     size_t refuses_from;  /* it does not wait for a block of this size or more; 0: no limit */
-    uint64_t bytes_read;  /* past the cache */
+    uint64_t bytes_read;  /* bytes that did not come from the cache */
     struct read_attempt { /* see state_begin_attempt() */
         bool active, failed;
-        uint64_t work; /* that is left */
+        uint64_t work; /* the work that is left */
     } attempt;
     struct read_ahead *ahead; /* for blocks that are read once; may be NULL */
 };
@@ -36,7 +36,7 @@ static inline int file_reader_spend(struct file_reader *reader, uint64_t work) {
     return attempt->failed ? -EAGAIN : 0;
 }
 
-/* Reads stored bytes, past the cache. */
+/* Reads stored bytes, bypassing the cache. */
 int file_read_content(struct file_reader *reader, const struct file *file, uint64_t offset,
                       uint8_t *data, size_t size);
 /* Checks the filter. 0: the file may have a key with this row_key_hash(). */
@@ -53,9 +53,9 @@ struct file_cursor {
     size_t positions[FILE_LEVELS];
 };
 
-/* Releases its blocks. It can seek again, also in another file. */
+/* Releases the cursor's blocks. It can seek again afterwards, also in another file. */
 void file_cursor_deinit(struct file_cursor *cursor);
-/* To the first entry at or after `key`; backwards, to the last one before it. */
+/* Moves to the first entry at or after `key`; backwards, to the last one before it. */
 int file_cursor_seek(struct file_cursor *cursor, const struct row_key *key, bool backwards);
 int file_cursor_step(struct file_cursor *cursor, bool backwards);
 /* Finds the data block that may have `key`, without reading it. It is quickest if the key ends one
@@ -66,7 +66,7 @@ int file_cursor_find_block(struct file_cursor *cursor, const struct row_key *key
 int file_cursor_seek_value(struct file_cursor *cursor, const struct file *file,
                            const struct row_key *key);
 
-/* These point into blocks[LEVEL_DATA]. */
+/* Return the key and the payload of the cursor's entry. Both point into blocks[LEVEL_DATA]. */
 static inline struct row_key file_cursor_key(const struct file_cursor *cursor) {
     return block_key(cursor->blocks[LEVEL_DATA], cursor->positions[LEVEL_DATA]);
 }

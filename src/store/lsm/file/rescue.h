@@ -13,8 +13,8 @@ typedef void (*rescue_visit_gap)(void *data, const struct row_key *from, bool at
 
 /*
  * Reads all of a file, and reports its gaps in order. From then on, readers that use `raw` fail
- * only on rows in a gap. Returns a reference to a variant of the file in which they skip the gaps
- * instead: the file itself if it has none, NULL if it has nothing else.
+ * only on rows in a gap. Returns a reference to a variant of the file that skips the gaps. That is
+ * the file itself if it has no gaps, and NULL if nothing is readable.
  */
 struct file *file_rescue(struct raw_pages *raw, const char *directory, struct file *file,
                          rescue_visit_gap visit, void *data);

@@ -11,7 +11,7 @@ enum row_space {
     SPACE_CHANGES, /* bytes: a revision, big-endian; number: the place within it */
     SPACE_SIZES,   /* number: a revision; see history_bytes_after() */
     SPACE_VALUES,  /* bytes: the user's key if the file is `by_key`; number: a value's id */
-    SPACE_OWNERS,  /* the same; see value_file.h */
+    SPACE_OWNERS,  /* bytes and number as for SPACE_VALUES; see value_file.h */
 };
 
 /* The number of a key's current version, and of a shared record. */
@@ -30,7 +30,8 @@ static inline int row_key_compare(const struct row_key *a, const struct row_key 
     return order != 0 ? order : (a->number > b->number) - (a->number < b->number);
 }
 
-/* Ignores the number, so that all versions of a key have one hash. Part of the disk format. */
+/* Hashes a key without its number, so that all versions of a key have one hash. Part of the disk
+ * format. */
 uint32_t row_key_hash(const struct row_key *key);
 
 /* How many leading bytes are equal. */
@@ -44,7 +45,7 @@ struct saved_key {
 };
 
 void saved_key_set(struct saved_key *saved, const struct row_key *key);
-/* Sets it to the lowest key above all that have the space and bytes of `key`. */
+/* Sets `saved` to the lowest key above all that have the space and bytes of `key`. */
 void saved_key_set_after(struct saved_key *saved, const struct row_key *key);
 void saved_key_deinit(struct saved_key *saved);
 
@@ -77,7 +78,7 @@ static inline uint64_t row_weight(const struct row *row) {
     return weight_of(row->key.bytes.size, row_inline_value(row).size);
 }
 
-/* Of a row's value in a value file. */
+/* The weight of a row's value in a value file. */
 static inline uint64_t value_weight(const struct row *row) {
     return weight_of(row->key.bytes.size, row->record.value_size);
 }
@@ -87,7 +88,7 @@ static inline uint64_t version_bytes(size_t key_size, size_t value_size) {
     return 2 * key_size + value_size + 48;
 }
 
-/* One term of that size. */
+/* An old version's end revision and its version_bytes(). */
 struct ended_version {
     uint64_t end, bytes;
 };

@@ -7,8 +7,8 @@
 /* Writes a frozen table as a new run, a history file and a value file. */
 int flush_table(struct merge_step *step, struct table *table);
 
-/* Each of these writes about one file, if a merge of its kind is due. The last two leave out files
- * that are known to be damaged. */
+/* Each of these writes about one file, if a merge of its kind is due. merge_history() and
+ * merge_values() leave out files that are known to be damaged. */
 int merge_keys(struct merge_step *step);
 int merge_history(struct merge_step *step);
 int merge_values(struct merge_step *step);

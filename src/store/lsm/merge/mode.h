@@ -1,6 +1,6 @@
 #pragma once
 
-/* How much garbage is tolerated; less with each. */
+/* How much garbage merges tolerate. Each mode tolerates less than the one before it. */
 enum merge_mode {
     MERGE_BUSY,  /* writes are arriving, and will turn more of each file into garbage */
     MERGE_QUIET, /* writes have paused */

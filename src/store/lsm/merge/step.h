@@ -10,14 +10,14 @@
 #include "store/lsm/layout.h"
 #include "store/lsm/merge/mode.h"
 
-/* The other sizes follow from that of files, so that tests reach all code with little data. */
+/* All sizes are derived from the file size, so that tests reach all code with little data. */
 struct lsm_sizes {
     size_t file, page;
     size_t large_value;         /* a value of this size is stored apart from its key */
     size_t tombstones_per_seek; /* stepping over this many costs more than seeking past them */
 };
 
-/* 0: the default. */
+/* Derives the sizes from a file size; 0 selects the default. */
 struct lsm_sizes lsm_sizes_for(size_t file_size);
 
 struct merge_step {
@@ -32,7 +32,7 @@ struct merge_step {
     bool merges_all;            /* tombstones slow down scans; merge_keys() clears it */
     _Atomic uint64_t *progress; /* grows by the weight of each row written; may be NULL */
 
-    bool changed;       /* the layout */
+    bool changed;       /* the step has changed the layout */
     bool lacks_scratch; /* a merge is due, but was not started */
     struct file_list created;
     struct file_writer writer;
@@ -55,7 +55,7 @@ int step_finish_file(struct merge_step *step, struct file_list *list, size_t ind
  * struct row, and is reordered. Values that the rows lack are read from the layout. */
 int step_write_values(struct merge_step *step, struct buffer *rows, size_t index);
 
-/* For work other than adding a row. */
+/* Adds to the step's progress, for work other than adding a row. */
 void step_count_progress(struct merge_step *step, uint64_t weight);
 
 /* Counts the large value of a row that is dropped, if it has one, as garbage. */
