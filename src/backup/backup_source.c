@@ -16,7 +16,7 @@ static int fail_errno(int r, struct failure *failure) {
     return r;
 }
 
-/* A pipe may deliver less than a magic number at first. */
+/* The first read from a pipe may return only a part of the magic number. */
 bool backup_source_matches(struct bytes head) {
     return bolt_matches(head) || archive_file_matches(head) ||
            memcmp(head.data, BACKUP_MAGIC, MIN(head.size, (size_t)BACKUP_MAGIC_SIZE)) == 0;

@@ -6,7 +6,7 @@
 #include "base/memory.h"
 
 enum {
-    MAPPED_MIN = 12 * 1024 * 1024, /* bytes of an allocation; above the largest message */
+    MAPPED_MIN = 12 * 1024 * 1024, /* larger allocations use mmap; above the largest message */
     KEPT_MAX = 16 * 1024 * 1024,   /* free bytes at the end of an arena */
     TRIGGER_SIZE = 128 * 1024,     /* freeing this much makes malloc check the end of the arena */
 };

@@ -152,7 +152,7 @@ static bool take_month(struct calendar *calendar) {
     return true;
 }
 
-/* "Mar 01" or "1st March". The year may follow anywhere. */
+/* Parses "Mar 01" or "1st March". The year may follow anywhere. */
 static bool take_month_and_day(struct calendar *calendar) {
     struct calendar first = *calendar, second = *calendar;
 
@@ -237,7 +237,7 @@ static void skip_zone_remark(struct calendar *calendar) {
         calendar->text = text + length;
 }
 
-/* "+01", "-0500", "+05:30" or "UTC+1". */
+/* Parses an offset such as "+01", "-0500", "+05:30" or "UTC+1". */
 static bool take_offset(struct calendar *calendar) {
     struct calendar taken = *calendar;
     bool is_named = take_word(&taken, "UTC") || take_word(&taken, "GMT");
@@ -319,7 +319,7 @@ static int64_t complete(const struct calendar *calendar, int64_t now) {
     return calendar->weekday < 0 || calendar->weekday == parts.tm_wday ? time : 0;
 }
 
-/* In the zone of $TZ, where a change of the offset repeats or skips some times. */
+/* Converts a time in the zone of $TZ, where a change of the offset repeats or skips some times. */
 static int64_t convert_local(struct calendar *calendar, int64_t now) {
     int64_t wall = complete(calendar, now);
     int64_t early = wall - local_parts(wall - DAY).tm_gmtoff;
@@ -353,7 +353,8 @@ static int64_t convert_in_zone(struct calendar *calendar, const char *path, int6
     return time;
 }
 
-/* What the local zone calls itself within half a year of the time comes first. */
+/* Looks up a zone's abbreviation. Abbreviations that the local zone uses within half a year of the
+ * time take precedence over the table. */
 static bool find_abbreviation(struct calendar *calendar, int64_t around) {
     static const struct {
         const char *name;

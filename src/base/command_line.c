@@ -69,7 +69,8 @@ static int index_of(const struct command_line *line, int code) {
     return index;
 }
 
-/* Anything else is probably a value that starts with a dash, such as a key in PEM format. */
+/* A word that does not look like an option is probably a value that starts with a dash, such as a
+ * key in PEM format. */
 static bool looks_like_option(const char *word) {
     size_t length = strcspn(word, "=");
 
@@ -104,7 +105,7 @@ static int refuse_missing_value(const struct command_line *line, int index) {
     return COMMAND_LINE_ERROR;
 }
 
-/* For a value that is a word of its own, as in "--prefix VALUE". */
+/* Checks a value that is a word of its own, as in "--prefix VALUE". */
 static int check_separate_value(const struct command_line *line, int index, const char *value) {
     const struct command_option *option = &line->options[index];
     size_t dashes = strspn(value, "-");

@@ -73,7 +73,8 @@ static void start_attempt(struct connector *c, size_t index, uint64_t now) {
         note_failure(c, index, fd);
 }
 
-/* Returns the socket. Closing it would not remove it from the set if the process has forked. */
+/* Removes the socket from the epoll set, and returns it. Closing it would not remove it from the
+ * set if the process has forked. */
 static int end_attempt(struct connector *c, size_t index) {
     int fd = c->sockets[index];
 

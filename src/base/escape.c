@@ -40,7 +40,8 @@ char *escape_line(char *buffer, size_t size, const char *text) {
     return buffer;
 }
 
-/* The letter that stands behind a backslash for this byte; 0: none. */
+/* Returns the letter that follows the backslash in this byte's escape sequence, or 0 if it has
+ * none. */
 static char short_escape(uint8_t byte) {
     switch (byte) {
     case '\\':
@@ -71,8 +72,8 @@ static char *escape_bytes(const uint8_t *data, size_t size, bool within_quotes) 
             end = mempcpy(end, data + i, length);
             i += length;
         } else {
-            /* Every byte of a control character that takes several, or the next one would begin in
-             * its middle. */
+            /* Escape every byte of a multibyte control character, or the next iteration would start
+             * in its middle. */
             for (size_t n = length > 0 ? length : 1; n > 0; n--)
                 end += sprintf(end, "\\x%02x", data[i++]);
         }

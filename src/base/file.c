@@ -12,8 +12,8 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 
-/* How the temporary names of file_save() begin. Backups and archives must use another prefix: their
- * files are not locked, and they remove all files with theirs. */
+/* The prefix of file_save()'s temporary names. Backups and archives must use another prefix,
+ * because they do not lock their temporary files, and remove all files with their own prefix. */
 #define SAVING_PREFIX ".raftkv-saving"
 
 enum { READ_SIZE_MIN = 4096 };
@@ -76,7 +76,7 @@ static int give_name(const struct new_file *file, int at, const char *path, bool
         return renameat(AT_FDCWD, file->temporary, at, path) < 0 ? -errno : 0;
     if (renameat2(AT_FDCWD, file->temporary, at, path, RENAME_NOREPLACE) == 0)
         return 0;
-    /* Some file systems lack that flag. A link never replaces a file either. */
+    /* Some file systems lack RENAME_NOREPLACE. linkat() never replaces a file either. */
     if (errno == EEXIST || linkat(AT_FDCWD, file->temporary, at, path, 0) < 0)
         return -errno;
     (void)unlink(file->temporary);
@@ -132,7 +132,7 @@ static int open_locked(struct new_file *file, const char *directory) {
 
         if (r < 0)
             return r;
-        (void)flock(file->fd, LOCK_EX); /* a file system without locks has nothing removed */
+        (void)flock(file->fd, LOCK_EX); /* without locks, no other process removes the file */
         if (fstat(file->fd, &status) < 0)
             return -errno;
         if (status.st_nlink > 0)
@@ -159,7 +159,7 @@ static int save(const char *path, struct bytes data, const struct file_options *
     return fd_write(file.fd, data) ?: commit(&file, AT_FDCWD, path, options->exclusive);
 }
 
-/* Signals wait, so that only SIGKILL or a crash can leave a temporary file. */
+/* Signals are blocked meanwhile, so that only SIGKILL or a crash can leave a temporary file. */
 int file_save(const char *path, struct bytes data, const struct file_options *options) {
     sigset_t all, before;
     int r;

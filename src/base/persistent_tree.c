@@ -97,7 +97,8 @@ void persistent_tree_unref(Node *tree, const Type *type) {
     free(tree);
 }
 
-/* Replaces a node that another version has too with a copy. Its parent must be writable already. */
+/* Replaces a node that another version of the tree shares with a copy. Its parent must be writable
+ * already. */
 static Node *make_writable(Node **link, const Type *type) {
     Node *shared = *link, *copy;
 

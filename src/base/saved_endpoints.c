@@ -170,7 +170,7 @@ static char *load_inherited(void) {
     _cleanup_free_ char *first_line = NULL;
     struct stat status;
 
-    /* The path is in /proc. After the parent's end it may lead to another process's pipe. */
+    /* The path is in /proc. After the parent has exited, it may lead to another process's pipe. */
     if (!path || !endpoints || stat(path, &status) < 0 || !S_ISREG(status.st_mode) ||
         status.st_uid != geteuid())
         return NULL;

@@ -18,7 +18,7 @@ enum { BLOCK_SIZE = 64 * 1024 }; /* of reads and writes */
 /* Precedes the key and the value, in memory and in a run. */
 struct item_header {
     uint32_t key_size, value_size;
-    uint32_t checksum; /* of both; only in a run */
+    uint32_t checksum; /* covers key and value; set only in a run */
 };
 
 struct run {
@@ -46,7 +46,7 @@ struct sorter {
     const char *directory;
     size_t memory;
     struct buffer items, offsets; /* in memory; an offset is a size_t */
-    size_t returned;              /* offsets, if there is no file */
+    size_t returned;              /* the items returned so far, if there is no file */
     bool reading;
     struct run_file file;
     struct cursor **heap;

@@ -17,7 +17,7 @@ static int fail(const char *directory, int error, struct failure *failure) {
     return -error;
 }
 
-/* Not all file systems have O_TMPFILE. */
+/* Creates an unlinked file. O_TMPFILE is not used, because not all file systems have it. */
 int temporary_open(const char *directory, struct failure *failure) {
     _cleanup_free_ char *path = xasprintf("%s/.raftkv.XXXXXX", directory);
     int fd = mkostemp(path, O_CLOEXEC);

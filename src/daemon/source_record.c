@@ -18,7 +18,8 @@ static const char *const texts[] = {
     [SOURCE_FILE] = "source=file\n",
 };
 
-/* Returns false if there is no record. A damaged one counts as the strictest. */
+/* Returns false if there is no record. A damaged record counts as SOURCE_FILE, the strictest
+ * source. */
 static bool read_record(const char *directory, enum option_source *ret) {
     _cleanup_free_ char *text = NULL;
     int r = store_read_file(directory, CONFIG_SOURCE_RECORD, &text);
@@ -45,7 +46,8 @@ int source_record_refuse(const struct options *options, const char *file, struct
                        file, options->name);
 }
 
-/* Such a node keeps its renewed certificate with its data, and init and join set up no other. */
+/* A node with SigningDirectory= keeps its renewed certificate with its data. init and join set up
+ * only nodes of that kind. */
 static bool had_signing_directory(const struct options *options) {
     _cleanup_free_ char *directory = xasprintf(CONFIG_DIRECTORY "/%s", options->name);
 

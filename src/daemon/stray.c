@@ -27,7 +27,7 @@ static bool may_be_member(const char *directory) {
     return store_text_get_cluster_id(identity, &cluster_id) < 0 || cluster_id != 0;
 }
 
-/* Nodes that wait on other ports do not count: the first of a machine may be started after them. */
+/* Nodes that wait on other ports do not count: a machine's first node may be started after them. */
 static char *find_configured(void) {
     _cleanup_free_ struct local_node *nodes = NULL;
     size_t count = local_nodes_list(&nodes);

@@ -9,7 +9,7 @@ bool kv_backup_omits(struct bytes name) {
            name.data[0] == SHARED_TIME || name.data[0] == SHARED_INVITATION;
 }
 
-/* The protocol version that is sure to understand a record of this kind. */
+/* Returns a protocol version that is sure to understand a shared record with this name. */
 static uint32_t protocol_of(struct bytes name) {
     switch (name.data[0]) {
     case SHARED_COUNT:

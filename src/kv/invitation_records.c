@@ -50,7 +50,7 @@ int kv_read_invitations(struct state *state, uint64_t id, struct kv_invitations 
 struct change {
     const struct writer *writer;
     const Raftkv__V1__InvitationCommand *command;
-    struct kv_access *access; /* before the command */
+    struct kv_access *access; /* users and roles as they were before the command */
     struct kv_invitations list;
 };
 
@@ -118,8 +118,8 @@ static int make_room(const struct change *change, const Raftkv__V1__Invitation *
     return oldest_closed ? forget(change, oldest_closed) : ERROR_BUSY;
 }
 
-/* Creates the user, or replaces the roles. The password and the account stay, but the certificates
- * do not; see service/auth/user_record.h. */
+/* Creates the invited user, or replaces the roles of an existing one. The password and the account
+ * stay, but the certificates do not; see service/auth/user_record.h. */
 static int prepare_user(const struct change *change, const Raftkv__V1__Invitation *invitation,
                         uint64_t *ret_id, struct kv_result *result) {
     const struct kv_user *old = kv_find_user(change->access, invitation->name);
@@ -169,7 +169,8 @@ static int create(struct change *change, struct kv_result *result) {
     return r;
 }
 
-/* Returns whether the update is allowed. The invitation then borrows its strings. */
+/* Applies the update to the invitation, and returns whether it is allowed. The invitation then
+ * borrows the command's strings. */
 static bool update(const Raftkv__V1__InvitationCommand *command,
                    Raftkv__V1__Invitation *invitation) {
     const Raftkv__V1__UpdateInvitationRequest *request = command->update;

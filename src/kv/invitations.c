@@ -1,4 +1,4 @@
-/* What follows from an invitation, without the state. */
+/* The rules for invitations that do not need the state. */
 #include "kv/invitations.h"
 
 #include "base/memory.h"

@@ -98,10 +98,10 @@ bool kv_salvage_add_shared(struct kv_salvage *salvage, struct bytes name, struct
     case SHARED_DELETE: /* even an outdated one covers only deleted versions */
         add_delete(salvage, data);
         return true;
-    case SHARED_LEASE: /* its time to live and its owner never change, and it expires */
+    case SHARED_LEASE: /* a lease's TTL and owner never change, and it expires */
         add(&salvage->leases, name, data);
         return true;
-    case SHARED_ACCESS: /* it only has to change with the next change */
+    case SHARED_ACCESS: /* the version only has to differ after the next change */
         add(&salvage->records, name, data);
         return true;
     case SHARED_COUNT:
@@ -160,7 +160,8 @@ void kv_salvage_add_role(struct kv_salvage *salvage, const char *name, uint64_t 
         add_number(&salvage->records, SHARED_ACCESS, 0, (struct bytes){0}, revision);
 }
 
-/* Adds a lease with its keys, which start at *next. `record` is NULL if it is lost. */
+/* Adds a lease with its keys, which start at *next. `record` is NULL if the lease's record is
+ * lost. */
 static void add_lease(struct kv_salvage *salvage, uint64_t id, const struct snapshot_shared *record,
                       size_t *next, bool ends_session) {
     const struct salvaged_records *keys = &salvage->lease_keys;
@@ -172,7 +173,7 @@ static void add_lease(struct kv_salvage *salvage, uint64_t id, const struct snap
 
     made.ttl_ms = SALVAGED_LEASE_TTL_MS;
     salvage->recreated_leases += !stored;
-    lease->chosen |= ends_session; /* such a lease cannot be a session */
+    lease->chosen |= ends_session; /* a lease with a chosen ID cannot be a session */
     lease->keys = lease->bytes = 0;
     for (; *next < keys->count && shared_lease_of(keys->items[*next].name) == id; ++*next) {
         const struct snapshot_shared *key = &keys->items[*next];

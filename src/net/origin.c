@@ -7,7 +7,8 @@
 #include "net/lookup.h"
 #include "tls/tls.h"
 
-/* At a time, so that one certificate cannot take the threads that dialling needs. */
+/* The limit on concurrent lookups for one certificate, so that it cannot take the threads that
+ * dialling needs. */
 enum { LOOKUPS_MAX = 4 };
 
 struct query {
@@ -19,13 +20,13 @@ struct origin_check {
     struct network *network;
     char address[INET6_ADDRSTRLEN];
     char *names;
-    const char *next; /* within `names`: those that have not been looked up */
+    const char *next; /* the part of `names` that has not been looked up */
     struct query queries[LOOKUPS_MAX];
     void (*done)(void *data, bool passed);
     void *data;
 };
 
-/* Without a zone. */
+/* Formats an IP address, without an IPv6 zone. */
 static void format_address(const struct sockaddr_storage *address,
                            char ret[static INET6_ADDRSTRLEN]) {
     const struct in6_addr *ipv6 = &((const struct sockaddr_in6 *)address)->sin6_addr;

@@ -9,13 +9,14 @@
 #include "net/recheck.h"
 
 enum {
-    /* More than the kernel queues for a listener; reached only if listener_shut() had no effect. */
+    /* The most connections that a closing port accepts. This is more than the kernel queues for a
+     * listener, so it is reached only if listener_shut() had no effect. */
     LAST_ACCEPTED_MAX = 2 * LISTEN_BACKLOG,
     SILENCE_MS = 60 * 1000,     /* between two messages of a kind in the journal */
-    CANDIDATE_MS = 10 * 1000,   /* to show a user */
-    RESERVE_DIVISOR = 10,       /* of the limit, ... */
-    SMALL_RESERVE = 32,         /* ... but so many slots if they are at most twice that */
-    ADMINISTRATOR_DIVISOR = 16, /* of the reserve */
+    CANDIDATE_MS = 10 * 1000,   /* the time that a candidate has to identify its user */
+    RESERVE_DIVISOR = 10,       /* the reserve is 1/10 of the limit */
+    SMALL_RESERVE = 32,         /* but at least this many slots, up to 2/10 of the limit */
+    ADMINISTRATOR_DIVISOR = 16, /* 1/16 of the reserve is for administrators */
 };
 
 static bool may_log(const struct port *port, uint64_t *logged) {
@@ -107,7 +108,7 @@ static void count_refusal(struct port *port, const char *name) {
                  port->max_connections, cause_of_refusal(port));
 }
 
-/* For a slot that is counted in port->turned_away. */
+/* Admits a connection that is still counted in port->turned_away. */
 static void grant(struct port *port, struct port_slot *slot) {
     list_remove(&slot->link);
     slot->admission = PORT_ADMITTED;
@@ -148,7 +149,8 @@ static void expire_candidates(struct deadline *deadline) {
     }
 }
 
-/* If the newest were refused instead, leaked connections that stay silent would keep all out. */
+/* Closes the oldest connection that has no slot. If the newest were refused instead, leaked
+ * connections that stay silent would lock out all clients. */
 static void close_oldest_without_slot(struct port *port) {
     struct list *link = list_pop(&port->refused) ?: list_pop(&port->candidates);
     struct port_slot *slot;

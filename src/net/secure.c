@@ -13,7 +13,7 @@ enum {
     SLICE_NS = 5 * 1000 * 1000, /* time for handshakes in one turn of the loop */
     SLOW_MS = 1000,             /* a younger handshake is never evicted */
     QUIET_TURNS = 2,            /* the responses to one turn's input are written in the next */
-    PATIENT_SLICES = 8,         /* one of so many has a step for a client that can wait */
+    PATIENT_SLICES = 8,         /* every eighth slice has a step for a client that can wait */
 };
 
 #define NEEDS_TLS "the connection is plain, and this port requires TLS"
@@ -38,7 +38,8 @@ static void stop_counting(struct connection *c) {
         deadline_stop(&handshakes->deadline);
 }
 
-/* Notifies the owner, unless it is already closing the connection. The reason is static. */
+/* Notifies the owner, unless it is already closing the connection. `reason` must be a static
+ * string. */
 static void refuse(struct connection *c, const char *reason) {
     stop_counting(c);
     c->secure.refused = true;
@@ -151,7 +152,8 @@ static bool must_yield(struct network *network) {
     return handshakes->quiet_turns < QUIET_TURNS;
 }
 
-/* Those in progress go first. Otherwise all would begin, and many would time out half done. */
+/* Handshakes in progress go first. Otherwise all handshakes would begin, and many would time out
+ * half done. */
 static void run_slice(struct handshakes *handshakes) {
     uint64_t start = uv_hrtime(), end;
 

@@ -4,7 +4,7 @@
 
 enum {
     SAMPLE_SIZE = 256,           /* bytes hashed at each end of a piece */
-    PRIVATE_SIZE_MAX = 64 * 1024 /* of a block that collects small pieces */
+    PRIVATE_SIZE_MAX = 64 * 1024 /* the limit for a block that collects small pieces */
 };
 
 struct send_block {
@@ -45,7 +45,7 @@ static void pop(struct send_queue *queue) {
     free(block);
 }
 
-/* A collision only costs a copy, so hashing the ends is enough. */
+/* A hash collision only costs a copy, so it is enough to hash both ends of the data. */
 static struct send_block *find_or_add(struct send_pool *pool, const uint8_t *data, size_t size) {
     uint32_t head = crc32c((uint32_t)size, data, SAMPLE_SIZE);
     uint32_t hash = crc32c(head, data + size - SAMPLE_SIZE, SAMPLE_SIZE);

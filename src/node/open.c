@@ -155,7 +155,7 @@ static int open_stores(struct node *node, const struct node_options *options,
     return result;
 }
 
-/* Gives a negative errno a message. */
+/* Turns a negative errno into a failure with a message. */
 static int name_failure(int result, const struct node *node, struct failure *failure) {
     char message[256] = "";
     uint64_t suspect = 0;
@@ -355,7 +355,7 @@ static void add_statistics(void *data, struct statistics *statistics) {
     repair_add_statistics(data, statistics);
 }
 
-/* Takes over `repair`. */
+/* Takes ownership of `repair`. */
 static int open_node(struct node **ret, struct host *host, const struct node_options *given,
                      struct repair *repair, struct failure *failure) {
     struct node_options adapted = *given;

@@ -17,7 +17,8 @@ struct configuration offline_configuration(const struct state *state) {
     return configuration;
 }
 
-/* For a directory that has lost its identity. Returns 0 if the state does not have the name. */
+/* Looks up a member's id, for a directory that has lost its identity. Returns 0 if the state does
+ * not have the name. */
 static uint64_t id_by_name(const struct state *state, const char *name) {
     const struct configuration configuration = offline_configuration(state);
     const struct server *server = configuration_find_name(&configuration, name);

@@ -1,4 +1,4 @@
-/* From a backup to the initial state of one initial member of a new cluster. */
+/* Converts a backup to the initial state of one initial member of a new cluster. */
 #include <endian.h>
 #include <openssl/sha.h>
 #include <stdio.h>

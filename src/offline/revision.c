@@ -11,7 +11,7 @@
 #define CLOCK_SKEW (60 * SECOND)          /* tolerated between two machines */
 #define SLOW_TICK 50                      /* microseconds */
 
-/* 0: the time is out of range. */
+/* Converts a time to a revision. Returns 0 if the time is out of range. */
 static uint64_t revision_at(uint64_t time_us) {
     uint64_t fast = MIN(time_us, CLOCK_SLOWS);
 

@@ -1,4 +1,5 @@
-/* From a damaged data directory to a backup. docs/internals/offline-tools.md explains the steps. */
+/* Makes a backup from a damaged data directory. docs/internals/offline-tools.md explains the
+ * steps. */
 #include "offline/salvage.h"
 
 #include <errno.h>
@@ -27,7 +28,7 @@ struct salvage {
     bool has_access;       /* one of the readable ones is about users or roles */
     struct buffer omitted; /* the text that names the doubtful users and roles */
     bool lacks_shared, ends_sessions;
-    uint64_t keys, doubtful_keys, lost_values; /* the first includes the last */
+    uint64_t keys, doubtful_keys, lost_values; /* `keys` includes `lost_values` */
 
     struct backup_writer backup;
     struct snapshot_writer chunks;
@@ -67,7 +68,7 @@ static int end_chunk_if_full(struct salvage *salvage) {
                : 0;
 }
 
-/* It has no configuration, because a restore replaces that. */
+/* The backup has no configuration, because a restore replaces the configuration. */
 static void begin_backup(struct salvage *salvage, const struct directory *directory) {
     const struct state *state = damaged_state_get(salvage->source.state);
     struct backup_header header = {
@@ -95,7 +96,8 @@ static bool is_about_access(uint8_t kind) {
            kind == SHARED_USER;
 }
 
-/* Even if its content is outdated, such a record still exists. */
+/* Whether a record of this name is never deleted, and so still exists even if the readable version
+ * is outdated. */
 static bool is_permanent(struct bytes name) {
     return kv_backup_omits(name) || name.data[0] == SHARED_ACCESS || name.data[0] == SHARED_CLOCK ||
            name.data[0] == SHARED_COUNT;
@@ -122,7 +124,8 @@ static int take_shared(void *data, struct bytes name, const struct state_record 
     return 0;
 }
 
-/* The manifest's total shows how much the gaps hide. UINT64_MAX: that is unknown. */
+/* Returns the bytes of shared names that the gaps hide, according to the manifest's total, or
+ * UINT64_MAX if that is unknown. */
 static uint64_t lost_name_bytes(const struct salvage *salvage) {
     const struct salvage_source *source = &salvage->source;
 

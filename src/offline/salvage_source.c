@@ -1,4 +1,4 @@
-/* Opening what is left of the state, and applying what is left of the log to it, in memory. */
+/* Opens what is left of the state, and applies what is left of the log to it, in memory. */
 #include "offline/salvage.h"
 
 #include <errno.h>

@@ -50,7 +50,7 @@ static void ask_voters(struct member *member) {
         if (newest->servers[i].role != RAFT_VOTER || id == member->id)
             continue;
         if (contains(&answered, id))
-            continue; /* it has confirmed this round */
+            continue; /* the voter has confirmed this round */
         if (asks_all || contains(&confirmation->quickest, id))
             member_send(member, id, PEER_MESSAGE_OF(CONFIRM_TERM, confirm_term, &confirm));
     }
@@ -174,7 +174,7 @@ void confirm_answered(struct member *member, uint64_t from,
         return;
     while (place < voters->count && voters->ids[place] != from)
         place++;
-    if (place == MEMBERS_MAX) /* some have left since; the others are asked again */
+    if (place == MEMBERS_MAX) /* some voters have left; the rest are asked again */
         place = voters->count = 0;
     if (place == voters->count)
         voters->ids[voters->count++] = from;

@@ -63,7 +63,7 @@ static bool awaits_first_entry(const struct member *member) {
            entries_term(&member->entries, member->entries.last_index) < member->raft.current_term;
 }
 
-/* The first barrier of a term may be libraft's own, so it gets the id only here. */
+/* libraft may create the first barrier of a term itself, so the term id is filled in only here. */
 void divergence_add_entry(struct member *member, const struct log_entry *entry) {
     uint64_t id = htole64(member->divergence.term_id);
 
@@ -83,7 +83,8 @@ struct bytes divergence_encode_until(struct member *member, uint64_t index) {
                                                 .terms = LINEAGE_TERMS_MAX});
 }
 
-/* A heartbeat may precede the first entry of its term, and announces it. */
+/* A heartbeat may precede the first entry of its term, so its lineage includes that entry in
+ * advance. */
 static struct bytes encode_for_append(struct member *member, uint64_t to, uint64_t previous) {
     struct divergence *divergence = &member->divergence;
     uint64_t next = member->entries.last_index + 1;
@@ -142,7 +143,8 @@ static void log_contradiction(struct member *member, uint64_t from, uint64_t ind
              name[0] ? name : "another member", index);
 }
 
-/* For a leader that is ignored. It has had a majority if an entry of its term is committed. */
+/* Records a leader whose messages are ignored. That leader has had a majority if an entry of its
+ * term is committed. */
 static void note_other_leader(struct member *member, uint64_t from, bool contradicts) {
     const struct lineage *other = &member->divergence.other;
     const struct term_span *newest = &other->spans[other->count - 1];

@@ -10,9 +10,9 @@
 /* Fractions of the election timeout. */
 enum {
     GRACE_DIVISOR = 12,  /* a live leader has this long to reconnect, or to be late */
-    RETRY_DIVISOR = 50,  /* between requests; the others may notice the loss a little later */
-    BACKLOG_DIVISOR = 4, /* a member with a backlog leaves this long to the others */
-    PERIOD_DIVISOR = 2,  /* then ordinary elections take over */
+    RETRY_DIVISOR = 50,  /* the pause between requests; others may notice the loss later */
+    BACKLOG_DIVISOR = 4, /* a member with a backlog lets the others go first for this long */
+    PERIOD_DIVISOR = 2,  /* after this long, ordinary elections take over */
 };
 
 static bool can_run(const struct member *member) {
@@ -48,7 +48,8 @@ void failover_begin(struct member *member) {
     } else if (!withdrawal_shuns_elections(member)) {
         member->failover.runs_late = true;
         member->failover.due += member->election_timeout / BACKLOG_DIVISOR;
-        /* If libraft's timer ran out first, the others would back a member that is not running. */
+        /* If libraft's timer expired first, the others would support this member while it is not
+         * yet a candidate. */
         member_delay_election(member, member->failover.due - now);
     }
 }
@@ -68,7 +69,8 @@ static void watch_leader(struct member *member, uint64_t leader) {
         failover_begin(member);
 }
 
-/* A leader may be back so soon that its links never seem closed. It starts as a follower. */
+/* A leader may restart so quickly that its links never seem closed. It comes back as a follower, so
+ * an election is needed. */
 void member_note_restart(struct member *member, uint64_t id) {
     if (libraft_followed_leader(&member->raft) != id || !can_run(member))
         return;
@@ -161,14 +163,15 @@ static void forget_silent_leader(struct member *member) {
         libraft_forget_leader(&member->raft);
 }
 
-/* A leader that has lost its majority says so by running again. The others are better connected. */
+/* A leader that has lost its majority reveals that by requesting pre-votes. The other members are
+ * better connected, so one of them should lead. */
 static bool has_stepped_down(const struct member *member, const struct raft_request_vote *request) {
     return request->pre_vote && request->term > member->raft.current_term &&
            request->candidate_id == libraft_followed_leader(&member->raft) && can_run(member);
 }
 
-/* A member that has just started has no leader to lose. If it must refuse a candidate for its log,
- * it runs itself. */
+/* A member that has just started has no leader to lose. If it must refuse a candidate whose log is
+ * older, it runs for election itself. */
 static void join_after_start(struct member *member, const struct candidate *candidate) {
     struct candidate self = own_candidacy(member);
 

@@ -57,7 +57,8 @@ bool member_hears_majority(const struct member *member) {
                  (member_progress(member, newest->servers[i].id, &match, &last_contact) &&
                   member_now(member) - last_contact < 3 * member->heartbeat);
     }
-    /* Followers also reply to the parts of a large message, behind which all else waits. */
+    /* Followers also reply to each part of a large message, because all other messages wait behind
+     * it. */
     return member_is_leader(member) && heard > voters / 2 && !confirm_is_overdue(member);
 }
 

@@ -3,12 +3,12 @@
 #include <sys/param.h>
 
 enum {
-    BUSY_ENTRIES = 2,   /* in flight; a leader is busy from here on */
+    BUSY_ENTRIES = 2,   /* a leader is busy with this many entries in flight */
     FEW_ENTRIES = 16,   /* a busy leader waits for at least this many */
-    FULL_ENTRIES = 256, /* no leader waits for more */
-    EXPECTED_MAX = 32,  /* more writers are faster in batches that overlap */
+    FULL_ENTRIES = 256, /* no leader waits for more entries than this */
+    EXPECTED_MAX = 32,  /* with more writers, overlapping batches are faster */
     WAIT_MS = 2,
-    PAUSE_MS = 50, /* without expecting anyone, after a wait in vain */
+    PAUSE_MS = 50, /* after a useless wait, no writers are expected for this long */
     AVERAGED_SAMPLES = 8,
     SAMPLE_US_MAX = 2 * WAIT_MS * 1000, /* so that one stall does not dominate the average */
 };
@@ -30,7 +30,8 @@ void group_commit_note_completion(struct group_commit *group, uint64_t now_us) {
     group->submitted_at_us = 0;
 }
 
-/* One writer that is late by chance must not end the sharing, so the average decides. */
+/* Pauses the waiting for writers if it takes longer than a commit. The average must agree, so that
+ * one writer that is late by chance does not end the batching. */
 static void note_idle_wait(struct group_commit *group, uint64_t now_us) {
     add_sample(&group->idle_us, now_us - group->idle_since_us);
     if (MIN(group->idle_us, now_us - group->idle_since_us) > group->commit_us)

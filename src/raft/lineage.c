@@ -73,7 +73,7 @@ static bool begins_otherwise(const struct term_span *span, const struct term_spa
 /* Looks at the beginning of each span of `a`. Terms never fall within a log, so `b` differs there
  * if it has an earlier term at that index or after it. */
 static void find_fork(const struct lineage *a, const struct lineage *b, struct lineage_fork *fork) {
-    size_t earlier = b->count; /* the number of its spans with an earlier term */
+    size_t earlier = b->count; /* the number of b's spans with an earlier term */
 
     for (size_t i = a->count; i > 0 && earlier > 0; i--) {
         const struct term_span *span = &a->spans[i - 1];
@@ -100,7 +100,8 @@ struct lineage_fork lineage_compare(const struct lineage *a, const struct lineag
     return fork;
 }
 
-/* The last index of a term that both have. The logs are equal up to there. */
+/* Returns the last index of the newest term that both lineages have. The logs are equal up to that
+ * index. */
 static uint64_t last_common_index(const struct lineage *a, const struct lineage *b) {
     for (size_t i = a->count, k = b->count; i > 0 && k > 0;) {
         if (a->spans[i - 1].term == b->spans[k - 1].term)
@@ -113,8 +114,8 @@ static uint64_t last_common_index(const struct lineage *a, const struct lineage 
     return 0;
 }
 
-/* The saved one may be that of a snapshot whose installation a crash has prevented. It is then
- * ahead of the log, and may differ from its uncommitted end. */
+/* The saved lineage may belong to a snapshot whose installation a crash has prevented. It is then
+ * ahead of the log, and may differ from the log's uncommitted entries. */
 void lineage_merge(struct lineage *lineage, const struct lineage *saved) {
     struct lineage_fork fork = lineage_compare(lineage, saved);
     struct lineage merged = {0};

@@ -20,11 +20,11 @@ enum {
 struct remaining_voters {
     size_t count;
     size_t responding;
-    size_t proven; /* of those */
+    size_t proven; /* responding voters for which is_proven() holds */
 };
 
-/* Whatever keeps a voter from storing entries also keeps it from storing the barrier. Only a full
- * disk still takes one, and that is no loss if the cluster already refuses writes for lack of
+/* Whether the voter has shown that it can store entries, by storing the barrier. A full disk still
+ * accepts a barrier, so such a voter counts only if the cluster already refuses writes for lack of
  * space. */
 static bool is_proven(const struct member *member, uint64_t id) {
     uint64_t barrier = member->removing.barrier, stored = member->durable_index, contact;
@@ -69,8 +69,8 @@ static void log_forced(const struct member *member, const char *risk) {
                  member->change->kind == CHANGE_REMOVE ? "removed" : "made a non-voter", risk);
 }
 
-/* The wait for the proof ends early enough for the caller to get the reason instead of a timeout.
- */
+/* The wait for the voters to store the barrier ends early enough for the caller to get the reason
+ * instead of a timeout. */
 static bool has_waited(const struct member *member, bool enough_respond) {
     uint64_t started = member->membership.started, waited = member_now(member) - started;
     uint64_t allowed = MAX(member->change->deadline, started) - started;
@@ -136,7 +136,7 @@ void removing_continue(struct member *member) {
     if (server->role == MEMBER_VOTER && !may_lose_voter(member, server->id))
         return;
     if (server->id == member->id) {
-        transferring_start(member, 0); /* hazard L2: the new leader carries it out */
+        transferring_start(member, 0); /* hazard L2: the new leader makes the change */
         return;
     }
     if (change->kind == CHANGE_REMOVE)
@@ -163,7 +163,8 @@ void removing_notify(struct member *member, const struct configuration *before) 
     }
 }
 
-/* Uses the newest configuration, because a new leader may still be applying an old removal. */
+/* Whether the removed member was added again. This uses the newest configuration, because a new
+ * leader may still be applying an old removal. */
 static bool is_back(const struct member *member) {
     return member_newest_server(member, member->removing.server.id) != NULL;
 }

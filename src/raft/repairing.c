@@ -42,8 +42,8 @@ static void replace(struct member *member, const struct identity *there,
     successor = *old;
     successor.id = change->member_id;
     successor.repairs = change->repairs;
-    /* The programs that manage etcd keep track of its members by their ids. Without a count, some
-     * member may be too old to read this. */
+    /* The programs that manage etcd keep track of its members by their ids. If the change has no
+     * count of repairs, some member may be too old to read this field. */
     if (change->repairs.count != 0)
         successor.reservation_id = server_public_id(old);
     successor.role = MEMBER_STANDBY;
@@ -56,7 +56,8 @@ void repairing_start_replacement(struct member *member) {
     membership_identify(member, member->change->peer_address, IDENTIFY_TIMEOUT_MS, replace);
 }
 
-/* Hazard L4 */
+/* Works around hazard L4 (docs/internals/libraft.md): rebuilds libraft's progress array when a
+ * change replaces a member. */
 void repairing_reset_progress(struct member *member, const struct configuration *configuration) {
     uint64_t unused = 1;
 

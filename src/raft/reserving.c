@@ -7,7 +7,7 @@
 
 #include "raft/member_internal.h"
 
-/* `own` may be NULL. */
+/* Fails if a server other than `own` uses the address. `own` may be NULL. */
 static int check_address(const struct configuration *configuration, const struct server *own,
                          const char *address, struct failure *failure) {
     for (size_t i = 0; i < configuration->count; i++) {

@@ -34,7 +34,8 @@ static uint64_t find_digest(const struct standing *standing, uint64_t key) {
     return 0;
 }
 
-/* How many voters of `a` are listed in `b`, with or without a vote. */
+/* Counts the voters of `a` that `b` lists as voters if `with_vote` is set, or else as
+ * non-voters. */
 static size_t count_voters_in(const struct standing *a, const struct standing *b, bool with_vote) {
     size_t count = 0;
 

@@ -20,9 +20,9 @@
 #include "raft/member_internal.h"
 
 enum {
-    INTERVAL_US = 700 * 1000, /* between comparisons, at least */
+    INTERVAL_US = 700 * 1000, /* the minimum interval between comparisons */
     GAIN_MIN_US = 1000,
-    SCORE_NEEDED = 12, /* a win adds 1 */
+    SCORE_NEEDED = 12, /* the score that makes a successor; each win adds 1 */
     LOSS_PENALTY = 4,
     USUAL_SAMPLES = 5,
 };
@@ -34,11 +34,13 @@ enum {
     PAUSE_MIN_MS = 10 * 1000,
     PAUSE_FACTOR = 5,
     PAUSE_MAX_MS = 3600 * 1000,
-    HELPED_MS = 600 * 1000, /* it has helped if no other follows for this long after its pause */
+    /* A handover has helped if no other follows this long after its pause. */
+    HELPED_MS = 600 * 1000,
 };
 
 /* A handover has also helped if a leader's first syncs were HELPED_FACTOR times faster than its
- * disk is now. They span this time, and include one after that of the barrier. */
+ * disk is now. The first syncs are those within FIRST_ELECTION_TIMEOUTS, and include at least one
+ * after the barrier's sync. */
 enum { FIRST_ELECTION_TIMEOUTS = 2, FIRST_SYNCS_MIN = 2, HELPED_FACTOR = 2 };
 
 /* A handover because of a stall starts the same pause. But a stall may be a hang, so the pause
@@ -59,7 +61,8 @@ static int compare_samples(const void *a, const void *b) {
     return (first > second) - (first < second);
 }
 
-/* Of the newest samples; 0 if there are none. An even count is decided in the leader's favour. */
+/* Returns the median of the newest `wanted` samples, or 0 if there are none. With an even count, it
+ * picks the middle sample that favours the leader. */
 static uint32_t median(const struct member *member, uint64_t wanted) {
     const struct sync_times *times = &member->sync_times;
     size_t count = MIN(MIN(wanted, times->count), SYNC_SAMPLES);
@@ -148,7 +151,8 @@ static struct sender *other_voter(const struct member *member, size_t i) {
     return server->role == MEMBER_VOTER ? member_sender(member, server->id) : NULL;
 }
 
-/* A busy process lengthens some round trips, and distance lengthens all. */
+/* Returns the shortest recent round trip. A busy process lengthens only some round trips, whereas
+ * distance lengthens all. */
 static uint64_t round_trip(const struct sender *voter) {
     uint64_t shortest = voter->syncs.round_trips_us[0];
 
@@ -187,7 +191,8 @@ static bool may_succeed(const struct member *member, const struct sender *voter)
            voter->syncs.score == SCORE_NEEDED && transferring_is_harmless(member, voter->id);
 }
 
-/* Returns NULL if a sync or stall that has lasted this long began too late to be among them. */
+/* Returns the record of this leader's first syncs, or NULL if a sync or stall of this age began too
+ * late to be one of them. */
 static struct first_syncs *find_first_syncs(struct member *member, uint64_t age_ms) {
     struct first_syncs *first = &member->sync_times.first;
     uint64_t span = FIRST_ELECTION_TIMEOUTS * (uint64_t)member->election_timeout;
@@ -259,7 +264,8 @@ void sync_times_note_stall_handover(struct member *member) {
         return;
     member->sync_times.stalled_term = member->raft.current_term;
     begin_pause(member);
-    /* The successor's disk may stall before its first comparison has told it of the pause. */
+    /* Send the pause now: the successor's disk may stall before it learns of the pause from its
+     * first comparison. */
     ask_voters(member, now_us(member), member->id);
 }
 
@@ -299,7 +305,8 @@ void sync_times_answered(struct member *member, uint64_t from,
     if (!member_is_leader(member) || !voter || response->sent_at != times->compared_at_us)
         return;
     note_response(&voter->syncs, now_us(member) - response->sent_at);
-    /* Its syncs may be short only because the entries arrive slowly, or in smaller batches. */
+    /* Ignore a voter that lags. Its syncs may be short only because the entries arrive slowly, or
+     * in smaller batches. */
     if (response->microseconds == 0 || voter->stored < times->durable_index)
         return;
     voter->syncs.median_us = response->microseconds;
@@ -356,7 +363,8 @@ void member_time_write(struct member *member, uint64_t ran_us, uint64_t waited_u
     times->samples[times->count++ % SYNC_SAMPLES] = MAX(MIN(sample, UINT32_MAX), 1);
     if (leads)
         note_sync(member, ran_us);
-    /* After a write that took at least the usual time, a faster voter has its entries already. */
+    /* Compare only after a write that took at least the usual time: by then, a faster voter already
+     * has the entries. */
     if (leads && now_us(member) - times->compared_at_us >= INTERVAL_US &&
         median(member, 1) >= median_since_comparison(member))
         start_comparison(member);

@@ -33,7 +33,7 @@ static bool has_backlog(const struct member *member, uint64_t id) {
     return member_impairments_of(member, id) & IMPAIRMENT_BACKLOG;
 }
 
-/* An impairment rules no voter out, because there may be no better one. */
+/* An impairment does not make a voter ineligible, because there may be no better voter. */
 static bool is_eligible(const struct member *member, const struct server *server) {
     return server->id != member->id && is_voter(member, server) &&
            follower_is_live(member, server->id) && !is_lost(member, server->id);
@@ -78,8 +78,8 @@ void member_delay_transfers(struct member *member, bool delayed) {
     member->membership.transfers_delayed = delayed;
 }
 
-/* The caller wants to replicate something first, but that is not worth waiting for a stalled
- * disk. */
+/* Whether the transfer waits because the caller wants to replicate something first. It does not
+ * wait if the disk is stalled. */
 static bool is_delayed(const struct member *member) {
     return member->membership.transfers_delayed && member->withdrawal.disk.stall_ms == 0;
 }
@@ -88,8 +88,8 @@ static bool names_target(const struct change *change) {
     return change->kind == CHANGE_TRANSFER && change->name[0] != 0;
 }
 
-/* A voter that a client has named first has to apply its backlog, while this leader goes on
- * serving. It need not if no other voter would do better. */
+/* Whether the target that a client has named must first apply its backlog, while this leader goes
+ * on serving. The transfer does not wait if no other voter would do better. */
 static bool awaits_backlog(const struct member *member) {
     uint64_t target = member->membership.target, other;
 
@@ -140,8 +140,8 @@ static void transfer_failed(struct member *member) {
                       member_is_leader(member) ? " is still the leader" : "");
 }
 
-/* Hazard L19 again: libraft sends TimeoutNow only once, and a target that is behind ignores it. So
- * the transfer starts when the target has all entries, and is repeated if necessary. */
+/* Hazard L19: libraft sends TimeoutNow only once, and a target that is behind ignores it. So the
+ * transfer starts when the target has all entries, and is repeated if necessary. */
 static void advance_transfer_as_leader(struct member *member) {
     const struct server *target = configuration_find(&member->committed, member->membership.target);
     struct raft_event event = {
@@ -161,7 +161,8 @@ static void advance_transfer_as_leader(struct member *member) {
 static void replace_target(struct member *member) {
     uint64_t target = names_target(member->change) ? 0 : transferring_successor(member, 0);
 
-    /* libraft would wait for an election timeout, and refuse entries meanwhile. */
+    /* Cancel the transfer, or libraft would wait for an election timeout, and refuse entries
+     * meanwhile. */
     libraft_cancel_transfer(&member->raft);
     if (target == 0)
         transfer_failed(member);
@@ -181,7 +182,7 @@ void transferring_advance(struct member *member) {
     }
     if (member_is_leader(member)) {
         if (member->raft.current_term != member->membership.term)
-            transfer_failed(member); /* it stepped down and was elected again */
+            transfer_failed(member); /* this member stepped down and was elected again */
         else if (is_lost(member, member->membership.target))
             replace_target(member);
         else if (!is_delayed(member) && !awaits_backlog(member))
@@ -189,7 +190,7 @@ void transferring_advance(struct member *member) {
         return;
     }
     if (member->raft.current_term == member->membership.term) {
-        transfer_failed(member); /* it stepped down, and no other member was elected */
+        transfer_failed(member); /* this member stepped down, and no other was elected */
         return;
     }
     member_get_view(member, &view);
@@ -201,7 +202,7 @@ void transferring_advance(struct member *member) {
 }
 
 /* An impaired target would transfer leadership straight back, or be unable to lead. A full disk
- * alone does not rule it out, and a backlog may end in time. */
+ * alone does not rule the target out, and a backlog may end in time. */
 static void start_unless_impaired(struct member *member, const struct server *target) {
     unsigned impairments = withdrawal_condition(member, target->id).impairments &
                            ~(IMPAIRMENT_NO_SPACE | IMPAIRMENT_BACKLOG);

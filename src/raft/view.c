@@ -74,7 +74,8 @@ void member_get_view(const struct member *member, struct member_view *ret) {
             member->leader_log.term == member->raft.current_term ? member->leader_log.index : 0,
         .serving = member->serving && member_has_right(member, MAY_SERVE),
         .growth_refused = member->state == MEMBER_LEADER && member->space.growth_refused,
-        /* The entry that names a successor follows all that its predecessor has shown. */
+        /* A successor is readable only once it has applied the entry that names it, which follows
+         * every write that its predecessor has shown to clients. */
         .readable =
             member->readable && member->applied_index > 0 && (self || !is_successor(member->id)),
         .installing = member->snapshot.installing,

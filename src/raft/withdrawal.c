@@ -31,12 +31,12 @@ enum {
     TRANSFER_TIMEOUT = 3,
     RETRY_DELAY = 10, /* after a failed transfer, unless the disk is stalled */
     ELECTION_DELAY = 2,
-    /* A member that has only its log lets even impaired ones go first. If it finds no voter to pass
-     * its entries to, another member may. */
+    /* A member that has only its log starts elections even later than impaired members. If it wins
+     * and finds no voter to pass its entries to, it steps down, so that another member can try. */
     LOG_ONLY_ELECTION_DELAY = 5,
     LOG_ONLY_TERM = 10,
-    /* How long a member that only avoids leadership keeps it. Its predecessor may have handed over
-     * in order to stop or to be removed, and must not get it straight back. */
+    /* How long a member with Leadership=avoid stays the leader. Its predecessor may have handed
+     * over in order to stop or to be removed, and must not get the leadership straight back. */
     AVOIDER_TERM = 2,
 };
 
@@ -98,14 +98,15 @@ static bool has_only_log(const struct member *member) {
     return member->withdrawal.own.impairments & IMPAIRMENT_LOG_ONLY;
 }
 
-/* Its report may be a heartbeat old. */
+/* The voter's report may be one heartbeat old, so that time is added to its delay. */
 static bool reports_faster_disk(const struct member *member, uint64_t id) {
     uint64_t delay = withdrawal_condition(member, id).disk_delay_ms;
 
     return 2 * (delay + member->heartbeat) < member->withdrawal.disk.stall_ms;
 }
 
-/* Older members report no delay, so it also has to have stored our pending write some time ago. */
+/* Older members report no delay, so the voter must also have stored this leader's pending write
+ * some time ago. */
 static bool has_faster_disk(const struct member *member, uint64_t id) {
     const struct sender *sender = member_sender(member, id);
 
@@ -117,7 +118,8 @@ static bool has_faster_disk(const struct member *member, uint64_t id) {
              member_now(member) - sender->stored_at >= member->election_timeout / 2));
 }
 
-/* A voter that catches up from our disk cannot have stored the pending write. */
+/* A voter that is catching up from this leader's disk cannot have stored the pending write, so only
+ * its report counts. */
 static bool would_be_faster(const struct member *member, uint64_t id) {
     const struct sender *sender = member_sender(member, id);
 
@@ -144,7 +146,8 @@ static bool others_are_majority(const struct member *member, voter_test passes) 
     return count_other_voters(member, passes) > configuration_voters(&member->committed) / 2;
 }
 
-/* Slow is relative: if that voter and a majority have faster disks, ours is the slow one. */
+/* Whether a transfer would end the stall: the successor and a majority must have faster disks than
+ * this leader. */
 static bool escapes_stall(const struct member *member, uint64_t successor) {
     return has_faster_disk(member, successor) && others_are_majority(member, would_be_faster) &&
            !sync_times_tolerate_stall(member);
@@ -293,7 +296,8 @@ static void advance_as_leader(struct member *member) {
         step_down_for_disk(member, target);
 }
 
-/* It applies no configuration, and so cannot transfer leadership in the usual way. */
+/* A leader that has only its log applies no configuration, and so cannot transfer leadership in the
+ * usual way. It steps down instead. */
 static void advance_as_log_only_leader(struct member *member) {
     if (repairing_has_passed_log_on(member) ||
         member_now(member) - member->office_since >= LOG_ONLY_TERM * member->election_timeout)
@@ -335,7 +339,8 @@ bool withdrawal_withholds_state(struct member *member) {
 
 /* ---- the other members ---- */
 
-/* The outcome of its proposals is decided by now, but it cannot apply the entries to learn it. */
+/* After another member has taken over, the outcome of this stalled member's proposals is decided,
+ * but it cannot apply the entries to learn that outcome. */
 static void abandon_requests(struct member *member) {
     static const char message[] = "The leader's disk stalled, and another member took over; the "
                                   "request may have taken effect.";
@@ -384,7 +389,7 @@ void withdrawal_note_candidate(struct member *member, const struct raft_request_
     member_changed(member);
 }
 
-/* ---- all of them ---- */
+/* ---- all members ---- */
 
 void withdrawal_advance(struct member *member) {
     if (member->failed || member->stepping)
@@ -411,8 +416,8 @@ void member_set_impairment(struct member *member, enum impairment impairment, bo
     member_changed(member);
 }
 
-/* A disk that is always slow may be idle at this moment. It is still no better than a leader's disk
- * that stalls for about as long as taking over would take. */
+/* A disk that is always slow may be idle at this moment. Such a disk is still no better than a
+ * leader's disk that stalls for about as long as taking over would take. */
 static void update_reported_delay(struct withdrawal *withdrawal) {
     uint64_t takeover = TAKEOVER_WRITES * withdrawal->usual_write_ms;
 

@@ -5,7 +5,8 @@
 #include "proto/health.h"
 
 enum {
-    /* What a node refuses if it knows that it is not a member. Its data can still be backed up. */
+    /* The uses that a node refuses if it knows that it is not a member. Its data can still be
+     * backed up. */
     AS_OUTSIDER =
         USE_STALE_READ | USE_WATCH | USE_WAIT_FOR_LEADER | USE_GRPC | USE_VERDICT | USE_PROBE_VOTER,
 };
@@ -22,7 +23,8 @@ static const char waiting[] = "waiting to be added to a cluster";
 static const struct row {
     unsigned refuses;   /* enum use */
     const char *reason; /* for probes and the status */
-    /* The error of a request, before and after the node's name. The default is from the reason. */
+    /* The parts of a request's error message before and after the node's name. By default, the
+     * message is built from `reason`. */
     const char *before, *after;
     const char *standing; /* required if it refuses USE_VERDICT */
 } rows[OBSTACLE_COUNT] = {
@@ -38,7 +40,7 @@ static const struct row {
     [OBSTACLE_DATA_DIFFERS] = {USE_AS_SOURCE, .reason = data_differs},
     [OBSTACLE_DISK_DEAD] = {USE_PROBE_LIVE, .reason = disk_hangs},
     [OBSTACLE_DISK_HANGS] = {USE_PROMPT_STALE_READ, .reason = disk_hangs},
-    /* Admission refuses new requests, and those that it has admitted go on. */
+    /* Admission refuses new requests. Requests that are already admitted continue. */
     [OBSTACLE_STOPPING] = {USE_PROMPT_STALE_READ | USE_WATCH,
         "the node is stopping", "Member ", .after = "is stopping; use another member."},
     [OBSTACLE_DISK_STALLED] = {USE_STALE_READ | USE_OWN_STATE | USE_WATCH,
@@ -50,7 +52,7 @@ static const struct row {
     [OBSTACLE_NEW] = {USE_STALE_READ | USE_CURRENT_REVISION | USE_WAIT_FOR_LEADER | USE_VERDICT,
         no_member, .standing = waiting},
     [OBSTACLE_TURNED_AWAY] = {AS_OUTSIDER, no_member, .after = is_no_member, .standing = waiting},
-    /* No leader has confirmed this, so the node may have the last copy of the data. */
+    /* No leader has confirmed the refusal, so this node may have the last copy of the data. */
     [OBSTACLE_LEFT_BEHIND] = {USE_GRPC | USE_VERDICT,
         "there is no leader, and other nodes refuse this one",
         .standing = "refused by other nodes"},

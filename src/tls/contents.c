@@ -121,7 +121,7 @@ static void add_authorities(STACK_OF(X509) * authorities, const char *path) {
     check(X509_add_certs(authorities, found, X509_ADD_FLAG_UP_REF) == 1);
 }
 
-/* A system may have none, which is no error. */
+/* Adds the system's trusted CAs. A system may have none, which is no error. */
 static void add_system_authorities(STACK_OF(X509) * authorities) {
     _cleanup_free_ char *directories = xstrdup(environment_value("SSL_CERT_DIR") ?: "");
 
@@ -151,7 +151,8 @@ static int read_authorities(const struct tls_files *files, struct trust *trust,
     return 0;
 }
 
-/* A rotation removes a CA before its CRLs. Reading the CRLs first never yields the CA alone. */
+/* A rotation removes a CA before its CRLs. The CRLs are therefore read first, so that the result
+ * never has a CA without its CRLs. */
 static int read_trust(const struct tls_files *files, struct trust *trust, struct failure *failure) {
     int r = files->crl ? read_crls(files->crl, &trust->crls, failure) : 0;
 

@@ -145,7 +145,7 @@ static bool is_within(const GENERAL_NAME *name, const GENERAL_NAME *base, bool i
     host = domain_of(name);
     domain = text_of(base->d.ia5);
     if (!host[0] || host[strlen(host) - 1] == '.')
-        return is_excluded; /* it cannot be compared */
+        return is_excluded; /* the name cannot be compared */
     if (name->type == GEN_EMAIL && strchr(domain, '@')) {
         _cleanup_free_ char *mailbox = text_of(name->d.ia5);
 

@@ -12,7 +12,7 @@
 #include "tls/etcd_names.h"
 
 enum {
-    SIGNATURES_MAX = 32, /* that one verification checks; it runs on the loop */
+    SIGNATURES_MAX = 32, /* the limit for one verification, which runs on the loop */
     RSA_BITS_MIN = 1024,
     RSA_BITS_MAX = 8192,
 };
@@ -32,7 +32,8 @@ static bool is_same_name(const X509_NAME *a, const X509_NAME *b) {
 
 /* ---- the form of one certificate ---- */
 
-/* Letters, digits and this punctuation; NULL allows all of ASCII. */
+/* Whether the text has only letters, digits and the characters in `punctuation`. If that is NULL,
+ * all of ASCII is allowed. */
 static bool has_only(const ASN1_STRING *text, const char *punctuation) {
     for (int i = 0; i < ASN1_STRING_length(text); i++) {
         int c = ASN1_STRING_get0_data(text)[i];
@@ -100,7 +101,7 @@ static int check_extension_value(int nid, const void *value, bool is_critical) {
     }
 }
 
-/* OpenSSL 3 cannot read a const extension. */
+/* `extension` is not const, because OpenSSL 3 cannot read a const extension. */
 static int check_extension(X509_EXTENSION *extension) {
     static const int known[] = {
         NID_basic_constraints,
@@ -350,7 +351,8 @@ static int try_issuer(struct search *search, X509 *candidate, bool is_trusted) {
     return error;
 }
 
-/* Tries all issuers, depth first. The error is that of the first one that had signed. */
+/* Tries all issuers, depth first. Returns the error of the first issuer that really signed the
+ * certificate. */
 static int complete_path(struct search *search) {
     int trusted = sk_X509_num(search->authorities), error = TRUST_UNKNOWN_ISSUER;
 

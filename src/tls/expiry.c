@@ -5,7 +5,7 @@
 struct visitor {
     tls_expiry_cb visit;
     void *data;
-    int64_t issuer_end; /* of the own certificate; 0: unknown */
+    int64_t issuer_end; /* when the issuer of our certificate expires; 0: unknown */
 };
 
 static int64_t lifetime_of(const X509 *certificate) {

@@ -25,7 +25,8 @@ int64_t tls_renewal_due(const struct tls_credentials *credentials, int64_t now) 
     return certificate_renewal_due(own_certificate(credentials), now);
 }
 
-/* Takes ownership. Each session has its own reference to the certificate that it started with. */
+/* Takes ownership of `certificate`. Each session has its own reference to the certificate that it
+ * started with. */
 static void use_certificate(struct tls_credentials *credentials, X509 *certificate) {
     check(SSL_CTX_use_certificate(credentials->context, certificate) == 1);
     X509_free(own_certificate(credentials));
@@ -45,7 +46,8 @@ int tls_renew(struct tls_credentials *credentials, const struct signer *signer, 
     return 0;
 }
 
-/* A CA of the operator's own may be trusted for other reasons, so only default names count. */
+/* A CA that the operator has created may be trusted for other reasons, so only CAs with raftkv's
+ * default names count. */
 bool tls_trusts_earlier_authority(const struct tls_credentials *credentials) {
     const STACK_OF(X509) *trusted = credentials->trust.authorities;
     const X509 *issuer = certificates_find_issuer(trusted, own_certificate(credentials));

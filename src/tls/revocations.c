@@ -23,7 +23,8 @@ static uint64_t hash_of(const void *data, size_t size) {
     return number;
 }
 
-/* Another unknown issuer may be an intermediate CA of clients. */
+/* Only CAs with raftkv's default names count, because any other unknown issuer may be an
+ * intermediate CA of clients. */
 static bool is_of_replaced_authority(const struct trust *trust, X509_CRL *crl, const char *issuer) {
     return fnmatch(AUTHORITY_NAME_PREFIX "[0-9]*", issuer, 0) == 0 &&
            !crl_has_issuer(crl, trust->authorities, crl_names_issuer);

@@ -28,7 +28,7 @@ struct tls {
     uint8_t fingerprint[TLS_FINGERPRINT_SIZE]; /* for TLS_DIALS_AS_GUEST */
     struct trust trust;                        /* until the handshake is done */
     struct tls_checks checks;
-    char *host;         /* that was dialled, for the checks of etcd; may be NULL */
+    char *host;         /* the dialled host, for etcd's checks; may be NULL */
     struct bytes input; /* not read by OpenSSL yet, within tls_receive() */
     struct buffer output;
     struct tls_failure failure;
@@ -227,7 +227,8 @@ void tls_add_extensions(SSL_CTX *context) {
                                  NULL, NULL, NULL, NULL) == 1);
 }
 
-/* It needs no parser, because a wrong answer changes only that client's place in the queue. */
+/* Searches the ClientHello for the extension's text. No parser is needed, because a wrong result
+ * changes only that client's place in the queue. */
 bool tls_hello_can_wait(const uint8_t *data, size_t size) {
     return memmem(data, size, can_wait_text, sizeof can_wait_text - 1) != NULL;
 }

@@ -13,7 +13,7 @@
 #include "metrics/statistics.h"
 #include "service/auth/ticket.h"
 
-/* Each ends with a zeroed row. */
+/* Each table ends with a zeroed row. */
 static const struct rpc_method *const tables[] = {
     etcd_kv_methods,          etcd_watch_methods,
     etcd_lease_methods,       etcd_keep_alive_methods,

@@ -1,4 +1,4 @@
-/* A call as its method sees it. */
+/* The functions through which a method handles its call. */
 #include <uv.h>
 
 #include "api/rpc/private.h"

@@ -72,7 +72,8 @@ static size_t measure(struct bytes input) {
     return inflated > input.size && inflated <= RPC_MESSAGE_SIZE_MAX ? inflated : input.size;
 }
 
-/* The requests of a stream do not wait for a turn, so they may only inflate to a small size. */
+/* The requests of a bidirectional stream do not wait for a turn (turns.c), so they may only inflate
+ * to a small size. */
 static bool inflate_message(const struct rpc_call *call, struct bytes *message, struct arena *arena,
                             struct rpc_error *error) {
     int max = call->method->kind == RPC_BIDIRECTIONAL ? RPC_SMALL_SIZE_MAX : size_limit(call);

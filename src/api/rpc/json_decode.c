@@ -65,7 +65,8 @@ static bool get_integer(struct json_object *value, struct integer *ret) {
     number = json_object_get_int64(value);
     ret->negative = number < 0;
     ret->magnitude = number < 0 ? -(uint64_t)number : json_object_get_uint64(value);
-    /* json-c clamps what is out of range to these two, so they are valid only in quotes. */
+    /* json-c clamps numbers that are out of range to INT64_MIN or UINT64_MAX, so those two values
+     * are accepted only in quotes. */
     return number != INT64_MIN && ret->magnitude != UINT64_MAX;
 }
 

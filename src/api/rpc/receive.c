@@ -5,13 +5,14 @@
 #include "api/rpc/private.h"
 
 enum {
-    UNREAD_MAX = 2 * 1024 * 1024, /* of responses, before requests are held back */
-    TURN_REQUESTS_MAX = 256,      /* of one call, before others have their turn */
+    UNREAD_MAX = 2 * 1024 * 1024, /* unread bytes of responses at which requests are held back */
+    TURN_REQUESTS_MAX = 256,      /* requests of one call before other calls have their turn */
     /* etcd's Go client repeats even a write if the server reports the deadline before it does. */
     TIMEOUT_GRACE_MS = 1000,
 };
 
-/* A method may end its call in any callback. Between these two, the memory stays valid. */
+/* A method may end its call in any callback. The call's memory stays valid between enter() and
+ * leave(). */
 static struct rpc_call *enter(void *data) {
     struct rpc_call *call = data;
 
@@ -80,7 +81,7 @@ static void deliver_single(struct rpc_call *call, struct rpc_error *error) {
     if (!may_execute(call, error))
         return;
     request = call->encoding->take(call, &input, &call->arena, error);
-    if (rpc_is_json(call)) /* nothing points into it */
+    if (rpc_is_json(call)) /* the decoded request does not point into the input */
         buffer_deinit(&call->input);
     if (request) {
         call->started = call->input_done = true;
@@ -224,7 +225,7 @@ static bool is_at_deadline(const struct rpc_call *call) {
 static void on_aborted(void *data) {
     struct rpc_call *call = data;
 
-    /* So that nothing wakes its stream any more. */
+    /* Release the call first, so that nothing wakes its stream any more. */
     rpc_client_release(call);
     rpc_end_turn(call);
     notify_cancelled(call);

@@ -50,10 +50,9 @@ static bool is_from_browser(const struct http_stream *stream) {
            http_request_header(stream, "referer");
 }
 
-/*
- * Unavailable is the only code with which clients try another node. gRPC clients ignore the code
- * unless the HTTP status is 200, and Patroni takes an error without one for the loss of its lock.
- */
+/* Unavailable is the only code with which clients try another node. gRPC clients ignore the code
+ * unless the HTTP status is 200, and Patroni takes an error without a code for the loss of its
+ * lock. */
 static void on_refusal(struct http_stream *stream, unsigned status, const char *text) {
     bool is_temporary = status == 408 || status == 429 || status == 503;
 

@@ -39,7 +39,8 @@ static void add_method(const struct rpc_served *served, struct statistics *stati
         statistics_add_sample(statistics, STATISTIC_CALLS_LATENCY, labels)->histogram =
             served->latency;
     for (enum rpc_code code = RPC_OK; code <= RPC_UNAUTHENTICATED; code++) {
-        /* Dashboards subtract ended streams from started ones, so one series always exists. */
+        /* Dashboards subtract ended streams from started ones, so the series for the code OK always
+         * exists. */
         if (code != RPC_OK && served->ended[code] == 0)
             continue;
         labels[3] = code_names[code];

@@ -26,7 +26,8 @@ static void grant_turns(struct account *account) {
 bool rpc_take_turn(struct rpc_call *call, size_t size) {
     if (call->turn_bytes > 0)
         return list_empty(&call->turn_link);
-    /* Never at once: a single read can hold several compressed requests of the largest size. */
+    /* Always queue the call: a single read can hold several compressed requests of the largest
+     * size. */
     call->turn_bytes = rpc_is_json(call) ? JSON_WEIGHT * size : size;
     list_append(&call->account->waiting, &call->turn_link);
     grant_turns(call->account);

@@ -188,7 +188,8 @@ void archive_deinit(struct archive *archive) {
 
 /* ---- timelines and spans ---- */
 
-/* Counting from 1 would repeat numbers in a copy, after the original was emptied. */
+/* A new timeline's number is at least the current time. Counting from 1 would repeat the numbers in
+ * a copy of the archive, after the original was emptied. */
 uint64_t archive_next_timeline(const struct archive *archive, uint64_t time) {
     uint64_t last = archive->count > 0 ? archive->files[archive->count - 1].timeline : 0;
 
@@ -204,7 +205,8 @@ size_t archive_timeline_end(const struct archive *archive, size_t index) {
     return end;
 }
 
-/* Takes the files from *index on that leave no revision out. Without a base, they are no span. */
+/* Takes the files from *index on, as long as they leave no revision out. They form a span only if
+ * they include a base. */
 static struct archive_span take_span(const struct archive *archive, size_t *index, size_t end) {
     const struct archive_file *first = &archive->files[*index];
     struct archive_span span = {

@@ -18,9 +18,9 @@ struct combining {
     struct archive *archive;
     uint64_t now;
     uint64_t work;
-    uint64_t newest; /* time of the timeline */
+    uint64_t newest; /* the latest time in the timeline */
 
-    /* Adjacent files of one period, as indexes. */
+    /* The indexes of adjacent files that belong to one period. */
     struct buffer run;
     uint64_t run_size;
     struct failure *failure;
@@ -63,7 +63,8 @@ static int copy_record(void *output, struct bytes record, struct failure *failur
     return file_output_add(output, record, failure);
 }
 
-/* A damaged file of the same name has been replaced. It is listed shortly before the run. */
+/* Clears the damage of a file that `written` has replaced under the same name. Such a file is
+ * listed shortly before the run. */
 static void forget_damage(const struct combining *combining, const struct archive_file *written) {
     for (struct archive_file *file = run_file(combining, 0); file > combining->archive->files;) {
         if (archive_position_compare((--file)->after, written->after) != 0)

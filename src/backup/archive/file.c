@@ -20,7 +20,7 @@
 enum {
     MAGIC_SIZE = 8,
     IO_SIZE = 256 * 1024,
-    ID_END = 1 + sizeof(uint64_t), /* in the name of a shared record */
+    ID_END = 1 + sizeof(uint64_t), /* where the ID ends in the name of a shared record */
 };
 
 struct header {
@@ -214,9 +214,9 @@ struct input {
     struct archive_file *file;
     int fd;
     struct buffer buffer;
-    size_t taken;      /* of the buffer */
-    uint64_t offset;   /* of the buffer in the file */
-    uint32_t checksum; /* up to there */
+    size_t taken;      /* the bytes of the buffer that were consumed */
+    uint64_t offset;   /* the buffer's offset in the file */
+    uint32_t checksum; /* the checksum of the file up to `offset` */
     struct failure *failure;
 };
 

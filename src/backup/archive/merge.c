@@ -11,7 +11,7 @@
 
 enum {
     SMALL_SORT_MEMORY = 4 * 1024 * 1024,
-    /* Range deletes that each lie within an earlier one, and all cover one key. */
+    /* The limit on range deletes that each lie within an earlier one, and all cover one key. */
     NESTED_RANGES_MAX = 65536,
 };
 
@@ -33,7 +33,8 @@ void merge_deinit(struct merge *merge) {
 
 /* ---- collecting ---- */
 
-/* An item of a sorter is some numbers and a value. An empty one removes its key or record. */
+/* An item of a sorter consists of some numbers and a value. An empty item removes its key or
+ * record. */
 static int add_item(struct merge *merge, struct sorter *sorter, struct bytes key,
                     const uint64_t *numbers, size_t count, struct bytes value,
                     struct failure *failure) {
@@ -140,8 +141,8 @@ struct range {
     struct buffer end; /* exclusive; empty: none */
 };
 
-/* The range deletes that cover the current key. One that ends no later than a newer one has no
- * effect, so in this stack revisions ascend and ends descend. */
+/* The range deletes that cover the current key. A delete that ends no later than a newer delete has
+ * no effect, so in this stack revisions ascend and ends descend. */
 struct ranges {
     struct latest source; /* only its look-ahead is used */
     struct range *stack;

@@ -22,7 +22,7 @@ static bool is_in_order(const struct reading *reading, const Raftkv__V1__Change 
     if (change->revision <= file->after.revision || change->revision > file->through.revision ||
         change->time > file->through.time)
         return false;
-    /* A time must not split a revision. */
+    /* All changes of one revision must have the same time. */
     if (change->revision == reading->last.revision)
         return change->time == reading->last.time;
     return change->revision > reading->last.revision && change->time >= reading->last.time;

@@ -10,7 +10,7 @@
 #include "base/released_phrases.h"
 #include "base/starts_with.h"
 
-/* One attempt, on one route. */
+/* One attempt to replay the archive, along one route. */
 struct replay {
     struct merge merge;
     struct backup_keys base;
@@ -94,7 +94,7 @@ static void warn_of_other_timelines(const struct archive *archive, const struct 
     _cleanup_free_ struct archive_span *spans = archive_spans(archive, &count);
     const struct archive_span *other = NULL;
 
-    /* The last span of another cluster, or else of another timeline. */
+    /* Pick the last span of another cluster, or else the last span of another timeline. */
     for (size_t i = 0; i < count; i++)
         if (spans[i].timeline < base->timeline &&
             (!other || other->cluster_id == base->cluster_id ||
@@ -123,8 +123,8 @@ static bool is_clock_step(const struct archive *archive, struct archive_file *fi
            starts_with(reason.text, CLOCK_WAS_SET);
 }
 
-/* If the clock was set after the base: the time with which it continued after the last step, or
- * UINT64_MAX if no file follows. Otherwise 0. */
+/* If the clock was set after the base, returns the time at which the archive continued after the
+ * last step, or UINT64_MAX if no file follows that step. Otherwise returns 0. */
 static uint64_t time_after_steps(const struct archive *archive, const struct archive_file *base) {
     for (size_t i = archive->count; i-- > 0 && archive->files[i].timeline >= base->timeline;) {
         size_t next;
@@ -249,7 +249,7 @@ int archive_replay(const char *path, struct point point, int fd,
     bool doubtful;
     int r = archive_open(&archive, path, failure);
 
-    /* Each blocked route rules out a file. */
+    /* Each blocked route rules out a file, so this loop ends. */
     for (;;) {
         if (r == 0)
             r = find_route(&archive, point, context, &route, failure);

@@ -41,7 +41,8 @@ static struct point_text describe(struct point point) {
 
 /* ---- finding ---- */
 
-/* From the first to the last position in the names of a timeline, with its first base. */
+/* Returns the span from the first to the last position in a timeline's file names, with the
+ * timeline's first base. */
 static struct archive_span timeline_extent(const struct archive *archive, size_t first) {
     const struct archive_file *files = archive->files;
     struct archive_span extent = {
@@ -77,8 +78,9 @@ static int refuse_ambiguous(struct point point, const struct archive_span *a,
                        point.revision > 0 ? "time" : "revision");
 }
 
-/* Damage must not turn the point into one of another timeline, so only the names count. A timeline
- * without a base is what an interrupted start of the archiver leaves. */
+/* Fails if another timeline has the point too. Only the files' names count, so that damage cannot
+ * move the point to another timeline. A timeline without a base is what an interrupted start of the
+ * archiver leaves. */
 static int check_unique(const struct archive *archive, const struct archive_span *span,
                         struct point point, struct failure *failure) {
     for (size_t i = 0; i < archive->count; i = archive_timeline_end(archive, i)) {
@@ -139,7 +141,8 @@ struct archive_file *route_base(const struct archive *archive, const struct rout
     return NULL;
 }
 
-/* The file that leads farthest from the position. Those before *index have been passed. */
+/* Returns the file that leads farthest from the route's position. The files before *index have
+ * already been passed. */
 static struct archive_file *next_file(const struct archive *archive, const struct route *route,
                                       size_t *index) {
     struct archive_position farthest = route->position;
@@ -205,7 +208,8 @@ int route_follow(struct archive *archive, struct route *route, const struct back
             route->blocked = file->health == ARCHIVE_DAMAGED;
             return r;
         }
-        /* It could not be opened. The archiver may have combined it with others. */
+        /* The file could not be opened. The archiver may have combined it with others, so list the
+         * files again. */
         index = 0;
         r = archive_list(archive, failure);
         if (r != 0)
@@ -216,7 +220,7 @@ int route_follow(struct archive *archive, struct route *route, const struct back
 
 /* ---- refusing ---- */
 
-/* The spans that end last before a point, and that start first after it. */
+/* The last span that ends before a point, and the first span that starts after it. */
 struct neighbours {
     const struct archive_span *before, *after;
 };

@@ -45,7 +45,7 @@ struct archive_position archive_writer_position(const struct archive_writer *wri
     return writer->next.after;
 }
 
-/* Returns r. */
+/* Discards the unfinished file, and returns `r`. */
 static int start_over(struct archive_writer *writer, int r) {
     file_output_discard(&writer->output);
     writer->last = writer->next.after;

@@ -104,7 +104,7 @@ static const char *add_permission(struct role *role, const Etcd__Permission *giv
         return "the role has more than 64 permissions";
     if (given->key.len > KEY_SIZE_MAX || given->range_end.len > KEY_SIZE_MAX)
         return "its key is too long";
-    /* To etcd's check of a permission, an empty key is the highest one. */
+    /* When etcd checks a permission, an empty key counts as the highest key. */
     if ((!permission.read && !permission.write) || given->key.len == 0 ||
         !range_from_etcd(bytes_in(given->key), bytes_in(given->range_end), role->ends[i],
                          &role->ranges[i]))
@@ -169,7 +169,7 @@ static void add_user_role(const struct accounts *accounts, struct user *user, st
     user->list[user->message.n_roles++] = user->roles[i].text;
 }
 
-/* The role root comes first, so that the limit never takes it. */
+/* The role root is added first, so that the limit on roles never excludes it. */
 static void add_user_roles(const struct accounts *accounts, struct user *user,
                            const Etcd__StoredUser *stored) {
     for (size_t i = 0; i < stored->n_roles; i++)
@@ -253,7 +253,8 @@ int etcd_accounts_convert(const struct etcd_file *file, uint64_t revision,
         r = bolt_walk(&file->bolt, "authRoles", convert_role, &accounts, failure);
     if (r == 0)
         r = bolt_walk(&file->bolt, "authUsers", convert_user, &accounts, failure);
-    /* etcd grants this role without creating it. And without any role, raftkv is open to all. */
+    /* etcd grants the role root without creating it. The role is also needed if authentication is
+     * on, because raftkv without any role is open to all. */
     if (r == 0 && !accounts.has_root_role && (accounts.needs_root_role || contents->auth_enabled))
         r = add_role(&accounts, ROOT, &no_permissions, failure);
     if (r == 0 && contents->roles > 0 && !contents->auth_enabled)

@@ -128,7 +128,7 @@ struct walk {
     struct buffer fetched;
 };
 
-/* A page with those that it extends over, or the leaf in the value of a bucket. */
+/* A page together with its overflow pages, or the inline leaf in the value of a bucket. */
 struct tree_node {
     uint64_t offset, size;
     struct bytes start; /* what is in memory: at least the header */
@@ -170,7 +170,8 @@ static int visit_item(struct walk *walk, const struct bolt_item *item, bool is_b
     return walk->visit(walk->data, item, walk->failure);
 }
 
-/* Items must not overlap, or a small file could take very long. They start at *unused or later. */
+/* Items must not overlap, or a small file could take very long. The item must start at *unused or
+ * later. */
 static int read_item(struct walk *walk, const struct tree_node *node, uint64_t element_position,
                      const uint8_t *element, uint64_t *unused) {
     const bool is_bucket = number_at(element, 4) & FLAG_BUCKET;

@@ -16,7 +16,7 @@ enum {
     CHILDREN_MAX = 120, /* a branch with that many of etcd's revisions fits into one page */
 };
 
-/* bbolt then finds the free pages when it opens the file. */
+/* With this value, bbolt finds the free pages itself when it opens the file. */
 #define NO_FREE_LIST UINT64_MAX
 
 struct element {

@@ -1,4 +1,4 @@
-/* From etcd's file to a backup. */
+/* Converts etcd's file to a backup. */
 #include <endian.h>
 #include <inttypes.h>
 #include <sys/param.h>

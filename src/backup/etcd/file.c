@@ -1,4 +1,4 @@
-/* Opening etcd's file: its lock, its digest, and what it records about itself. */
+/* Opens etcd's file: takes its lock, checks its digest, and reads its metadata. */
 #include <endian.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -75,7 +75,8 @@ static int read_version(struct etcd_file *file, const struct bolt_item *item,
     return 0;
 }
 
-/* After a compaction, no change may be left that has the latest revision. */
+/* A compaction may have removed the change with the latest revision, so the compacted revision is
+ * read too. */
 static int read_compaction(struct etcd_file *file, const struct bolt_item *item,
                            struct failure *failure) {
     uint64_t revision = 0;

@@ -20,8 +20,8 @@ struct backup_builder {
     struct snapshot_writer snapshot;
     struct backup_writer backup;
     struct buffer chunk, output, name;
-    /* The SHARED_KEY records. Each lease is among them with an empty key, so it precedes its keys.
-     */
+    /* The SHARED_KEY records. Each lease is sorted among them with an empty key, so that it
+     * precedes its keys. */
     struct sorter *leases;
     struct sorter *shared;
     struct backup_totals totals;

@@ -11,7 +11,7 @@
 enum {
     PREFIX_SIZE = sizeof "$2a$10$" - 1,
     TEXT_SIZE = PREFIX_SIZE + BCRYPT_SALT_SIZE + BCRYPT_DIGEST_SIZE,
-    SIGNIFICANT_SIZE = 72, /* of a password */
+    SIGNIFICANT_SIZE = 72, /* bcrypt uses only this many bytes of a password */
     HALF = BCRYPT_DERIVED_SIZE / 2,
 };
 
@@ -61,7 +61,8 @@ void bcrypt_store(const struct bcrypt_hash *hash, struct bcrypt_record *ret) {
     ret->message.ticket_hash = bytes_field(ret->ticket_hash, HALF);
 }
 
-/* No input is known whose SHA-512 starts with these zeros, or whose SHA-256 is all zeros. */
+/* Stores a password that no login matches: no input is known whose SHA-512 starts with these zeros,
+ * or whose SHA-256 is all zeros. */
 void bcrypt_store_locked(struct bcrypt_record *ret) {
     struct bcrypt_hash hash = {.cost = BCRYPT_COST_MIN};
 

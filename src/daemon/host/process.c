@@ -33,7 +33,7 @@ static uint64_t list_descriptors(void) {
     for (const struct dirent *entry; (entry = readdir(directory));)
         count += entry->d_name[0] != '.';
     closedir(directory);
-    return count - 1; /* that of the directory */
+    return count - 1; /* minus the directory's own descriptor */
 }
 
 /* Since Linux 6.2 the directory's size is the number. Listing it takes milliseconds with thousands

@@ -18,7 +18,8 @@
 
 enum {
     DAY = 24 * 3600,
-    /* The last tenth of a CA can be a year, during which the alarm would hide a missed renewal. */
+    /* The limit on how early the expiry alarm starts. The last tenth of a CA's lifetime can be a
+     * year, during which the alarm would hide a missed renewal. */
     ALARM_MAX = 90 * DAY,
 };
 
@@ -67,7 +68,8 @@ static void load_signer(const struct options *options, struct certificates *load
         tls_signer_set_successor(loaded->signer, &rotation->new, rotation->old, credentials);
 }
 
-/* `advertised` is HOST:PORT or a URL. If the certificate lacks its host, returns that and why. */
+/* `advertised` is HOST:PORT or a URL. If the certificate lacks that host, returns true, with the
+ * host in `ret_host` and the reason in `failure`. */
 static bool lacks_host(const struct tls_credentials *credentials, const char *advertised,
                        char ret_host[static ADDRESS_MAX + 1], struct failure *failure) {
     enum url_scheme scheme;
@@ -122,7 +124,8 @@ static enum tls_verdict judge(const struct tls_credentials *credentials, const c
                 : tls_validate_server(credentials, failure);
 }
 
-/* A verdict up to `tolerated`, or up to that of the `current` credentials, is only a warning. */
+/* A verdict no worse than that of the `current` credentials causes only a warning. Without current
+ * credentials, `tolerated` is the limit. */
 static int validate(const struct tls_credentials *credentials,
                     const struct tls_credentials *current, const char *name,
                     enum tls_verdict tolerated, struct failure *failure) {

@@ -13,10 +13,10 @@
 #include "store/state/open_files.h"
 
 enum {
-    /* For the log, snapshots, backups, outgoing links, name lookups, listeners, the bus and the
-       loop. */
+    /* The descriptors for the log, snapshots, backups, outgoing links, name lookups, listeners, the
+     * bus and the loop. */
     OWN_DESCRIPTORS = 224,
-    KEPT_MIN = 512, /* from admitted connections, however low the limit is */
+    KEPT_MIN = 512, /* always withheld from admitted connections */
     REFUSING_PORTS = 3,
     METRICS_CONNECTIONS_MIN = 2,
     METRICS_CONNECTIONS_MAX = 1024,
@@ -38,7 +38,8 @@ static uint64_t raise_limit(void) {
 
 /* The shares that do not depend on MaxConnections=. */
 static struct descriptor_shares fixed_shares(const struct options *options, uint64_t limit) {
-    /* The node itself may need all of such a limit, so each port gets only enough to work. */
+    /* With so low a limit, the node itself may need all descriptors, so each port gets only enough
+     * to work. */
     if (limit < KEPT_MIN)
         return (struct descriptor_shares){
             .metrics = options->listen_metrics[0] ? METRICS_CONNECTIONS_MIN : 0,
@@ -65,7 +66,8 @@ struct descriptor_shares descriptors_divide(const struct options *options) {
     struct descriptor_shares shares = fixed_shares(options, limit);
     uint64_t wanted = has_etcd_port ? 2 * max_connections : max_connections;
     uint64_t kept = kept_from_clients(shares, state_open_files_max());
-    /* The other shares grow with the limit, so the limit to advise has room for their largest. */
+    /* The other shares grow with the limit, so the advised limit has room for their largest
+     * sizes. */
     uint64_t advised =
         wanted + kept_from_clients(fixed_shares(options, UINT64_MAX), STATE_OPEN_FILES_MAX);
 

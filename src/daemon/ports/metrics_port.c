@@ -19,7 +19,8 @@ enum { TEXT_MAX = 512 }; /* of a response with a line for each check */
 static const struct check {
     const char *path; /* /PROBE/NAME */
     enum use use;
-    /* Only its own page fails. A non-voter serves all requests, unlike a learner of etcd. */
+    /* An advisory check fails only its own page, not the whole probe. A non-voter serves all
+     * requests, unlike a learner of etcd. */
     bool advisory;
 } checks[] = {
     {"/livez/serializable_read", USE_PROBE_LIVE, false},
@@ -170,7 +171,8 @@ void metrics_port_add_pages(struct metrics_port *port, struct http_server *serve
     add_probe_pages(server, port->service);
 }
 
-/* Malloc'd. */
+/* Returns the addresses with "http://" added where they lack a scheme. The caller frees the
+ * result. */
 static char *with_default_scheme(const char *addresses) {
     char address[ADDRESS_MAX + 1], *urls = xstrdup("");
 

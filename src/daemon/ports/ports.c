@@ -141,8 +141,8 @@ int ports_open(struct ports *ports, struct node *node, struct descriptor_shares 
                              failure);
 }
 
-/* By where the sockets are, as a name may stand for loopback: Debian has 127.0.1.1 for the name of
- * the machine itself. */
+/* `only_local` reflects where the sockets are bound, because a name may stand for loopback: Debian
+ * maps the machine's own name to 127.0.1.1. */
 static void warn_of_listener(const char *key, const char *listen, const char *advertise_key,
                              const char *advertised, bool only_local, const char *plain) {
     if (!only_local && plain)
@@ -158,7 +158,7 @@ static void warn_of_listener(const char *key, const char *listen, const char *ad
                 key, listen, advertised, advertise_key, key);
 }
 
-/* NULL: it requires TLS. */
+/* Returns why the port accepts plain connections, or NULL if it requires TLS. */
 static const char *why_plain(struct secure_rules rules) {
     return !rules.credentials ? "there is no TLS"
            : rules.plain_too  ? "AllowPlain=yes is set"

@@ -50,7 +50,7 @@ static void finish_save(struct job *job) {
         advance(&renewal->timer);
 }
 
-/* These two return the milliseconds until they have more to do. */
+/* Returns the milliseconds until there is more to do, as renew_if_due() does. */
 
 static uint64_t save_if_needed(struct renewal *renewal) {
     const struct certificates *certificates = renewal->certificates;
@@ -67,7 +67,8 @@ static uint64_t save_if_needed(struct renewal *renewal) {
     return UINT64_MAX;
 }
 
-/* It never waits for the saving, so a full or hanging disk cannot make the certificate expire. */
+/* Renewing never waits for the file to be saved, so a full or hanging disk cannot make the
+ * certificate expire. */
 static uint64_t renew_if_due(struct renewal *renewal) {
     uint64_t now = uv_now(renewal->timer.loop), wall = renewal->host->wall_clock(renewal->host);
     int64_t seconds = time(NULL);

@@ -57,7 +57,8 @@ static void log_stage(const struct rotation *rotation) {
                  effects[rotation_stage(rotation)]);
 }
 
-/* Unlike a reload, this leaves the settings alone, which the operator may be editing. */
+/* Puts the new files into use. Unlike a reload, this does not reread the settings, which the
+ * operator may be editing. */
 static int use_files(struct rotating *rotating) {
     struct certificates *newer = &rotating->newer;
     struct renewal *renewal = rotating->renewal;
@@ -133,7 +134,7 @@ static int advance(struct rotator *rotator, const Raftkv__V1__Rotation *message,
     rotation_pack(message, &packed);
     if (rotation_unpack(&wanted, buffer_bytes(&packed), failure) != 0)
         return (int)failure->code;
-    /* It has finished and deleted this rotation. */
+    /* The node has already finished this rotation, and has deleted its record. */
     if (!certificates->rotation.message && current &&
         authority_is_same(current, wanted.new.certificate))
         return 0;
@@ -253,7 +254,8 @@ void rotating_start(struct rotating *rotating, struct ports *ports, struct renew
         .obstacle = find_obstacle(ports->options, file),
         .needs_socket = !rotation_files_are_writable(ports->options->name),
     };
-    /* Release 0.5.0 kept the file, and so does a crash at the end of a rotation. */
+    /* Delete an obsolete rotation file. Release 0.5.0 leaves one behind, and so does a crash at the
+     * end of a rotation. */
     if (rotation_files_are_obsolete(ports->options->name))
         submit(rotating, run_install, finish_deletion);
     service_set_rotator(renewal->certificates->service, &rotating->rotator);

@@ -109,7 +109,8 @@ static const char *find_crl(struct search *search, const char *directory) {
     return path && lstat(path, &ignored) == 0 ? path : NULL;
 }
 
-/* All that exist apply. A credential must not hide a file, as only a file changes at a reload. */
+/* All CRLs that exist apply. A CRL in systemd's credentials must not hide one in a file, because
+ * only a file can change at a reload. */
 static void find_crls(struct search *search, const struct options *options,
                       struct tls_files *files) {
     _cleanup_free_ char *authority = xstrdup(options->tls_authority);
@@ -124,8 +125,8 @@ static void find_crls(struct search *search, const struct options *options,
     found[3] = find_crl(search, path_or_null(options->signing_directory));
 }
 
-/* Completes `files`. Their certificate is NULL afterwards if the side has no TLS, and so is their
- * key, unless there is an unused one. */
+/* Fills in the default paths in `files`. If the side has no TLS, files->certificate is NULL
+ * afterwards, and so is files->key, unless an unused key exists. */
 static int find_files(const struct options *options, const char *file, bool of_node,
                       struct arena *paths, struct tls_files *files, struct failure *failure) {
     _cleanup_free_ char *copy = xstrdup(file);

@@ -15,7 +15,8 @@
 
 enum { CONNECT_MS = 1000, ANSWER_MS = 3000, STEP_MS = 50 };
 
-/* A proxy accepts connections without a node behind it. A node that requires TLS sends an error. */
+/* Sends a request, because a proxy accepts connections even without a node behind it. A node that
+ * requires TLS answers too, with an error. */
 static bool answers_request(int fd) {
     Raftkv__V1__StatusRequest body = RAFTKV__V1__STATUS_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;

@@ -17,7 +17,7 @@
 struct kv_role {
     atomic_uint references;
     Raftkv__V1__AccessRole *stored;
-    struct kv_span *spans; /* of its permissions */
+    struct kv_span *spans; /* the key ranges of its permissions */
     uint8_t **memory;      /* the ends that range_end() allocated for them */
 };
 
@@ -27,14 +27,14 @@ struct kv_grant {
     char *role, *user;
 };
 
-/* The first two hold the references to the roles and users. */
+/* The indexes ROLES and USERS hold the references to the roles and users. */
 enum index {
     ROLES,
     USERS,
     USERS_BY_ID,
     USERS_WITH_ACCOUNT,
     USERS_WITH_REVOCATIONS,
-    ADMINISTRATORS, /* who can log in */
+    ADMINISTRATORS, /* only those who can log in */
     GRANTS,
     INDEXES,
 };
@@ -42,7 +42,7 @@ enum index {
 struct kv_access {
     atomic_uint references;
     uint64_t version;          /* the last revision that changed it */
-    size_t bytes;              /* of the messages, encoded */
+    size_t bytes;              /* the encoded size of all users and roles */
     size_t duplicate_accounts; /* users whose account another one had first */
     bool disabled;
     struct persistent_tree *indexes[INDEXES];
@@ -232,7 +232,8 @@ static struct kv_user *new_user(const struct kv_access *access, Raftkv__V1__Stor
     return user;
 }
 
-/* Certificates do not count, because the state does not know whether the nodes accept them. */
+/* Whether the user can log in. Certificates do not count, because the state does not know whether
+ * the nodes accept them. */
 static bool can_enter(const struct kv_user *user) {
     return user->stored->password || account_of(user) > 0;
 }
@@ -301,8 +302,9 @@ static struct kv_role *new_role(Raftkv__V1__AccessRole *stored) {
     return role;
 }
 
-/* Users point to their roles, so those of a changed role cannot be shared. Their records stay
- * the same, so each copy takes the place of its original, unless it no longer administers. */
+/* Users point to their roles, so the users of a changed role must be copied. Their records stay the
+ * same, so each copy replaces its original in every index, unless the user is no longer an
+ * administrator. */
 static void rebuild_users_of(struct kv_access *access, const char *role) {
     const Raftkv__V1__StoredUser *stored;
 
@@ -489,7 +491,8 @@ static bool reach(const struct kv_user *user, enum kv_right right, struct bytes 
     return found;
 }
 
-/* The end of the permitted keys from `key`, which is one of them, across adjacent permissions. */
+/* Returns the end of the permitted range that contains `key`, joining adjacent permissions. `key`
+ * must be permitted. */
 static struct bytes reach_on(const struct kv_user *user, enum kv_right right, struct bytes key) {
     struct bytes end = {0}, next;
 
@@ -514,9 +517,9 @@ static bool next_beginning(const struct kv_user *user, enum kv_right right, stru
             if (!(right == KV_READ ? permission->read : permission->write))
                 continue; /* the permission is for the other right */
             if (bytes_compare(first, key) <= 0)
-                continue; /* it does not start after the key */
+                continue; /* the permission does not start after the key */
             if (end.size > 0 && bytes_compare(end, first) <= 0)
-                continue; /* its range is empty */
+                continue; /* the permission's range is empty */
             if (found && bytes_compare(first, *ret) >= 0)
                 continue; /* another permission starts sooner */
             *ret = first;

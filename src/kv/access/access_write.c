@@ -137,12 +137,13 @@ int access_check_unchanged(struct state *state, uint64_t version) {
 
 /* ---- writing ---- */
 
-/* The service validates this too. A command that bypassed it fails alike on all members. */
+/* The service validates the name and the size too. A command that bypassed that check fails alike
+ * on all members. */
 static bool fits(const char *name, size_t size) {
     return name && name[0] && strlen(name) <= USER_NAME_MAX && size <= ACCESS_RECORD_MAX;
 }
 
-/* Returns r, the result of changing the record. */
+/* Records the name as changed if `r`, the result of the change, is 0. Returns `r`. */
 static int note_change(const struct writer *writer, struct bytes name, int r) {
     if (r == 0)
         shared_add_name(writer->records, name);

@@ -4,10 +4,11 @@
 
 #define TYPE(name) ETCD__PERMISSION__TYPE__##name
 
-/* As a key it is the smallest one; as an end it means that there is none. */
+/* In etcd's ranges, a single zero byte is the smallest key, and as the end of a range it means no
+ * end. */
 static const struct bytes zero_byte = {(const uint8_t *)"", 1};
 
-/* The copy is followed by a zero byte. */
+/* Copies the bytes into the arena, and adds a zero byte after them. */
 static ProtobufCBinaryData copy_bytes(struct arena *arena, struct bytes bytes) {
     uint8_t *copy = memcpy(arena_take(arena, bytes.size + 1), bytes.data, bytes.size);
 
@@ -15,7 +16,8 @@ static ProtobufCBinaryData copy_bytes(struct arena *arena, struct bytes bytes) {
     return bytes_field(copy, bytes.size);
 }
 
-/* NULL if the permission allows nothing, which etcd cannot express. */
+/* Converts a permission to etcd's form. Returns NULL if it allows nothing, which etcd cannot
+ * express. */
 static Etcd__Permission *to_etcd(struct arena *arena, const Raftkv__V1__Permission *native) {
     const struct kv_range range = native->range ? kv_range_of(native->range) : (struct kv_range){0};
     _cleanup_free_ uint8_t *memory = NULL;
@@ -31,7 +33,7 @@ static Etcd__Permission *to_etcd(struct arena *arena, const Raftkv__V1__Permissi
                            : !native->read ? TYPE(WRITE)
                                            : TYPE(READWRITE);
     permission->key = copy_bytes(arena, key);
-    /* A single key has no end. */
+    /* A permission for a single key has no range_end. */
     if (bytes_compare(end, (struct bytes){permission->key.data, permission->key.len + 1}) != 0)
         permission->range_end = copy_bytes(arena, end.size > 0 ? end : zero_byte);
     return permission;

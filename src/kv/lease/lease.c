@@ -54,7 +54,7 @@ int lease_write(struct state *state, uint64_t lease, const Raftkv__V1__StoredLea
                             (struct bytes){data, size});
 }
 
-/* Adds `more` to the number of leases. ERROR_BUSY if that would exceed LEASES_MAX. */
+/* Adds `more` to the number of leases. Returns ERROR_BUSY if that would exceed LEASES_MAX. */
 static int count_lease(struct state *state, int more) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     struct bytes name = shared_name(SHARED_COUNT, 0, (struct bytes){0}, &memory);
@@ -72,8 +72,8 @@ static bool is_chosen(const Raftkv__V1__GrantLeaseCommand *grant) {
     return grant->lease != 0 && !grant->generated;
 }
 
-/* A client may have chosen the ID that is generated now. The alternatives are above all revisions.
- */
+/* Finds an unused ID for a new lease. A client may already have chosen the generated ID; the IDs
+ * that are tried next are above all revisions. */
 static int find_free_id(struct state *state, const Raftkv__V1__GrantLeaseCommand *grant,
                         uint64_t revision, uint64_t *ret) {
     Raftkv__V1__StoredLease other;
@@ -175,7 +175,8 @@ static int attach(struct state *state, struct bytes key, uint64_t lease, uint64_
                   : shared_put_number(state, shared_name(SHARED_KEY, lease, key, &memory), bytes);
 }
 
-/* Writes nothing in the common case that the new value has the same size. */
+/* Updates the size that a lease records for a key. Writes nothing in the common case that the size
+ * is unchanged. */
 static int resize(struct state *state, struct bytes key, uint64_t lease, uint64_t bytes) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     struct bytes name = shared_name(SHARED_KEY, lease, key, &memory);

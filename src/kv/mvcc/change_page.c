@@ -10,11 +10,12 @@
 
 #define KIND(name) RAFTKV__V1__CHANGE_KIND__CHANGE_KIND_##name
 
-enum { CHANGE_WORK = 64 }; /* in addition to its bytes */
+enum { CHANGE_WORK = 64 }; /* the work of one change, in addition to its bytes */
 
 /* ---- checking the position ---- */
 
-/* After a rollback of all members, revisions repeat with other changes, and at later times. */
+/* Checks that the reader's position is part of this history. After a rollback of all members,
+ * revisions repeat with other changes, and at later times. */
 static int check_position(struct state *state, const Raftkv__V1__ChangePosition *after,
                           struct kv_change_page *page) {
     uint64_t expected = after->last_change > page->oldest ? after->last_change : 0;
@@ -39,7 +40,7 @@ static int check_position(struct state *state, const Raftkv__V1__ChangePosition 
 
 /* ---- encoding ---- */
 
-/* A value that is in a value file. The offsets are those in the page. */
+/* A value that has yet to be read from a value file. The offsets refer to the page. */
 struct pending_value {
     size_t key_offset, offset;
     struct state_value value;
@@ -52,7 +53,7 @@ struct reading {
     struct buffer pending; /* of struct pending_value */
     size_t count, work_max;
     struct kv_change last; /* only its numbers stay valid */
-    size_t whole_size;     /* of the changes of whole revisions */
+    size_t whole_size;     /* the page's size up to the last complete revision */
     int result;
 };
 
@@ -64,10 +65,8 @@ static Raftkv__V1__ChangeKind kind_of(const struct kv_change *change) {
     return change->deleted ? KIND(DELETE) : KIND(PUT);
 }
 
-/*
- * Appends one element of Changes. `tail` is the value or the end of the range; with a `value_id` it
- * is filled in later. That, and the speed, is why protobuf-c is not used.
- */
+/* Appends one element of Changes. `tail` is the value or the end of the range; with a `value_id` it
+ * is filled in later. protobuf-c cannot leave such a gap, and is slower. */
 static void encode(struct reading *reading, const struct kv_change *change, struct bytes tail,
                    uint64_t value_id) {
     enum { CHANGE = 1 };
@@ -145,7 +144,8 @@ static void end_revision(struct reading *reading) {
     reading->whole_size = reading->page->changes.size;
 }
 
-/* A revision that does not fit starts a page of its own. */
+/* Ends the page before a revision that does not fit. If that revision is the page's first, the page
+ * ends within it. */
 static void end_within_revision(struct reading *reading) {
     struct kv_change_page *page = reading->page;
 
@@ -238,7 +238,8 @@ int kv_read_change_page(struct state *state, const Raftkv__V1__ChangePosition *a
         page->outcome = KV_PAGE_TOO_EARLY;
     else
         r = check_position(state, after, page);
-    /* The changes before a step have no time, but none is later than the current one. */
+    /* The changes before a step of the clock have no usable time, but none is later than the
+     * current time. */
     if (r == 0 && after == &now && page->clock_step > 0)
         r = kv_current_time(state, &page->through.time);
     if (r != 0 || page->outcome != KV_PAGE_READ)

@@ -19,7 +19,7 @@ struct bound {
     uint8_t data[BOUND_MAX];
 };
 
-/* As DeletedRange. */
+/* A range of deleted keys, as in the message DeletedRange. */
 struct deleted {
     struct bound first, end;
     uint64_t revision;
@@ -30,7 +30,7 @@ struct summary {
     uint64_t after, through;
     struct deleted ranges[RANGES_MAX + 1];
     size_t count;
-    uint64_t work, revision; /* so far, and of the last change */
+    uint64_t work, revision; /* the work so far, and the last change's revision */
 };
 
 static struct bytes bytes_of_bound(const struct bound *bound) {
@@ -83,7 +83,7 @@ static void absorb(struct deleted *range, const struct deleted *other) {
     range->one_key &= other->one_key && order == 0;
 }
 
-/* Replaces the ranges from `from` on and before `to` with one. */
+/* Merges the ranges at the indexes [from, to) into `range`, which takes their place. */
 static void replace(struct summary *summary, size_t from, size_t to, struct deleted range) {
     for (size_t i = from; i < to; i++)
         absorb(&range, &summary->ranges[i]);
@@ -102,8 +102,8 @@ static size_t common_prefix(const struct bound *a, const struct bound *b) {
     return size;
 }
 
-/* Watches are mostly of prefixes, so joining the neighbors with the longest common one affects the
- * fewest. */
+/* Joins the two neighboring ranges with the longest common prefix. Most watches are on prefixes, so
+ * this affects the fewest watches. */
 static void join_nearest(struct summary *summary) {
     size_t best = 0, longest = 0;
 

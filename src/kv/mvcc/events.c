@@ -16,24 +16,25 @@
 
 /* Work is counted in bytes of events, plus these equivalents. */
 enum {
-    CHANGE_WORK = 32, /* for each change that is examined */
-    SCAN_WORK = 128,  /* for each unit of a state_budget */
+    CHANGE_WORK = 32, /* the work of examining one change */
+    SCAN_WORK = 128,  /* the work of one unit of a state_budget */
     LOOKUP_WORK = 512,
     DEFAULT_SIZE = 1024 * 1024,
-    EXPANSION_WORK = 1024 * 1024, /* of one scan of a deleted range */
-    /* A slice ends within a revision only at this much, or at its size and half of this. */
+    EXPANSION_WORK = 1024 * 1024, /* the limit for one scan of a deleted range */
+    /* A slice ends within a revision only after this much work, or after its size plus half this
+     * much. */
     REVISION_WORK = 2 * 1024 * 1024,
     SMALL_REVISION_WORK = 64 * 1024, /* see kv_event_slice.splits_early */
 };
 
 enum { SAMPLE_INTERVAL = 31 }; /* a prime, because writes often follow a cycle */
-enum { EARLY_END_SHARE = 4 };  /* of its size, which a slice reaches in any case */
+enum { EARLY_END_SHARE = 4 };  /* a slice that ends early has at least 1/4 of its size */
 enum { PREFETCHED_EVENTS = 4 };
 
 struct kv_event_key {
     struct bytes key;
     uint32_t index; /* of the event */
-    unsigned parts; /* that are loaded in key order */
+    unsigned parts; /* the parts that are loaded later, in key order */
 };
 
 struct slice {
@@ -44,15 +45,15 @@ struct slice {
     struct buffer values; /* of struct state_value: they are read together, at the end */
     struct buffer keys;   /* of struct kv_event_key */
     size_t sample_interval, loads;
-    size_t sample_work, estimated_work; /* of loading the last sample, and all postponed events */
-    uint64_t sample_id;                 /* of the last sample whose value is in a value file */
+    size_t sample_work, estimated_work; /* the work of the last sample; of all postponed events */
+    uint64_t sample_id;                 /* the value id of the last sample in a value file */
     bool misjudged;                     /* the estimate has led to a wrong end */
     struct kv_position from, next;
     uint64_t floor;    /* the oldest revision that the slice reads */
     uint64_t revision; /* of the last change */
     size_t work;
-    size_t size, size_max; /* the work that ends it at the next revision, and within one */
-    bool ended;            /* at `next` */
+    size_t size, size_max; /* the work at which the slice ends: between revisions, and within one */
+    bool ended;            /* the slice has ended at `next` */
     int result;
 };
 
@@ -88,7 +89,8 @@ static struct kv_event_key *index_last_event(struct slice *slice) {
 
 /* ---- single keys ---- */
 
-/* Copies a value into the slice. One that is in a value file is only given its space for now. */
+/* Copies a value into the slice. For a value in a value file, this only reserves space; the value
+ * is read later. */
 static struct bytes keep_value(struct slice *slice, struct bytes key,
                                const struct state_record *record, uint64_t id) {
     struct state_value value = {.key = key, .id = id, .size = record->value_size};
@@ -100,8 +102,8 @@ static struct bytes keep_value(struct slice *slice, struct bytes key,
     return (struct bytes){value.to, value.size};
 }
 
-/* Reads the version of the event's key that a revision wrote; its value unless ret_value is NULL.
- */
+/* Reads the version of the event's key that `revision` wrote. Also reads its value, unless
+ * `ret_value` is NULL. */
 static int get_version(struct slice *slice, const struct kv_event *event, uint64_t revision,
                        struct state_record *ret, struct bytes *ret_value) {
     uint64_t at = MAX(revision, slice->floor), id = 0;
@@ -349,7 +351,7 @@ static bool add_piece(void *data, struct change_place last, const uint8_t *chang
     return true;
 }
 
-/* KV_AGAIN: the samples were misleading. */
+/* Returns KV_AGAIN if the samples led to a wrong estimate of the slice's size. */
 static int read_slice(struct state *state, struct kv_position from,
                       const struct kv_interest *interests, size_t count, size_t sample_interval,
                       struct kv_event_slice *result) {

@@ -4,7 +4,7 @@
 #include "kv/mvcc/history.h"
 
 enum {
-    WORK_MAX = 128 * 1024, /* for one gap, as in struct kv_slice; about as many keys */
+    WORK_MAX = 128 * 1024, /* the limit for one gap; roughly a number of keys */
     REBUILT_MAX = 256,
     REBUILT_BYTES_MAX = 2 * 1024 * 1024,
     BYTES_PER_WORK = 16, /* so that the events of one call take a few MiB at most */
@@ -12,7 +12,7 @@ enum {
 
 struct check {
     struct kv_gap *gap;
-    struct kv_slice slice; /* at the floor */
+    struct kv_slice slice; /* reads the state at the floor */
     const Raftkv__V1__CompactedDeletes *deletes;
     bool exists; /* the last interest has a key */
 };

@@ -37,8 +37,9 @@ struct kv_history kv_get_history(const struct state *state) {
     };
 }
 
-/* The floor itself stays readable after an automatic history compaction: in an idle cluster, it was
- * the current revision until that command, and a client may be in the middle of a list. */
+/* The floor itself stays readable after an automatic history compaction. In an idle cluster, the
+ * floor was the current revision until the compaction, and a client may be in the middle of a
+ * list. */
 int kv_check_revision(struct state *state, uint64_t revision, bool logged) {
     _cleanup_(kv_stored_history_free) Raftkv__V1__StoredHistory *stored = NULL;
     bool retained = revision >= MAX(state_floor(state), state_complete_from(state));
@@ -143,7 +144,8 @@ static int leaves_tail(struct state *state, struct kv_tail tail, uint64_t floor,
 int kv_keep_tail(struct state *state, struct kv_tail tail, uint64_t *floor) {
     uint64_t low = state_floor(state), high = *floor;
 
-    /* The first probe is the proposed floor, which on a busy cluster settles it. */
+    /* A binary search. It first tries the proposed floor, which is usually the answer on a busy
+     * cluster. */
     for (uint64_t probe = high; low < high; probe = high - (high - low) / 2) {
         bool leaves;
         int r = leaves_tail(state, tail, probe, &leaves);
@@ -164,8 +166,8 @@ static bool note_revision(void *data, const struct kv_change *change) {
     return false;
 }
 
-/* A floor of a member's own comes from trimming a change or from a migration, and both happen only
- * before the first command with a time. */
+/* A member's floor can differ from the others' only through local trimming or a migration. Both
+ * happen only before the first command with a time. */
 uint64_t kv_find_common_revision(struct state *state) {
     uint64_t floor = state_floor(state), first_timed = 0, first_change = UINT64_MAX;
 
@@ -178,7 +180,8 @@ uint64_t kv_find_common_revision(struct state *state) {
         return 0;
     if (first_change < first_timed)
         return 0;
-    /* Another member may have been migrated after this one's floor, unless that is a restore. */
+    /* Another member may have been migrated at a later revision than this member's floor, unless
+     * the floor comes from a restore. */
     return floor >= RESTORED_REVISION_MIN ? floor : first_timed - 1;
 }
 
@@ -231,7 +234,8 @@ int kv_apply_compact(struct state *state, const Raftkv__V1__CompactCommand *comm
         return ERROR_INVALID_ARGUMENT;
     if (command->requested && command->revision <= stored.requested_revision)
         return ERROR_COMPACTED;
-    /* Without the time of the last discarded change, this command's is an upper bound. */
+    /* If the command lacks the time of the last discarded change, its own time serves as an upper
+     * bound. */
     if (command->revision > stored.compacted_revision) {
         stored.discarded_time = command->discarded_time;
         r = stored.discarded_time > 0 ? 0 : kv_current_time(state, &stored.discarded_time);

@@ -4,7 +4,7 @@
 
 #include "kv/core/range.h"
 
-#define NOT_WANTED UINT64_MAX /* as from_revision */
+#define NOT_WANTED UINT64_MAX /* a value of from_revision */
 
 static int compare_first_keys(const void *a, const void *b) {
     return bytes_compare(((const struct kv_interest *)a)->first,

@@ -48,7 +48,7 @@ static bool pass(void *data, const uint8_t *key, size_t key_size,
     return walk->visit(walk->data, key, key_size, record);
 }
 
-/* Finds the next key that may be visible. ERROR_NOT_FOUND if there is none. */
+/* Finds the next key that may be visible. Returns ERROR_NOT_FOUND if there is none. */
 static int leap_forwards(struct walk *walk, struct buffer *next) {
     struct kv_range range = kv_range_of(walk->deleted_by->range);
     _cleanup_free_ uint8_t *memory = NULL;

@@ -1,10 +1,8 @@
-/*
- * Pages of lists.
+/* Reads one page of a list.
  *
  * In key order, the scan stops when the page is full, and counts the rest only for a total. In any
  * other order it covers the whole range and keeps the first items in a heap. Their values are read
- * afterwards, unless they decide the order.
- */
+ * afterwards, unless they decide the order. */
 #include "kv/mvcc/list.h"
 
 #include <sys/param.h>
@@ -13,8 +11,8 @@
 #include "kv/mvcc/item.h"
 
 enum {
-    HEAP_WORK = 4,                               /* of one insertion or removal */
-    ITEM_OVERHEAD = sizeof(struct kv_item) + 16, /* with that of malloc() */
+    HEAP_WORK = 4,                               /* the work of one insertion or removal */
+    ITEM_OVERHEAD = sizeof(struct kv_item) + 16, /* includes malloc()'s overhead */
     SMALL_VALUE_MAX = 256, /* keeping such a value is cheaper than looking it up later */
     PREFETCHED_ITEMS = 8,
 };
@@ -41,8 +39,8 @@ static inline bool sorts_before(const struct kv_list_options *options, const str
                                 const struct kv_item *b) {
     int order = order_by(options->sort, a, b);
 
-    /* The keys of a transaction tie. The scan has ordered them, and reading them misses the cache.
-     */
+    /* Keys that one transaction wrote have equal revisions. Break the tie by their position in the
+     * scan, because comparing the keys would miss the CPU's cache. */
     if (order == 0 && a->position > 0 && b->position > 0)
         order = order_of(a->position, b->position);
     if (order == 0)
@@ -209,7 +207,7 @@ static int fill_in_order(struct page *page) {
 
 /* ---- other orders ---- */
 
-/* The most that the item takes in the same list with `looks_ahead`. */
+/* Returns the most memory that the item would take in the same list with `looks_ahead` set. */
 static size_t bytes_to_look_ahead(const struct kv_list_options *options,
                                   const struct kv_item *item) {
     bool adds_value = !options->keys_only && item->omitted_size <= SMALL_VALUE_MAX;
@@ -313,7 +311,8 @@ static int start(struct kv_slice *slice, const struct kv_list_options *options,
         kv_scan_skip(&listing->scan, options->behind);
         return 0;
     }
-    /* The caller is authorized only for the range. */
+    /* The continuation key must be in the range, because the caller is authorized only for that
+     * range. */
     if (!range_holds(&options->range, options->behind))
         return ERROR_INVALID_ARGUMENT;
     r = kv_get(slice, options->behind, &listing->after);

@@ -7,8 +7,9 @@
 #include "kv/mvcc/item.h"
 
 enum {
-    LATER_PAGE_BYTES = 512 * 1024,     /* stays in the CPU's cache until it is sent */
-    MEASURED_BYTES = 32 * 1024 * 1024, /* of memory, for sorting items only to measure them */
+    /* A page this small stays in the CPU's cache until it is sent. */
+    LATER_PAGE_BYTES = 512 * 1024,
+    MEASURED_BYTES = 32 * 1024 * 1024, /* the memory for sorting items only to measure them */
 };
 
 struct reading {
@@ -64,8 +65,8 @@ static void measure_unsorted(const void *reading, const struct kv_item *item) {
         measure_item(reading, item);
 }
 
-/* If the limit leaves nothing out, the order does not matter for the extent, so the scan for the
- * first page of a sorted list has measured it. */
+/* If the limit excludes no item, the size of the result does not depend on the order. The scan for
+ * the first page of a sorted list has then already measured it. */
 static bool is_measured_unsorted(const struct reading *reading) {
     return !is_in_key_order(reading->options) && !reading->page->is_last &&
            reading->page->list.examined <= reading->reader->remaining;
@@ -228,7 +229,8 @@ void kv_reader_advance(struct kv_reader *reader, struct kv_page *page) {
         reader->taken = 0;
         page->ahead = (struct kv_list){0};
     }
-    /* A few at a time, because freeing all of them at the end would hold up the loop. */
+    /* Free the items a few at a time, because freeing all of them at the end would block the
+     * loop. */
     end = MIN(reader->taken + page->list.count, reader->ahead.count);
     kv_list_release(&reader->ahead, reader->taken, end);
     reader->taken = end;

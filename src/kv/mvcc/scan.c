@@ -90,7 +90,7 @@ void kv_scan_skip(struct kv_scan *scan, struct bytes key) {
 struct walk {
     struct kv_slice *slice;
     bool headers_only;
-    struct deletes *deletes; /* whose keys are to be hidden; NULL: keys_scan() skips them */
+    struct deletes *deletes; /* the deletes to apply; NULL if keys_scan() applies them */
     state_visit visit;
     void *data;
     int result;

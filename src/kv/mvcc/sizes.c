@@ -46,7 +46,8 @@ int kv_scan_sizes(struct kv_slice *slice, struct kv_size_scan *scan, kv_visit_si
     position->work = slice->work;
     r = state_scan_versions(slice->state, &versions, visit_version, &walk);
     slice->work = position->work;
-    /* A write before the next slice would move the current version before this position. */
+    /* Resume just after the slice's revision. Otherwise a write before the next slice could end the
+     * key's current version, which would then sort before the resume position. */
     if (position->resume_end > slice->revision &&
         bytes_compare(buffer_bytes(&position->resume), buffer_bytes(&walk.settled)) != 0)
         position->resume_end = slice->revision + 1;

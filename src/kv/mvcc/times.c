@@ -15,7 +15,7 @@ static const struct bytes name = {name_bytes, sizeof name_bytes};
 
 /* The shared record, which holds these numbers in this order. */
 struct stored_time {
-    uint64_t first_revision;  /* of the first command with a time */
+    uint64_t first_revision;  /* the revision of the first command with a time */
     struct kv_moment current; /* when the time last changed */
     struct kv_moment reset;   /* when it was last set back; earlier changes count as that old */
     struct kv_moment step;    /* the last Command.clock_step; stored only if there was one */
@@ -82,8 +82,9 @@ int kv_last_clock_step(struct state *state, uint64_t *ret) {
     return r;
 }
 
-/* One leader with a clock far in the future must not stop the time until then. Once the revision
- * that set it has left the history, no retained change depends on it. */
+/* Decides whether the stored time may be set back. A leader whose clock was far in the future must
+ * not freeze the time until that date. Once the revision that set the time has left the history, no
+ * retained change depends on it. */
 static int may_reset(struct state *state, const struct stored_time *stored, uint64_t time,
                      bool *ret) {
     _cleanup_(kv_stored_history_free) Raftkv__V1__StoredHistory *history = NULL;
@@ -168,7 +169,7 @@ int kv_add_times(struct state *state, struct kv_changes *changes) {
     return r;
 }
 
-/* The last change that exceeds neither member of the limit. */
+/* Finds the last change whose revision and time are both within `limit`. */
 static int find_last(struct state *state, struct kv_moment limit, struct kv_moment *ret) {
     uint64_t low = state_floor(state), high, term;
     struct kv_moment found = {0};
@@ -207,8 +208,8 @@ int kv_moment_until(struct state *state, uint64_t revision, struct kv_moment *re
     return find_last(state, (struct kv_moment){revision, UINT64_MAX}, ret);
 }
 
-/* The first time at which the data was certainly as it is before the first retained change,
- * unless the clock was set later. */
+/* Returns the earliest time at which the data is known to have been as it was before the first
+ * retained change. This does not hold if the clock was set later. */
 static int time_of_floor(struct state *state, uint64_t step, uint64_t *ret) {
     _cleanup_(kv_stored_history_free) Raftkv__V1__StoredHistory *stored = NULL;
     uint64_t compacted = kv_compacted_revision(state);
@@ -223,7 +224,7 @@ static int time_of_floor(struct state *state, uint64_t step, uint64_t *ret) {
     return r;
 }
 
-/* For a time before which no retained change is known to have been made. */
+/* Finds the revision for a time that precedes all retained changes with a known time. */
 static int find_before_changes(struct state *state, uint64_t time, struct kv_found_moment *ret) {
     struct kv_moment first = {0}, first_timed = {0};
     uint64_t earliest = UINT64_MAX, revision, term;

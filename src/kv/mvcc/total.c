@@ -15,7 +15,7 @@ static int keys_added_by(const struct kv_change *change) {
     return change->previous_revision == 0 && !change->replaces_deleted;
 }
 
-/* Leaves the total to a scan. */
+/* Stops updating the total from events, so that the caller counts the keys with a scan. */
 static void give_up(const struct kv_slice *slice, struct kv_total *total) {
     *total = (struct kv_total){0, slice->revision, kv_generation(slice->state)};
 }
@@ -56,7 +56,7 @@ static int replay(struct kv_slice *slice, const struct kv_range *range, uint64_t
     } else {
         give_up(slice, total);
     }
-    /* The caller still needs some work to make progress. */
+    /* Leave the caller some of the work budget, so that it can make progress. */
     kv_slice_spend(slice, MIN(found.work / EVENT_BYTES_PER_WORK, slice->work - 1));
     kv_changes_deinit(&found.events);
     return r == ERROR_COMPACTED || r == -ENODATA ? 0 : r;

@@ -1,4 +1,4 @@
-/* The retained puts and deletes of one key, newest first. */
+/* Reads the retained puts and deletes of one key, newest first. */
 #include <sys/param.h>
 
 #include "base/limits.h"

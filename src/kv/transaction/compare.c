@@ -1,4 +1,4 @@
-/* The conditions of transactions. */
+/* Evaluates the conditions of transactions. */
 #include "base/limits.h"
 #include "kv/mvcc/deletes.h"
 #include "kv/mvcc/item.h"
@@ -89,7 +89,8 @@ struct search {
     bool existed;
 };
 
-/* Gets the versions that end after `first`, oldest first. Every member retains those. */
+/* Is called for the versions that end after `first`, oldest first. Every member retains those
+ * versions. */
 static bool check_version(void *data, struct bytes key, const struct state_record *record,
                           uint64_t end) {
     struct search *search = data;

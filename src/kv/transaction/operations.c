@@ -1,4 +1,4 @@
-/* The gets, lists, puts and deletes of a transaction, and their results. */
+/* Executes the gets, lists, puts and deletes of a transaction, and builds their results. */
 #include "base/limits.h"
 #include "kv/mvcc/item.h"
 #include "kv/transaction/execution.h"
@@ -133,7 +133,8 @@ static int execute_list(struct execution *execution, const Raftkv__V1__ListReque
         response->count = list->count;
     else
         r = take_items(execution, list, &response->n_items, &response->items);
-    /* Nested transactions can hold enough lists for these two keys to matter. */
+    /* Count the keys `last` and `next` too: with nested transactions, there can be enough lists for
+     * their size to matter. */
     if (r == 0 && list->more && execution->writer.extended)
         r = count_bytes(execution, list->last.size + list->next.size);
     kv_list_deinit(list);
@@ -162,7 +163,7 @@ static int execute_read(struct execution *execution,
     return r;
 }
 
-/* A put with ignore_value or ignore_lease. */
+/* Executes a put with ignore_value or ignore_lease. */
 static int update(struct execution *execution, const Raftkv__V1__PutRequest *request,
                   bool *ret_existed) {
     struct bytes key = bytes_in(request->key), value = bytes_in(request->value);

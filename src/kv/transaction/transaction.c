@@ -66,7 +66,7 @@ static int decide(struct execution *execution, const Raftkv__V1__TransactionRequ
     return r;
 }
 
-/* For the puts among the next operations. */
+/* Prefetches the keys of the puts among the next operations. */
 static void prefetch(const struct execution *execution, struct branch branch, size_t first) {
     struct bytes keys[STATE_PREFETCH_MAX];
     size_t found = 0;

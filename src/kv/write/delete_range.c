@@ -51,7 +51,7 @@ struct step {
     const struct writer *writer;
     Raftkv__V1__StoredDelete *stored;
     uint64_t keys, bytes; /* the remaining budget */
-    bool keys_left;       /* from `at` on */
+    bool keys_left;       /* keys remain, starting at `at` */
     bool at_later_put;    /* `at` was put after the delete, and stays */
     struct buffer at;
     struct lease_dropping dropping;
@@ -208,7 +208,8 @@ int delete_range_begin(const struct writer *writer, const Raftkv__V1__Command *c
     return r;
 }
 
-/* Puts the final count into the session's stored answer, which the client may still request. */
+/* Ends a range delete. Puts the final count into the session's stored answer, which the client may
+ * still request. */
 static int end(const struct writer *writer, struct deletes *deletes,
                Raftkv__V1__StoredDelete *stored) {
     struct kv_session_write write = {.session = stored->session, .number = stored->number};
@@ -229,7 +230,7 @@ int delete_range_continue(const struct writer *writer,
     if (r != 0)
         return r;
     stored = deletes_of_revision(deletes, command->revision);
-    if (!stored) { /* an entry of a former leader has finished it */
+    if (!stored) { /* a former leader's entry has finished the delete */
         tell(deletes, command->revision, 0, false, result);
         return 0;
     }
@@ -248,8 +249,8 @@ struct removal {
     struct allowance left;
     Raftkv__V1__DeleteResponse *response;
     struct lease_dropping dropping;
-    int exceeded;     /* a kv_limit, ... */
-    struct buffer at; /* ... and the first key beyond it */
+    int exceeded;     /* the kv_limit that was exceeded */
+    struct buffer at; /* the first key beyond that limit */
     int result;
 };
 
@@ -284,7 +285,8 @@ static bool count_key(void *data, const uint8_t *key, size_t key_size,
     return !response->at_least;
 }
 
-/* A revision has at most one tombstone, and must not report a key twice. */
+/* Leaves the rest of the range to later entries. A revision can have only one unfinished range
+ * delete, and must not report a key twice. */
 static int leave_rest(const struct removal *removal, const Raftkv__V1__KeyRange *range,
                       struct bytes end) {
     const struct writer *writer = removal->writer;

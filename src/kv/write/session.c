@@ -99,7 +99,7 @@ static bool are_in(Raftkv__V1__KeyValue **items, size_t count, const struct kv_r
 static bool response_matches(const Raftkv__V1__TransactionResponse *response,
                              const Raftkv__V1__TransactionRequest *request);
 
-/* An operation and its result have the same number. */
+/* An operation and its result have the same field number in their oneofs. */
 static bool result_fits(const Raftkv__V1__TransactionResult *result,
                         const Raftkv__V1__TransactionOperation *operation) {
     const Raftkv__V1__DeleteRequest *delete = operation->delete_;

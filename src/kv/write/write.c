@@ -20,7 +20,8 @@ static int get_old(const struct writer *writer, struct bytes key, struct state_r
     return state_get_at(writer->state, key, 0, !recorder_wants_previous(writer->recorder), ret);
 }
 
-/* The key's record, and the range delete that has deleted but not yet removed it, or NULL. */
+/* Reads the key's record. *ret_deleted_by is the range delete that has deleted the key but not yet
+ * removed it, or NULL. */
 static int find_old(const struct writer *writer, struct bytes key, struct state_record *ret,
                     Raftkv__V1__StoredDelete **ret_deleted_by) {
     struct deletes *deletes;
@@ -65,8 +66,8 @@ static bool was_checked(const struct buffer *leases, uint64_t lease) {
     return false;
 }
 
-/* ERROR_PERMISSION_DENIED unless the user may write all keys of the lease. Once in a command is
- * enough, because the command attaches only keys that the user may write. */
+/* Returns ERROR_PERMISSION_DENIED unless the user may write all keys of the lease. One check per
+ * command is enough, because the command attaches only keys that the user may write. */
 static int check_keys_of_lease(const struct writer *writer, uint64_t lease) {
     struct key_check walk = {.writer = writer, .allowed = true};
     int r;
@@ -84,8 +85,8 @@ static int check_keys_of_lease(const struct writer *writer, uint64_t lease) {
     return 0;
 }
 
-/* As lease_read_for(). If leases are shared, another user's is not foreign to a writer who may
- * write all of its keys. */
+/* Like lease_read_for(). But if leases are shared, a writer may also use another user's lease,
+ * provided that the writer may write all of its keys. */
 static int read_usable_lease(const struct writer *writer, uint64_t lease,
                              Raftkv__V1__StoredLease *ret) {
     int r = lease_read_for(writer->state, writer->user, lease, ret);
@@ -155,7 +156,7 @@ int write_put(const struct writer *writer, struct bytes key, struct bytes value,
         .replaces_deleted = deleted_by && !deleted_by->whole_range,
         .lease = lease,
     };
-    /* This comes first, because the next access to the state invalidates the old value. */
+    /* Record the change first, because the next access to the state invalidates the old value. */
     recorder_add(writer->recorder, &change, value, &old);
     r = old.lease || lease
             ? lease_move_key(writer->state, key, old.lease, lease, key.size + value.size)
@@ -163,7 +164,8 @@ int write_put(const struct writer *writer, struct bytes key, struct bytes value,
     return r != 0 ? r : keys_put(writer->state, key.data, key.size, &record);
 }
 
-/* ERROR_NOT_FOUND if the key does not exist. The caller removes an ended lease's list of keys. */
+/* Returns ERROR_NOT_FOUND if the key does not exist. If a lease has ended, the caller removes that
+ * lease's list of keys. */
 static int delete_key(const struct writer *writer, struct bytes key, uint64_t ended_lease) {
     Raftkv__V1__StoredDelete *deleted_by = NULL;
     struct state_record old;

@@ -3,9 +3,9 @@
 
 enum {
     REVIEW_MS = 500,
-    GRACE_MS = 5000, /* for the requests in flight of a client that is no longer trusted */
+    GRACE_MS = 5000, /* the time for an untrusted client's requests in flight */
     EXPLAIN_STOP_MS = 3000,
-    WRITE_BYTES = 224 * 1024, /* in one turn; with the last frame it fits in 256 KiB */
+    WRITE_BYTES = 224 * 1024, /* the limit for one turn; with the last frame, at most 256 KiB */
 };
 
 static struct http_client *client_of(struct connection *connection) {
@@ -185,7 +185,8 @@ static void on_origin_checked(void *data, bool passed) {
     connection_resume(&client->connection);
 }
 
-/* Returns whether the input has to wait for a lookup. The limit for idle connections ends that. */
+/* Returns whether the input has to wait for a lookup. The timeout for idle connections limits the
+ * wait. */
 static bool waits_for_origin(struct http_client *client, struct bytes input) {
     if (client->origin_checked || !client->connection.network->rules.checks_origin)
         return false;

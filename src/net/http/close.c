@@ -46,7 +46,8 @@ static bool drop(struct http_client *client) {
     return true;
 }
 
-/* A stream that has its response remains only if the client does not read it, or sends more. */
+/* A stream outlives its complete response only if the client does not read the response, or sends
+ * more data. */
 static bool evict_ended(struct http_stream *stream) {
     struct http_client *client = stream->client;
 

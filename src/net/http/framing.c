@@ -20,7 +20,7 @@ static bool is_token_character(uint8_t byte) {
     return byte > ' ' && byte < 127 && (isalnum(byte) || strchr("!#$%&'*+-.^_`|~", byte));
 }
 
-/* For any byte but CR and LF. */
+/* Checks one byte other than CR and LF. Returns what is wrong with it, or NULL. */
 static const char *check_character(struct framing *framing, uint8_t byte) {
     switch (framing->part) {
     case FRAMING_FIELD_NAME:

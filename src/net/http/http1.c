@@ -17,10 +17,10 @@ struct http1 {
     struct http_stream *stream;
     struct buffer backlog;       /* input after the current request */
     struct buffer name, value;   /* of the header being parsed */
-    unsigned transfer_encodings; /* headers of that name in the request */
+    unsigned transfer_encodings; /* the number of Transfer-Encoding headers in the request */
     bool in_value;
     bool is_old;     /* HTTP/1.0 */
-    bool chunked;    /* the response */
+    bool chunked;    /* the response is chunked */
     bool keep_alive; /* another request may follow */
     bool awaits_continue;
 };

@@ -31,7 +31,8 @@ static nghttp2_session *session_of(const struct http_client *client) {
 
 /* ---- responses ---- */
 
-/* Until now, the part that was sent counted as memory in use. */
+/* Frees the stream's output buffer. Until it is freed, even the part that was sent counts as memory
+ * in use. */
 static void drop_output(struct http_stream *stream) {
     struct connection *connection = &stream->client->connection;
 
@@ -117,7 +118,8 @@ static int send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8
     uint8_t *to;
 
     (void)session, (void)frame;
-    /* Growing frame by frame would copy the earlier ones. */
+    /* Reserve space for all frames at once, because growing the buffer frame by frame would copy
+     * the earlier frames. */
     if (http_queued(stream) > size && connection->output.size < size)
         buffer_reserve(&connection->output, MIN(http_queued(stream), h->limit));
     to = connection_append(connection, FRAME_HEADER_BYTES + size);
@@ -282,7 +284,8 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
         http_stream_fail(stream, 400, "A header contains an invalid character.");
     http_stream_add_header(stream, (struct bytes){name, name_size},
                            (struct bytes){value, value_size});
-    /* Compression can expand a small frame to far more than is worth an explanation. */
+    /* Header compression can expand a small frame enormously. Far above the limit, close the
+     * connection instead of sending an error response. */
     return stream->header_bytes > 16 * HTTP_HEADER_BYTES_MAX ? NGHTTP2_ERR_CALLBACK_FAILURE : 0;
 }
 
@@ -365,10 +368,9 @@ static void refuse_more(struct http_client *client) {
                           strlen(client->refusal));
 }
 
-/*
- * Releases after 1.70 end a connection with 5,000 queued frames, even if the node was built with an
- * older one. The last read and the open streams still add frames after receive() has paused it.
- */
+/* libnghttp2 after 1.70 ends a connection that has 5,000 queued frames, even if the node was built
+ * with an older version. The last read and the open streams still add frames after receive() has
+ * paused the connection. */
 static void raise_queue_limit(nghttp2_option *option) {
     enum { LIMIT = 3 * QUEUED_FRAMES_MAX };
 #if HAVE_NGHTTP2_QUEUE_OPTION

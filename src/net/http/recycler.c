@@ -11,16 +11,16 @@ enum { SIZE_STEP = 64, RECYCLED_SIZE_MAX = RECYCLED_SIZES * SIZE_STEP, BYTES_MAX
 
 enum {
     LARGE_SIZE = 16 * 1024,
-    /* Numbers of large blocks. A few are not worth the system calls, and the kernel allows a
-     * process about 65,000 mappings. */
+    /* Large blocks get their own mapping only while their number is between these two. A few blocks
+     * are not worth the system calls, and the kernel allows a process about 65,000 mappings. */
     MAPPED_FROM = 100,
     MAPPED_UNTIL = 30000,
 };
 
 struct recycled_block {
     union {
-        struct recycled_block *next; /* of a small block that is free */
-        bool is_mapped;              /* of a large block */
+        struct recycled_block *next; /* the next free block; small blocks only */
+        bool is_mapped;              /* large blocks only */
     };
     size_t size; /* of the data */
     _Alignas(max_align_t) uint8_t data[];

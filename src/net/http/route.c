@@ -1,4 +1,4 @@
-/* Which handler gets a request. */
+/* Chooses the handler for a request. */
 #include "base/check.h"
 #include "net/http/private.h"
 
@@ -34,7 +34,7 @@ static bool has_method(const struct http_stream *stream, const char *method) {
     return strcmp(stream->method, method) == 0;
 }
 
-/* HAProxy's default check. */
+/* Whether this is HAProxy's default health check. */
 static bool asks_for_server_options(const struct http_stream *stream) {
     return has_method(stream, "OPTIONS") &&
            (strcmp(stream->path, "/") == 0 || strcmp(stream->path, "*") == 0);

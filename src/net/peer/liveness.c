@@ -2,7 +2,7 @@
 
 enum {
     PING_AFTER_MS = RECEIPT_MS + 100, /* with a margin, as the receiver uses its own clock */
-    GRACE_MS = 500,                   /* for a receipt, before and after the probe */
+    GRACE_MS = 500,                   /* the wait for a receipt, before and after the probe */
 };
 
 void liveness_confirm(struct liveness *liveness, uint64_t now) {

@@ -11,7 +11,7 @@
 
 enum { RETRY_MS = 5000 };
 
-/* It is in node.records from the request until it has succeeded or is no longer needed. */
+/* A write of a record. It stays in node.records until it has succeeded or is no longer needed. */
 struct record_write {
     struct record_write *next;
     struct job job;

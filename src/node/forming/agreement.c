@@ -58,7 +58,8 @@ bool agreement_takes(const struct initial_cluster *list, size_t place,
 
 /* ---- the other nodes ---- */
 
-/* NULL unless that node has answered, and has the same list. */
+/* Returns the formation state of the node at `place`, or NULL unless that node has answered with
+ * the same member list. */
 static const struct formation *state_at(const struct agreement *agreement, size_t place) {
     const struct identity *node = agreement->nodes[place];
 
@@ -149,8 +150,9 @@ static bool is_chosen(const struct agreement *agreement, const struct formation 
     return own->accepted != 0 && is_majority(&agreement->list, count);
 }
 
-/* Restored data or a new token is meant to replace the cluster that ran at these addresses before.
- */
+/* Returns the id of an existing cluster that a listed node knows of. Nodes with other restored data
+ * or another token are ignored: new data or a new token is meant to replace the previous cluster at
+ * these addresses. */
 static uint64_t find_existing(const struct agreement *agreement) {
     for (size_t i = 0; i < agreement->list.count; i++) {
         const struct formation *state = state_at(agreement, i);
@@ -219,7 +221,8 @@ static void propose(const struct agreement *agreement, uint64_t new_id, struct f
 }
 
 void agreement_vote(const struct agreement *agreement, uint64_t new_id, struct formation *next) {
-    /* What another node has promised or accepted, the owner of that ballot has asked of all. */
+    /* If another node has promised or accepted a ballot, the ballot's owner has sent that request
+     * to all nodes, so this node can act on it too. */
     for (size_t i = 0; i < agreement->list.count; i++)
         if (takes_part(agreement, i))
             next->promised = MAX(next->promised, state_at(agreement, i)->promised);

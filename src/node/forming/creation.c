@@ -165,7 +165,8 @@ static void begin(struct node *node, uint64_t cluster_id) {
         .in_flight = true,
         .job = {.run = create_work, .done = create_done},
         .cluster_id = cluster_id,
-        .term = MAX(view.term, 1), /* a leader that tried to add this node has raised it */
+        /* A leader that tried to add this node may have raised the term. */
+        .term = MAX(view.term, 1),
         .entry = creation_first_entry(node, cluster_id),
     };
     node->host->submit(node->host, LANE_LOG, &creation->job);

@@ -21,11 +21,11 @@
 
 enum {
     ANSWER_MS = 2000,
-    AGREEING_PAUSE_MS = 100, /* between two questions to one node */
+    AGREEING_PAUSE_MS = 100, /* the pause between two requests to one node */
     WAITING_PAUSE_MS = 500,
     JOINING_PAUSE_MS = 3000,
-    RETRY_MS = 1000, /* after a write that found no space */
-    GRACE_TURNS = 3, /* for which a majority waits for the rest */
+    RETRY_MS = 1000, /* the pause after a write that found no space */
+    GRACE_TURNS = 3, /* turns for which a majority waits for the other nodes */
     BACKOFF_ROUNDS_MAX = 10,
 };
 
@@ -38,7 +38,7 @@ static bool is_active(const struct node *node) {
 
     if (node->identity.cluster_id != 0 || !initial || node->stopping)
         return false;
-    /* It may have taken another name to join a cluster. */
+    /* The node may have taken another name to join a cluster. */
     return strcmp(node->identity.name,
                   initial->agreement.list.members[initial->agreement.self].name) == 0;
 }
@@ -85,7 +85,8 @@ static void join_listed(struct initial_node *initial) {
             announce_add_join(initial->node, agreement->list.members[i].address);
 }
 
-/* The token may be a mistake, so the node also asks to join. Returns whether it has to wait. */
+/* Waits while a listed node is a member of a cluster with another token. The token may be a
+ * mistake, so this node also asks to join that cluster. Returns whether it has to wait. */
 static bool await_predecessor(struct initial_node *initial) {
     const struct identity *node = agreement_find_predecessor(&initial->agreement);
 
@@ -100,7 +101,7 @@ static bool await_predecessor(struct initial_node *initial) {
     return true;
 }
 
-/* Returns whether there is an obstacle. */
+/* Logs what prevents the cluster from forming. Returns whether there is such an obstacle. */
 static bool report_obstacle(struct initial_node *initial) {
     const struct identity *node = agreement_find_dissenter(&initial->agreement);
     const char *reason;
@@ -211,8 +212,9 @@ static const struct node_record formation_record = {
     .is_awaited = true,
 };
 
-/* The others get time to answer: one of them may know of a cluster, and an initial member can vote
- * at once. Nodes start their ballots one after the other, and more slowly after each failure. */
+/* The other nodes get time to answer first: one of them may know of a cluster, and an initial
+ * member can vote at once. Nodes start their ballots one after the other, and more slowly after
+ * each failure. */
 static bool may_start_ballot(const struct initial_node *initial) {
     const struct agreement *agreement = &initial->agreement;
     uint64_t round = agreement_round(initial->node->identity.formation.promised);
@@ -341,13 +343,15 @@ int formation_open(struct node *node, const struct initial_cluster *list, const 
     result = formation_file_read(node->directory.path, own);
     if (result == 0 && is_empty && own->list == list->checksum && !agreement_is_valid(list, own))
         result = -EBADMSG;
-    /* A member keeps the file only for initial members that have not received entry 1 yet. */
+    /* A read error matters only until this node is a member. A member keeps the file only for the
+     * sake of initial members that have not received entry 1 yet. */
     if (result < 0 && result != -ENOENT && (is_empty || node->directory.bootstrapping))
         return failure_set(failure, ERROR_INTERNAL, "%s/" FORMATION_FILE " can't be read: %s. %s",
                            node->directory.path, strerror(-result), DAMAGE_ADVICE);
     if (is_empty && own->list != list->checksum)
         *own = (struct formation){.list = list->checksum};
-    /* Otherwise the token of a member may be out of date. */
+    /* Take the token only if InitialCluster= matches the stored list. If it does not, a member's
+     * token may be out of date. */
     if (list && own->list == list->checksum)
         own->token = UINT64_C(1) << 32 | crc32c(0, token, strlen(token));
     if (is_empty)

@@ -28,7 +28,8 @@ static int fail(const struct node *node, int error, struct failure *failure) {
 
 /* ---- the options ---- */
 
-/* Before the directory gets an identity, so that a start with the right name can follow. */
+/* Checks that the restored list has this node's name and address. Call it before the directory gets
+ * an identity, so that the node can still be started with the right name. */
 static int check_place(const struct initial_cluster *list, const struct node_options *options,
                        struct failure *failure) {
     const struct initial_member *self = initial_cluster_find(list, options->name);
@@ -55,7 +56,8 @@ int restored_load(struct node *node, struct node_options *options, struct failur
     struct initial_cluster list;
     int result = initial_state_read(options->data_directory, &restored->initial);
 
-    /* Why a directory cannot be used at all is reported when it is opened. */
+    /* If the directory is inaccessible, the error is reported later, when the directory is
+     * opened. */
     if (result == -ENOENT || (result < 0 && access(options->data_directory, X_OK) < 0))
         return 0;
     if (result == -EBADMSG)

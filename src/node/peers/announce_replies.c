@@ -98,7 +98,8 @@ void announce_replies_move(struct node *node, const struct identity *mover) {
     member_change(node->member, change);
 }
 
-/* The change continues after the reply. The next announcement gets its outcome. */
+/* Replies to a member that has moved. The address change continues after the reply, and the
+ * member's next announcement gets the outcome. */
 static void answer_moved(struct node *node, const struct identity *from,
                          struct announce_reply *ret) {
     const struct announce_replies *replies = &node->peers->replies;
@@ -128,7 +129,7 @@ static void confirmed(struct proposal *barrier, const struct failure *failure, c
     (void)result;
     replies->confirming = false;
     member_get_view(node->member, &view);
-    /* The next leader may have committed it. */
+    /* The term must be unchanged, because a later leader may have committed the barrier. */
     if (!failure && view.serving && view.term == replies->term)
         replies->confirmed_until = node->host->now(node->host) + ANNOUNCE_REPEAT_MS;
 }
@@ -177,8 +178,8 @@ static bool is_name_taken(const struct configuration *configuration, const char 
     return false;
 }
 
-/* For etcd, a new member is known by its address, and may have any name. Here names are unique.
- * Every member makes the same offer. */
+/* Offers a name to a joining node. etcd knows a new member by its address and allows any name, but
+ * raftkv's names are unique. Every member makes the same offer. */
 static void offer_name(const struct configuration *configuration, const struct identity *from,
                        char ret[static MEMBER_NAME_MAX + 1]) {
     const struct server *place = configuration_find(configuration, from->member_id);
@@ -201,7 +202,7 @@ static void name_leader(const struct node *node, const struct member_view *view,
     struct configuration members;
     const struct server *leader;
 
-    member_peers(node->member, &members); /* a member in repair has applied none */
+    member_peers(node->member, &members); /* a member in repair has applied no configuration */
     leader = configuration_find(&members, view->leader);
     if (view->leader == 0 || view->leader == view->id || !leader) {
         announce_reply_set(ret, ERROR_NO_LEADER, "%s currently has no leader.",
@@ -265,7 +266,8 @@ void node_announced(struct node *node, const struct identity *from, struct annou
         announce_reply_set(ret, ERROR_OK, "The configuration already has this address.");
     else
         answer_moved(node, from, ret);
-    /* While its last incarnation counts as answering, it would exit instead of being repaired. */
+    /* While the member's last incarnation counts as answering, a node that is told it is a copy
+     * would exit instead of being repaired. */
     if (ret->copy && rollback_needs_majority(node, from))
         ret->copy = confirm_for(node, from, view.term) &&
                     !member_is_answering(node->member, from->member_id);

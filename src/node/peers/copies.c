@@ -247,7 +247,8 @@ static bool is_this_incarnation(const struct node *node, const struct identity *
            there->runs[0] == node->identity.runs[0];
 }
 
-/* Whether the leader, or a part of every majority, has admitted this incarnation. */
+/* Whether the leader has admitted this incarnation, or enough voters have that every majority
+ * includes one of them. */
 static bool is_admitted(const struct node *node) {
     struct configuration members;
     struct member_view view;
@@ -262,8 +263,9 @@ static bool is_admitted(const struct node *node) {
     return view.leader != 0 || unlinked <= configuration_voters(&members) / 2;
 }
 
-/* The members refuse the node that came second, and the leader will stop it. If this one stopped
- * too, neither would be left. */
+/* Whether the members admitted this node before the other node with its identity. They refuse the
+ * node that came second, and the leader will stop it. If this node stopped too, neither would be
+ * left. */
 static bool came_first(const struct node *node, const struct identity *other) {
     return member_has_right(node->member, MAY_LINK) && other->protocol >= PROTOCOL_V8 &&
            !other->standing.accepted && is_admitted(node);

@@ -11,7 +11,7 @@
 #define LAST_BACKUP_FILE "last-backup"
 
 enum {
-    INTERVAL_S = 60,    /* an archive advances every second, which is not worth a sync */
+    INTERVAL_S = 60,    /* an archive advances every second; syncing that often is wasteful */
     SKEW_MAX_S = 5 * 60 /* a time further in the future would hide all later backups */
 };
 
@@ -19,7 +19,7 @@ static bool is_plausible(const struct node *node, uint64_t time) {
     return time <= node->host->wall_clock(node->host) / 1000 + SKEW_MAX_S;
 }
 
-/* Errors are ignored, since the members send the time again. */
+/* Read errors are ignored, since the members send the time again. */
 void last_backup_load(struct node *node) {
     struct last_backup *last = &node->peers->last_backup;
     _cleanup_free_ char *text = NULL;

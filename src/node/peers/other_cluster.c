@@ -1,10 +1,9 @@
-/*
- * The alarm other-cluster. After a recovery or a restore, the members of the former cluster may
- * return and serve their own data. They keep dialling the member that has left them, which raises
- * the alarm and gives the reason in its refusal, so that they raise it too.
+/* The alarm other-cluster. After a recovery or a restore, the members of the former cluster may
+ * return and serve their own data. They keep dialling the member that has left them. That member
+ * raises the alarm, and gives the reason in its refusal, so that the former members raise the alarm
+ * too.
  *
- * Neither side stops: only the operator knows which cluster is the real one, and which a test.
- */
+ * Neither side stops: only the operator knows which cluster is the real one, and which a test. */
 #include <inttypes.h>
 
 #include "node/peers/peers.h"

@@ -58,7 +58,8 @@ static void forget(struct relocation *relocation, struct redirection *redirectio
     relocation->changed = true;
 }
 
-/* An empty address abandons the configured one, and the configured one ends the redirection. */
+/* Redirects the link to a member. An empty `address` abandons the configured address. Passing the
+ * configured address ends the redirection. */
 static void redirect(struct node *node, const struct server *server, const char *address) {
     struct relocation *relocation = &node->peers->relocation;
     struct redirection *old = find(relocation, server->id);
@@ -94,7 +95,7 @@ void relocation_note_hello(struct node *node, const struct identity *from) {
         return;
     member_peers(node->member, &members);
     server = configuration_find(&members, from->member_id);
-    /* It may advertise an address at which this node cannot reach it. */
+    /* The member may advertise an address at which this node cannot reach it. */
     if (server &&
         (!redirection->address[0] || strcmp(from->peer_address, server->peer_address) == 0))
         redirect(node, server, from->peer_address);
@@ -102,7 +103,8 @@ void relocation_note_hello(struct node *node, const struct identity *from) {
 
 /* ---- the file: lines "MEMBER=CONFIGURED ADDRESS", with "-" for an abandoned one ---- */
 
-/* On the log lane, so that it precedes the entries that the new links bring. */
+/* The file is written on the log lane, so that it is durable before the entries that arrive on the
+ * new links. */
 static const struct node_record addresses_record = {.file = ADDRESSES_FILE, .lane = LANE_LOG};
 
 static void save(struct node *node) {
@@ -132,7 +134,8 @@ static void parse_line(struct relocation *relocation, char *line) {
     relocation->redirections[relocation->count++] = redirection;
 }
 
-/* Removing the setting ends all redirections. A file that cannot be read costs another search. */
+/* Loads the redirections, unless Join= and InitialCluster= were removed. If the file cannot be
+ * read, the node searches for the members again. */
 void relocation_load(struct node *node) {
     struct relocation *relocation = &node->peers->relocation;
     _cleanup_free_ char *text = NULL;
@@ -252,7 +255,8 @@ static bool keeps_link(struct node *node, const struct server *server) {
     return is_linked && find(relocation, server->id);
 }
 
-/* If the member answers here too, the listed address is another name for it, or has a copy. */
+/* If the member also answers at its configured address, then the listed address is another name for
+ * that one, or a copy runs there. */
 static void answered_at_configured(void *data, const struct identity *there,
                                    const struct failure *failure) {
     struct node *node = data;

@@ -16,12 +16,12 @@
 enum {
     TURN_MS = 10 * 1000,
     CONFIRMED_MS = 3000,
-    REPORTED_MS = 15 * 1000, /* for which a request is shown in the status */
+    REPORTED_MS = 15 * 1000, /* how long the status shows a repair request */
 };
 
 #define REPLACE_BY_HAND "remove the member, and add it again with an empty data directory."
 
-/* Finds or creates it. */
+/* Finds or creates the member's record. A new record replaces the oldest one. */
 static struct repaired_member *record_of(struct node *node, uint64_t id) {
     struct repaired_member *members = node->peers->repairs.members, *oldest = members;
 
@@ -62,7 +62,8 @@ const char *repair_replies_damage_of(void *data, uint64_t member_id) {
 
 /* ---- whether the node is that member ---- */
 
-/* The node has the later id if the others were restored from images taken before its repair. */
+/* Whether `id` is this member, its predecessor or its successor. The asking node has the later id
+ * if the other members were restored from images taken before its repair. */
 static bool continues(const struct server *server, uint64_t id) {
     return server->id == id || is_successor_of(server->id, id) || is_successor_of(id, server->id);
 }
@@ -140,7 +141,8 @@ const struct server *repair_replies_find_older(struct node *node) {
     return NULL;
 }
 
-/* As of its last hello, which may be from before this node started. 0: it was never met. */
+/* Returns the protocol in the member's last hello, which may be from before this node started, or 0
+ * if this node never met the member. */
 static uint32_t last_protocol_of(struct node *node, uint64_t id) {
     const struct past_incarnation *past = incarnations_past(node, id);
 
@@ -148,7 +150,7 @@ static uint32_t last_protocol_of(struct node *node, uint64_t id) {
 }
 
 /* A member that is down may still run an earlier release, which could not read a configuration that
- * counts repairs. One that asks for a repair does not. */
+ * counts repairs. A member that asks for a repair is known to be new enough. */
 static const struct server *find_possibly_older(struct node *node) {
     const struct configuration *members = member_configuration(node->member);
 
@@ -179,7 +181,7 @@ static int check_count(struct node *node, const struct server *server, const str
                        struct failure *failure) {
     const struct server *older = find_possibly_older(node);
 
-    /* An empty directory has no count of its own. */
+    /* An empty directory does not record how often its member was repaired. */
     if (older && from->repair.cluster_id == 0)
         return failure_set(failure, ERROR_UNSUPPORTED,
                            "Member %s is down, and may be older than 0.4.0. Upgrade and start it, "
@@ -207,7 +209,7 @@ static bool can_help(const struct node *node, const struct server *server,
                      const Raftkv__V1__MemberStatus *status) {
     unsigned impairments = member_impairments_of(node->member, server->id);
 
-    /* If all members differ, none has that impairment. */
+    /* If the data of all members differs, none reports an impairment, so check the status too. */
     for (size_t i = 0; i < status->n_differing; i++)
         if (strcmp(status->differing[i], server->name) == 0)
             return false;
@@ -229,7 +231,8 @@ static int check_majority(const struct node *node, const struct server *damaged,
     for (size_t i = 0; i < members->count; i++) {
         const struct server *server = &members->servers[i];
 
-        /* Otherwise each unfinished repair would lower the majority for the next. */
+        /* Successors that await promotion count as voters. Otherwise each unfinished repair would
+         * lower the majority for the next one. */
         voters += server != damaged && server->promoting && is_successor(server->id);
         if (server == damaged || server->role != MEMBER_VOTER || !can_help(node, server, status))
             continue;
@@ -340,7 +343,8 @@ static void propose(struct node *node, const struct server *server, const struct
 
 /* ---- the reply ---- */
 
-/* A stand-in has the standing of the files that it is going to replace. */
+/* Compares the leader's log with the files that the repair will replace. A stand-in sends the
+ * standing of those files. */
 static void compare_files(struct node *node, const struct identity *from,
                           struct announce_reply *ret) {
     const struct log_relation relation = member_compare_log(node->member, &from->standing);
@@ -390,7 +394,8 @@ static void decide(struct node *node, const struct server *server, const struct 
         proceed(node, server, from, ret);
 }
 
-/* A running member may also have been removed, have moved, or be a copy, which comes first. */
+/* Whether the node is the listed member at its listed address. A running member may also have been
+ * removed, have moved, or be a copy, and those cases are handled before its repair. */
 static bool is_settled(struct node *node, const struct server *server,
                        const struct identity *from) {
     struct failure ignored;
@@ -414,7 +419,8 @@ bool repair_replies_answer(struct node *node, const struct identity *from,
         (from->cluster_id != 0 && !is_settled(node, server, from)))
         return false;
     is_member = check_claim(node, server, from, &ret->said) == 0 && server;
-    /* The refusal of its claim is an obstacle too. */
+    /* Record the request even if the node is not accepted as this member, because that blocks the
+     * repair too. */
     if (server)
         note_request(node, server->id, &from->repair, is_member);
     member_get_view(node->member, &view);

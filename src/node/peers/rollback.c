@@ -1,8 +1,6 @@
-/*
- * rollback: members that run at their own address with an older data directory
+/* rollback: members that run at their own address with an older data directory
  * (docs/internals/rollbacks.md#members-that-have-forgotten). copies.c finds and refuses them. This
- * file lets them know, and admits them again where no leader could repair them.
- */
+ * file notifies those members, and admits them again where no leader could repair them. */
 #include <string.h>
 
 #include "node/peers/peers.h"
@@ -38,7 +36,8 @@ bool rollback_is_suspected(const struct node *node) {
            rollback_has_other_history(node);
 }
 
-/* A stand-in speaks for its member if that can still vote with its log. */
+/* Returns the cluster for which the node is a witness. A stand-in represents its member if only the
+ * state is damaged, because the member can still vote with its log. */
 static uint64_t witnessed_cluster(const struct identity *other) {
     return other->repair.stands_in && other->repair.damage == DAMAGE_STATE
                ? other->repair.cluster_id
@@ -85,7 +84,7 @@ void rollback_update(struct node *node) {
     struct standing *standing = &node->identity.standing;
     bool was_accepted = standing->accepted;
 
-    if (!node->identity.repair.stands_in) /* that has the standing of the closed files */
+    if (!node->identity.repair.stands_in) /* a stand-in reports the closed files */
         member_update_standing(node->member, standing);
     if (rollback->is_refused && standing->accepted)
         rollback->is_refused = false;
@@ -110,12 +109,11 @@ static struct outdated_member *find(const struct node *node, uint64_t id) {
     return NULL;
 }
 
-/*
- * The exceptions are for a machine that was restored in its place. A node at another address may be
- * a clone beside its original, and both could vote. So the address must match the configuration and
- * the last hello, as far as this node has them. An empty successor has neither, and refuses members
- * only because it has inherited the file `runs`. It has no vote, so it may admit any of them.
- */
+/* An outdated member is admitted again only if it is a machine that was restored in its place. A
+ * node at another address may be a clone beside its original, and both could vote. So the address
+ * must match the configuration and the last hello, as far as this node has them. An empty successor
+ * has neither, and refuses members only because it has inherited the file `runs`. It has no vote,
+ * so it may admit any of them. */
 static bool is_at_own_address(struct node *node, const struct identity *from) {
     const struct known_member *known = known_find(node, from->member_id);
     struct configuration members;
@@ -188,8 +186,8 @@ static void allow(struct node *node, const struct surveyed_voter *voter, const c
 
     if (!other || other->nonce != voter->nonce || other->state != OUTDATED_REFUSED)
         return;
-    /* A leader repairs the member instead. And with the newest log at one end, the new link carries
-     * no vote for a log that lacks a committed entry. */
+    /* If there is a leader, it repairs the member instead. One end of the new link has the newest
+     * log, so the link carries no vote for a log that lacks a committed entry. */
     check(!member_is_leader(node->member));
     check(has_newest_log(survey, &node->identity.standing) ||
           has_newest_log(survey, &voter->standing));
@@ -307,7 +305,7 @@ static void answered(void *data, const struct identity *there, const struct fail
     } else if (there && there->member_id == survey->asked.id &&
                there->cluster_id == node->identity.cluster_id && there->protocol >= PROTOCOL_V8) {
         node_meet(node, there);
-        (void)admission_check_identity(node, there, &ignored); /* it may be outdated too */
+        (void)admission_check_identity(node, there, &ignored); /* that node may be outdated too */
         add_voter(survey, there);
         ask_next(node);
     } else {

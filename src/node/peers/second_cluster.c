@@ -57,7 +57,8 @@ static int write_mark(struct node *node, const void *original_id) {
     return directory_set_second_cluster(&node->directory, *(const uint64_t *)original_id);
 }
 
-/* Without disk space the node stops anyway, and detects this again after its next start. */
+/* Without disk space the node stops anyway, and detects the second cluster again after its next
+ * start. */
 static void marked(struct node *node, bool is_written) {
     (void)is_written;
     node->peers->second.recorded = true;
@@ -66,7 +67,8 @@ static void marked(struct node *node, bool is_written) {
 static const struct node_record second_cluster_record = {
     .file = "identity", .lane = LANE_LOG, .write = write_mark, .done = marked};
 
-/* An earlier release would take a request for a repair for one to join. */
+/* Remembers a member that has dialled this node, as one to ask for a repair. Earlier releases are
+ * left out, because they would take a repair request for a request to join. */
 void second_cluster_note_caller(struct node *node, const struct identity *from) {
     struct callers *callers = &node->peers->callers;
 

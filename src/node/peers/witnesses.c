@@ -1,8 +1,6 @@
-/*
- * witnesses: what follows from the standings of the other nodes of this cluster
+/* witnesses: draws conclusions from the standings of the other nodes of this cluster
  * (docs/internals/rollbacks.md#witnesses). This member helps to elect no log that lacks the writes
- * of a reachable voter, and it stops serving if it has continued an earlier membership.
- */
+ * of a reachable voter, and it stops serving if it has continued an earlier membership. */
 #include <string.h>
 
 #include "base/released_phrases.h"
@@ -22,7 +20,7 @@ static bool may_be_copy(const struct node *node, const struct server *listed,
                   : standing_is_of_clone(&from->standing, &node->identity);
 }
 
-/* Finds or creates it. Returns NULL if the table is full. */
+/* Finds or creates the witness at this address. Returns NULL if the table is full. */
 static struct witness *witness_at(struct node *node, const char *address) {
     struct witnesses *witnesses = &node->peers->witnesses;
     struct witness *witness = witnesses->all;
@@ -103,7 +101,9 @@ static bool is_disputed(const struct witnesses *witnesses, const struct witness 
     return false;
 }
 
-/* A refused member knows that it has forgotten, so it may have acknowledged any entry. */
+/* Returns the log position that a candidate must have, according to this witness. If the others
+ * refuse this member, it has lost entries, and may have acknowledged any entry in the witness's
+ * log. */
 static struct log_position required_by(struct node *node, const struct witness *witness) {
     const struct log_relation relation = member_compare_log(node->member, &witness->standing);
 
@@ -136,8 +136,9 @@ static bool is_conclusive(const struct node *node, const struct witness *witness
             log_position_is_before(standing_last(&witness->standing), standing_last(own)));
 }
 
-/* With `needs_proof`, this is never true in a healthy cluster: that majority could elect a leader
- * without a committed entry, which violates Leader Completeness (dissertation, section 3.6). */
+/* Whether a majority of the voters lacks the required writes. With `needs_proof`, this is never
+ * true in a healthy cluster: such a majority could elect a leader without a committed entry, which
+ * violates Leader Completeness (dissertation, section 3.6). */
 static bool majority_lacks_writes(const struct node *node, bool needs_proof) {
     const struct witnesses *witnesses = &node->peers->witnesses;
     const struct identity *own = &node->identity;
@@ -218,7 +219,7 @@ static void supersede(struct node *node, const struct witness *witness) {
         "with " SALVAGE_COMMAND,
         witness->name, witness->address, witness->name);
 
-    /* The order of the lists is strict, so two sides never stop each other. */
+    /* The configuration indexes are strictly ordered, so two sides never stop each other. */
     check(!witness->standing.superseded);
     check(node->identity.standing.configuration_index < witness->standing.configuration_index);
     member_restrict(node->member, RESTRICTION_SUPERSEDED, true);
@@ -228,8 +229,9 @@ static void supersede(struct node *node, const struct witness *witness) {
     journal_with(LOG_ERR, event.fields, "This node has stopped serving: %s.", message);
 }
 
-/* Lineages without a common part cannot be compared. But in a single history, an only voter is
- * never behind, and no leader stays for long after so many later terms. */
+/* Whether the witness's log belongs to another history. Lineages that do not overlap cannot be
+ * compared, so a witness that is many terms ahead counts too: within one history, a sole voter is
+ * never behind, and this node's leader would not last long after so many later terms. */
 static bool is_other_history(const struct node *node, const struct witness *witness,
                              const struct log_relation *relation) {
     if (relation->contradicts)
@@ -242,13 +244,15 @@ static bool is_other_history(const struct node *node, const struct witness *witn
            node_now(node) >= witness->met_at + node->peers->announcement.patience;
 }
 
-/* It can help to elect no one, and its list says nothing about which voters still exist. */
+/* Whether the witness has neither a vote nor a leader that has accepted it. Such a node cannot help
+ * to elect a leader, and its member list does not show which voters still exist. */
 static bool is_leftover(const struct witness *witness) {
     return !standing_lists_voter(&witness->standing, witness->id, witness->name) &&
            !witness->standing.accepted;
 }
 
-/* The leader repairs only the nodes that it lists, so no alarm will point to these writes. */
+/* Logs a leftover node that has other writes. The leader repairs only the nodes that it lists, so
+ * no alarm will point to those writes. */
 static void log_leftover(struct node *node, const struct witness *witness) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_LOGS_DIVERGED);
 
@@ -299,7 +303,7 @@ void witnesses_review(struct node *node) {
     require_newest_log(node);
 }
 
-/* This needs no timer: the scrub wakes a node every second. */
+/* The review needs no timer, because the scrub wakes the node every second. */
 void witnesses_tick(struct node *node) {
     if (node->peers->witnesses.count > 0 && node_now(node) >= node->peers->witnesses.review_at)
         witnesses_review(node);

@@ -1,4 +1,5 @@
-/* Asks the leader for a repair: a member for permission to stop, and its stand-in for the grant. */
+/* Asks the leader for a repair. A damaged member asks for permission to stop, and its stand-in then
+ * asks for the grant. */
 #include <string.h>
 
 #include "base/message_ids.h"
@@ -28,7 +29,8 @@ void repair_request(struct node *node, const struct repair_request *request) {
                request->cause);
 }
 
-/* One member that is down or cut off says little while a leader answers. */
+/* Records that the member that was asked knows no leader. This is ignored if a leader has answered
+ * recently, because that one member may be down or cut off. */
 static void note_no_leader(struct node *node) {
     struct repair *repair = node->repair;
     uint64_t older_at = node->peers->callers.older_at;
@@ -106,7 +108,8 @@ static void answered(void *data, const struct announce_reply *reply,
     }
 }
 
-/* A member asks its leader. An empty node knows only its callers, and asks each in turn. */
+/* Returns the address to ask. A member asks its leader. An empty node knows only the members that
+ * have dialled it, and asks each in turn. */
 static const char *next_address(struct node *node) {
     const struct callers *callers = &node->peers->callers;
     const struct known_member *leader;
@@ -142,7 +145,8 @@ void repair_ask(struct node *node) {
     }
 }
 
-/* One member without a leader may be cut off, so each caller is asked, and one of them twice. */
+/* Whether the cluster has no majority without this node. One member without a leader may merely be
+ * cut off, so all members that have dialled this node are asked, and one of them twice. */
 bool repair_is_missed(const struct node *node) {
     return node->repair->answer.code == ERROR_WOULD_LOSE_QUORUM ||
            node->repair->leaderless > node->peers->callers.count;

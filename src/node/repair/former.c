@@ -1,4 +1,4 @@
-/* Tells data that raftkvctl has set aside from data that is lost, and needs a repair. */
+/* Distinguishes data that raftkvctl has set aside from data that is lost and needs a repair. */
 #include <string.h>
 
 #include "base/data_files.h"

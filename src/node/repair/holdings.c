@@ -13,7 +13,7 @@
 #include "store/log/log_synced.h"
 #include "store/scrub/inventory.h"
 
-enum { TAIL_ENTRIES = 32 }; /* any entry before them counts as a write */
+enum { TAIL_ENTRIES = 32 }; /* entries to examine; any earlier entry counts as a write */
 
 static bool may_pass(int error) {
     return error == -EIO || store_error_passes(error);
@@ -29,7 +29,8 @@ static void add_committed(struct lineage *lineage, uint64_t term, uint64_t index
     lineage->committed = index;
 }
 
-/* From the file `lineage` and the state's manifest. Returns false after a read error. */
+/* Reads the committed lineage from the file `lineage` and the state's manifest. Returns false after
+ * a read error. */
 static bool read_committed(const struct directory *directory, uint64_t member_id,
                            struct lineage *ret) {
     _cleanup_(inventory_deinit) struct inventory inventory = {.directory = directory};
@@ -47,7 +48,8 @@ static bool read_committed(const struct directory *directory, uint64_t member_id
     return !has_error;
 }
 
-/* Leaves the lineage empty if the log is damaged. Returns the index of its first entry. */
+/* Reads the log's lineage into `ret`, which stays empty if the log is damaged. Returns the index of
+ * the log's first entry. */
 static uint64_t read_log(const struct directory *directory, uint64_t member_id, bool lacks_synced,
                          const struct lineage *committed, struct lineage *ret) {
     const struct log_store_options options = {
@@ -75,7 +77,7 @@ static uint64_t read_log(const struct directory *directory, uint64_t member_id, 
     return first;
 }
 
-/* A leader appends some entries without any client. */
+/* Whether the entry is a client's write. A leader also appends some entries on its own. */
 static bool is_write(const struct log_entry *entry) {
     Raftkv__V1__Command *command;
     bool is_own;

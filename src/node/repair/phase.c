@@ -7,9 +7,9 @@
 /* The first target in each row is the usual one. */
 static const unsigned transitions[REPAIR_PHASE_COUNT] = {
     [REPAIR_HEALTHY] = TO(ASKING),
-    /* The damaged file may go out of use. */
+    /* A member becomes healthy again if the damaged file goes out of use. */
     [REPAIR_ASKING] = TO(CLOSING) | TO(HEALTHY) | TO(RECEIVING),
-    /* A full disk leads back, from each phase that writes. */
+    /* If the disk is full, each phase that writes returns to an earlier phase. */
     [REPAIR_CLOSING] = TO(STANDING_IN) | TO(ASKING) | TO(VOTING),
     /* Without a grant, the member resumes if it can. */
     [REPAIR_STANDING_IN] = TO(SETTING_ASIDE) | TO(ASKING) | TO(VOTING),

@@ -1,7 +1,6 @@
-/*
- * While a member cannot run on its files, this reads them again, because the error may pass. If it
- * has, the node is opened as after a restart (docs/internals/repair.md#errors-that-pass).
- */
+/* While a member cannot run on its files, this reads them again, because the error may be
+ * transient. If the error is gone, the node is opened as after a restart
+ * (docs/internals/repair.md#errors-that-pass). */
 #include <sys/param.h>
 
 #include "base/message_ids.h"

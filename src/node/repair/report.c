@@ -37,7 +37,8 @@ void repair_log(const struct node *node, int priority, const char *message_id, c
     journal_with(priority, event.fields, "%s", text);
 }
 
-/* Of the snapshot while one arrives, and otherwise of the leader's log. */
+/* Returns how much of the snapshot has arrived, or, without a snapshot, how much of the leader's
+ * log. */
 static unsigned percent_received(const struct node *node) {
     const struct staging *staging = &node->transfers->staging;
     uint64_t done = staging->progress.bytes, total = staging->progress.total;
@@ -108,7 +109,7 @@ static Raftkv__V1__RepairReason reason_of(const struct repair_request *request) 
     return request->is_empty ? REPAIR_REASON(EMPTY_DIRECTORY) : REPAIR_REASON(DAMAGE);
 }
 
-/* In the order of describe(). */
+/* Checks the cases in the same order as describe(). */
 static Raftkv__V1__RepairReason find_reason(const struct node *node) {
     if (repair_is_pending(node->repair))
         return reason_of(&node->identity.repair);

@@ -6,7 +6,7 @@
 #include "node/repair/repair.h"
 #include "store/fs/files.h"
 
-enum { STAND_IN_LOG_FILE_SIZE = 16 * 1024 }; /* it stays empty */
+enum { STAND_IN_LOG_FILE_SIZE = 16 * 1024 }; /* a stand-in's log stays empty */
 
 struct repair *repair_new(const struct node_options *options) {
     struct repair *repair = xcalloc(1, sizeof *repair);
@@ -84,7 +84,8 @@ struct repair *repair_if_wanted(const struct node_options *options) {
     return prepare_stand_in(options, wanted, false);
 }
 
-/* Like a scrub, this names the file relative to the directory. */
+/* Copies the cause of the damage from `failure`. As in a scrub's reports, the file's name is
+ * relative to the data directory. */
 static void take_cause(char ret[static REPAIR_TEXT_SIZE], const char *path,
                        const struct failure *failure) {
     _cleanup_free_ char *cause = xstrdup(failure->message);
@@ -124,7 +125,8 @@ void repair_attach(struct node *node, struct repair *repair, struct node_options
         if (repair->damaged.name[0])
             options->name = repair->damaged.name;
     }
-    /* It has a place in a cluster. If an administrator removes it meanwhile, it stays removed. */
+    /* A node in repair must not create or join a cluster. If an administrator removes its member
+     * meanwhile, the member stays removed. */
     if (repair_is_pending(repair) ||
         (repair_is_receiving(repair) && repair->last.request.damage == DAMAGE_MEMBER)) {
         options->bootstrap = false;
@@ -178,7 +180,7 @@ void repair_start(struct node *node) {
         start_voting(node);
     } else {
         member_set_impairment(node->member, IMPAIRMENT_NO_STATE, repair_lacks_state(node));
-        /* These may be left from before a recovery or Repair=no. */
+        /* These files may be left from before a recovery, or from before Repair=no was set. */
         (void)wanted_repair_remove(repair->path);
         (void)repair_discard(repair->path, REPAIR_STAND_IN_DIRECTORY);
     }

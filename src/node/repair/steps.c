@@ -20,7 +20,8 @@ static bool has_lost_directory(const struct node *node) {
 }
 
 /* After a restore of images, the others may refuse an empty successor, or expect another id in its
- * place. A follower that lags does the latter too, so the leader gets time to send entries. */
+ * place. A lagging follower also expects another id, so the leader first gets time to send
+ * entries. */
 static bool is_abandoned_successor(const struct node *node) {
     const struct announcement *announcement = &node->peers->announcement;
 
@@ -121,8 +122,9 @@ static void finish_if_well(struct node *node) {
     repair_finish(node, &self->repairs);
 }
 
-/* Since the grant, every leader has all that the damaged files hold. Without a leader, the files of
- * an unfinished repair may be needed to salvage the cluster. */
+/* Whether to delete the damaged files to free space. Since the grant, every leader has all that
+ * those files hold. Without a leader, the files of an unfinished repair may be needed to salvage
+ * the cluster. */
 static bool should_make_room(const struct node *node) {
     const struct space *space = &node->storage->space;
     struct member_view view;
@@ -156,7 +158,7 @@ static void advance_stand_in(struct node *node) {
         repair_ask(node);
 }
 
-/* Such a member has no state to look at, but its log may be damaged or out of date too. */
+/* A member that only votes has no state to check, but its log may be damaged or out of date too. */
 static void advance_voter(struct node *node) {
     const struct repair *repair = node->repair;
     const char *cause;
@@ -177,7 +179,8 @@ static void advance_voter(struct node *node) {
         repair_ask(node);
 }
 
-/* A leader that has crashed may have to commit the barrier again, and need this member for that. */
+/* A leader that has crashed may have to commit the barrier again, and may need this member's vote
+ * for that. */
 static void advance_receiver(struct node *node) {
     enum { STUCK_MS = 5000 };
     struct repair *repair = node->repair;

@@ -15,7 +15,8 @@ static int write_wanted(struct repair *repair) {
     return wanted_repair_write(repair->path, &repair->wanted);
 }
 
-/* A file that cannot be read may be final too. */
+/* Removes the stored repair request unless it is final. An unreadable request is kept, because it
+ * may be final. */
 static int withdraw_wanted(struct repair *repair) {
     const struct wanted_repair stored = wanted_repair_read(repair->path);
 
@@ -108,7 +109,7 @@ static void start_write(struct node *node, struct repair_write write) {
 void repair_close_member(struct node *node, enum damage damage, uint64_t member_id) {
     struct repair *repair = node->repair;
 
-    if (repair->wanted.granted_at == 0) /* or the record counts this repair already */
+    if (repair->wanted.granted_at == 0) /* otherwise the record already counts this repair */
         repair->wanted.request = node->identity.repair;
     repair->wanted.request.damage = damage;
     repair->wanted.request.member_id = member_id;
@@ -181,7 +182,7 @@ void repair_finish(struct node *node, const struct server_repairs *counted) {
 
     last.finished = true;
     last.time = node->host->wall_clock(node->host);
-    /* After a lost disk, only the configuration has the count. */
+    /* After a lost disk, only the configuration has the count of repairs. */
     last.request.count =
         MAX(last.request.count, repairs_recent(counted->count, counted->time, last.time));
     start_write(node, (struct repair_write){.run = write_last,

@@ -15,13 +15,15 @@ enum {
     STEP_FRACTION = 16,
     STORED_AGES = 32,
     FULL_DISK_AGE_MS = 2000,
-    /* A full minority refuses no writes, so it must not cost the others all their history. */
+    /* A minority with full disks blocks no writes, so it must not cost the other members all their
+     * history. Its space counts as at least this much. */
     MINORITY_SPACE_MIN = 24 * 1024 * 1024,
-    SPACE_MARGIN = 16 * 1024 * 1024, /* of the disk, that the history leaves for writes in flight */
-    BYTES_MIN = 256 * 1024,          /* not worth removing for space */
+    SPACE_MARGIN = 16 * 1024 * 1024, /* disk space that the history leaves for writes in flight */
+    BYTES_MIN = 256 * 1024,          /* less history than this is not worth removing for space */
 };
 
-#define LONGEST_FINITE_MS (UINT64_C(365) * 24 * 3600 * 1000) /* of HistorySec= */
+/* A longer HistorySec= means forever. */
+#define LONGEST_FINITE_MS (UINT64_C(365) * 24 * 3600 * 1000)
 
 static int64_t now_of(const struct node *node) {
     return (int64_t)node->host->now(node->host);
@@ -81,7 +83,8 @@ int history_load(struct node *node) {
     return r;
 }
 
-/* The stored ages serve for changes without a time. They omit the time since they were stored. */
+/* The stored ages are used for changes that have no time. They do not include the time that has
+ * passed since they were stored. */
 void history_start(struct node *node) {
     struct node_history *history = &node->storage->history;
     const Raftkv__V1__StoredHistory *stored = history->loaded.stored;
@@ -154,8 +157,9 @@ static struct retention retention_within(struct retention configured, struct mem
     };
 }
 
-/* A large mistake must not push itself out of the history. So beyond the default size, changes
- * still stay for their time, while they take no more than is free on any disk. */
+/* A large mistaken write must not push its own old versions out of the history. So changes beyond
+ * the default size still stay until they expire, as long as they take no more space than is free on
+ * every disk. */
 static struct retention retention_keeping_recent(struct retention configured,
                                                  struct member_room space) {
     configured.old_bytes = configured.bytes - configured.bytes / STEP_FRACTION;
@@ -167,7 +171,8 @@ static struct retention retention_keeping_recent(struct retention configured,
     return configured;
 }
 
-/* Leaves compaction to the leader, which only fails to do it if it lacks a member's hello. */
+/* Returns generous limits, which leave compaction to the leader. They take effect only if the
+ * leader cannot compact because it lacks a member's hello. */
 static struct retention retention_as_fallback(struct retention configured) {
     configured.age = 2 * MAX(configured.age, HISTORY_MS_DEFAULT);
     configured.bytes = 2 * MAX(configured.bytes, HISTORY_BYTES_DEFAULT);
@@ -267,8 +272,8 @@ static void postpone(struct node *node) {
         now_of(node) + (int64_t)(history->plan.limits.retention.age / STEP_FRACTION);
 }
 
-/* The first compaction is needed even if the tail keeps everything (service/history/agreement.c).
- */
+/* The first compaction is needed even if the tail keeps everything
+ * (service/history/common_start.c). */
 static bool plan_needs_command(const struct node *node) {
     const struct node_history *history = &node->storage->history;
 
@@ -315,8 +320,8 @@ static enum compactor compactor_of(struct node *node) {
     member_get_view(node->member, &view);
     if (view.serving && has_command)
         return COMPACTOR_LEADER;
-    /* Once the state needs that protocol, every leader compacts.
-     * A node that is replaying the log may yet meet a command that reads what it would trim. */
+    /* Once the state needs PROTOCOL_V5, every leader compacts. A node that is replaying the log may
+     * yet meet a command that reads what it would trim. */
     if (kv_protocol(node->state) >= PROTOCOL_V5 || !view.readable || view.role == MEMBER_NONE ||
         view.installing)
         return COMPACTOR_NONE;
@@ -338,7 +343,7 @@ static struct retention find_retention(struct node *node, enum compactor compact
         return retention_as_fallback(configured);
     if (history->keeps_recent && history->extent.state.bytes > configured.bytes)
         configured = retention_keeping_recent(configured, space);
-    /* The tail of a full disk must not protect changes that have expired anyway. */
+    /* The tail that is kept on a full disk must not protect changes that have expired anyway. */
     if (disks_are_full && configured.tail.changes == 0 && configured.revisions == 0 &&
         now_of(node) >= overdue_at(node, configured.age))
         disks_are_full = false;

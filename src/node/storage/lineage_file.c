@@ -12,10 +12,12 @@
 
 #define LINEAGE_FILE "lineage"
 
-/* On the log lane, so that the file is durable before the log loses what it describes. */
+/* The file is written on the log lane, so that it is durable before the entries that it describes
+ * are compacted. */
 static const struct node_record lineage_record = {.file = LINEAGE_FILE, .lane = LANE_LOG};
 
-/* A file that is left from before a recovery or a repair describes another log. */
+/* The header names the cluster and the member, because a file that is left from before a recovery
+ * or a repair describes another log. */
 static char *format_header(uint64_t cluster_id, uint64_t member_id) {
     return xasprintf("cluster=%016" PRIx64 "\nmember=%016" PRIx64 "\nterms=", cluster_id,
                      member_id);

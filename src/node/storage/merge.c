@@ -13,18 +13,18 @@
 #include "store/fs/ballast.h"
 
 enum {
-    QUIET_MS = 1000,          /* without a write: the table is flushed */
-    AGE_MS = 30 * 1000,       /* since its first write: the table is flushed */
-    TIGHT_AGE_MS = 250,       /* on a nearly full disk, where only a flush frees deleted data */
-    IDLE_AGE_MS = 600 * 1000, /* the same for a small table without changes */
+    QUIET_MS = 1000,          /* the table is flushed after this long without a write */
+    AGE_MS = 30 * 1000,       /* the table is flushed this long after its first write */
+    TIGHT_AGE_MS = 250,       /* AGE_MS on a nearly full disk, where only a flush frees space */
+    IDLE_AGE_MS = 600 * 1000, /* AGE_MS for a small table without changes */
     SMALL_WEIGHT = 256 * 1024,
-    PROMPT_FLUSHES = 3,        /* of small tables in a row that wait only for QUIET_MS */
+    PROMPT_FLUSHES = 3,        /* this many small tables in a row wait only for QUIET_MS */
     THROTTLE_MS = 2,           /* between checks of a step's progress while applying waits */
-    SCRATCH_RETRY_MS = 2000,   /* of a merge that lacks space */
-    STUCK_TABLES = 32,         /* worth of changes may gather while a flush waits for space */
+    SCRATCH_RETRY_MS = 2000,   /* the pause before a merge that lacked space is retried */
+    STUCK_TABLES = 32,         /* tables of changes that may gather while a flush lacks space */
     SCRATCH_TABLES = 3,        /* with less scratch space, flushes wait for merges */
-    EARLY_PERCENT_MAX = 50,    /* by which a table is flushed early to get out of step, ... */
-    DRIFT_PERCENT = 10,        /* ... and to stay so */
+    EARLY_PERCENT_MAX = 50,    /* how early a table is flushed to get out of step with others */
+    DRIFT_PERCENT = 10,        /* how early a table is flushed to stay out of step */
     TRIM_WEIGHT = 1024 * 1024, /* after a table this large, a pause returns memory to the system */
 };
 
@@ -40,12 +40,14 @@ bool merge_progress(const struct node *node, uint64_t *ret_done, uint64_t *ret_t
     return true;
 }
 
-/* During a flush the next table may fill up. Each merge step allows half of what is left. */
+/* Returns how large the table may grow at this point of the step. During a flush, the next table
+ * may fill up. Each merge step allows half of the remaining room. */
 static uint64_t allowed_weight(const struct node *node) {
     const struct merge *merge = &node->storage->merge;
     uint64_t limit = space_for_table(node), most = limit + limit / 2, allowance, done, total;
 
-    /* Reads go on, and so does the history compaction that lets the flush fit. */
+    /* While a flush waits for space, keep applying: reads must continue, and so must the history
+     * compaction that frees the space. */
     if (retry_is_needed(&merge->retry))
         return STUCK_TABLES * node->limits.table_bytes;
     if (!merge_progress(node, &done, &total) || merge->start_weight >= most)
@@ -171,7 +173,8 @@ static enum merge_mode current_mode(const struct node *node, uint64_t now) {
                : MERGE_QUIET;
 }
 
-/* Merges return what they take of the ballast; a quarter is left for the raft log meanwhile. */
+/* Returns the space that merges may use. It includes three quarters of the ballast, which merges
+ * give back afterwards. The last quarter is left for the raft log. */
 static uint64_t find_scratch(const struct node *node) {
     if (node->storage->space.free == UINT64_MAX)
         return UINT64_MAX;

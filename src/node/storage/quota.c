@@ -7,8 +7,8 @@
 enum {
     NEAR_PERCENT = 80,
     NEAR_END_PERCENT = 75,
-    RELIEF_FRACTION = 256, /* of the quota has to be freed to end the alarm quota-reached */
-    CALM_MS = 30000,       /* or no write was refused for this long */
+    RELIEF_FRACTION = 256, /* freeing 1/256 of the quota ends the alarm quota-reached */
+    CALM_MS = 30000,       /* quota-reached also ends after this long without a refusal */
 };
 
 static const struct {

@@ -56,7 +56,8 @@ void saved_commit_tick(struct node *node) {
 
     if (node_now(node) < saved_commit_deadline(node))
         return;
-    /* Even an overwrite may have to wait for such a disk, and the next flush with it. */
+    /* Postpone the write on a slow or busy disk. Even an overwrite may block there, and would delay
+     * the next flush of the log. */
     if (node->storage->slow_disk.slow || node->host->job_age(node->host, LANE_LOG) > 0) {
         saved->due_at = node_now(node) + (node->storage->slow_disk.slow ? RETRY_MS : DELAY_MS);
         return;

@@ -11,7 +11,7 @@ enum {
     LIMIT_MIN_MS = 500,
     /* Jobs that no request waits for are larger, and may take this many times longer. */
     BACKGROUND_FACTOR = 10,
-    PROBE_AFTER_MS = 5000, /* since the disk was last seen to be slow */
+    PROBE_AFTER_MS = 5000, /* probe the disk this long after it was last seen to be slow */
 };
 
 void slow_disk_init(struct node *node, uint64_t election_timeout, uint64_t heartbeat) {
@@ -66,7 +66,8 @@ static void note_stall(struct node *node, uint64_t stall, uint64_t now) {
         disk->worst = stall;
         disk->worst_at = now;
     } else if (stall < disk->latest && now - disk->worst_at > 2 * PROBE_AFTER_MS) {
-        /* Only a stall that has ended may lower it: this one has just started. */
+        /* Only a stall that has ended may lower the worst value, and the current stall has just
+         * started. */
         disk->worst = disk->latest;
         disk->worst_at = now;
     }
@@ -116,7 +117,7 @@ void slow_disk_check(struct node *node) {
                                   });
 }
 
-/* An idle node is not woken for this: heartbeats and elections bring the first check. */
+/* An idle node is not woken to check the disk: heartbeats and elections trigger the first check. */
 uint64_t slow_disk_deadline(const struct node *node) {
     const struct slow_disk *disk = &node->storage->slow_disk;
     bool busy = disk->slow;

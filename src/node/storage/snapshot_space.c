@@ -1,8 +1,6 @@
-/*
- * An incoming state is stored next to the current one, which has to stay until the other is
+/* An incoming state is stored next to the current one, which has to stay until the incoming one is
  * complete. So a member whose state fills half its disk cannot catch up once it is behind the
- * leader's log. An alarm reports this in advance.
- */
+ * leader's log. An alarm reports this in advance. */
 #include <inttypes.h>
 
 #include "node/storage/storage.h"
@@ -29,7 +27,8 @@ void snapshot_space_check(struct node *node) {
     /* An incoming state is using the space. */
     if (node->storage->is_staging(node) || node->storage->install.under_way)
         return;
-    /* A margin for growth. The alarm needs a larger one to end, so that it does not flap. */
+    /* Add a margin for growth. Ending the alarm takes a larger margin, so that the alarm does not
+     * flap. */
     needed += needed / (space->snapshot_alarm ? 4 : 8);
     alarm = member_configuration(node->member)->count > 1 && space->free < needed;
     if (alarm == space->snapshot_alarm)
@@ -48,7 +47,8 @@ void snapshot_space_exhausted(struct node *node) {
     node->storage->space.snapshot_checked_until = node->host->now(node->host) + CHECK_MS;
 }
 
-/* The size on disk can be much smaller than announced, so a first attempt is always made. */
+/* A snapshot's size on disk can be much smaller than announced, so a first attempt is always
+ * made. */
 bool snapshot_space_admits(struct node *node, uint64_t index, uint64_t bytes) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_STATE_NOT_STAGED);
     uint64_t free = node->storage->space.free;

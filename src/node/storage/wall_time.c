@@ -14,14 +14,14 @@ enum {
     TRUSTED_OUTAGE_MS = 5 * 60 * SECOND_MS,
 };
 
-/* Keeps the arithmetic in range for any time in a command. */
+/* Limits the time in a command, so that the arithmetic cannot overflow. */
 #define TIME_MAX (UINT64_C(1) << 40)
 
 static int64_t end_of(uint64_t time) {
     return (int64_t)(MIN(time, TIME_MAX) + 1) * SECOND_MS;
 }
 
-/* For the latest time from before this start. */
+/* Sets the offset from `time`, the latest time that was recorded before this start. */
 static void inherit_time(struct wall_time *wall, uint64_t time) {
     int64_t recorded = end_of(time) - wall->started;
 

@@ -225,7 +225,8 @@ int exported_accounts_write(const struct exported_accounts *accounts, struct bol
     int r =
         bolt_writer_add(writer, text_bytes("authEnabled"), (struct bytes){&enabled, 1}, failure);
 
-    /* etcd refuses JWTs from before this number, such as those that it issued before the move. */
+    /* etcd refuses JWTs that are older than authRevision, such as those that it issued before the
+     * move to raftkv. */
     if (r == 0)
         r = bucket_add_number(writer, "authRevision", totals->revision, failure);
     if (r == 0)

@@ -142,8 +142,8 @@ static int write_sorted_keys(struct conversion *conversion, struct sorter *sorte
         return r;
     if (revision == latest)
         return 0;
-    /* etcdutl takes the revision from the last change. Its --bump-revision also adds an empty one.
-     */
+    /* etcdutl takes the revision from the last change, so add an empty change, as its
+     * --bump-revision does. */
     return bolt_writer_add(writer, schema_write_revision(latest, 0, memory), (struct bytes){0},
                            failure);
 }

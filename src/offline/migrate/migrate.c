@@ -22,7 +22,7 @@ enum {
     RECORD_OVERHEAD = 32, /* bytes, in either format */
     CHANGES_FACTOR = 8,   /* a change is stored, sorted in a temporary tree, and ends a version */
     WORKING_SPACE = 16 * MEBIBYTE,
-    REPORT_BYTES = 8 * MEBIBYTE, /* at least so many are copied between two reports */
+    REPORT_BYTES = 8 * MEBIBYTE, /* the minimum of bytes copied between two reports */
 };
 
 struct migration {
@@ -88,7 +88,8 @@ static int refuse_for_space(const char *path, uint64_t needed, uint64_t availabl
                        path, (needed + MEBIBYTE - 1) / MEBIBYTE, available / MEBIBYTE);
 }
 
-/* The old files never shrank, so the records are counted if the size of the files does not fit. */
+/* The old files never shrank, so their size overestimates the data. If that size does not fit, the
+ * records are counted instead. */
 static int check_space(struct migration *migration) {
     const char *path = migration->directory->state_path;
     uint64_t available = 0, files = 0, temporary = 0, bytes = 0;

@@ -10,7 +10,8 @@
 #include "store/fs/files.h"
 #include "store/fs/sync.h"
 
-/* That of `current`. The formats 1 to 4 of the state differ only inside the trees. */
+/* The format of the old file `current`. The formats 1 to 4 of the state differ only inside the
+ * trees. */
 enum { OLD_CURRENT_FORMAT = 1 };
 
 static bool is_numbered(const char *name, const char *prefix) {

@@ -72,7 +72,7 @@ static int open_half(struct half *half, const char *directory, int number) {
     return 0;
 }
 
-/* -EBADMSG: the data is incomplete. */
+/* Returns -EBADMSG if the data is incomplete, or its checksum is wrong. */
 static int read_checked(const struct half *half, void *data, size_t size, off_t offset,
                         uint32_t checksum) {
     ssize_t n = store_read_at(half->descriptor, data, size, offset);

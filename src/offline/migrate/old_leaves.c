@@ -63,7 +63,7 @@ static bool read_overflow(DB *tree, struct item item, struct buffer *ret) {
     return ret->size == item.overflow_size && page.next == NO_PAGE;
 }
 
-/* Replaces the content of *ret. -ENOENT: the item is marked as deleted. */
+/* Replaces the content of *ret. Returns -ENOENT if the item is marked as deleted. */
 static int read_item(DB *tree, const union page *page, size_t index, struct buffer *ret) {
     size_t at = page->offsets[index];
     struct item item = {0};

@@ -37,7 +37,8 @@ static int check_read(const struct old_state *old, enum old_tree tree, int resul
 
 /* ---- the summary ---- */
 
-/* A record of one or two numbers, and perhaps further bytes. A missing one changes nothing. */
+/* A record of one or two numbers, and perhaps further bytes. A missing record leaves the targets
+ * unchanged. */
 struct meta_record {
     const char *name;
     uint64_t *first, *second;
@@ -150,11 +151,12 @@ struct section {
     int (*visit)(struct walk *walk, struct bytes key, struct bytes value); /* without the prefix */
 
     struct walk *walk;
-    struct buffer last_key; /* that was visited */
+    struct buffer last_key; /* the last key that was visited */
     bool in_gap;            /* records after it may be lost */
 };
 
-/* Returns less or more than 0 for a key before or after the section. Else removes the prefix. */
+/* Returns a negative number for a key before the section, and a positive number for a key after it.
+ * Otherwise removes the section's prefix from the key, and returns 0. */
 static int locate(const struct section *section, struct bytes *key) {
     const struct bytes prefix = {(const uint8_t *)section->prefix, strlen(section->prefix)};
     int order = bytes_compare((struct bytes){key->data, MIN(key->size, prefix.size)}, prefix);

@@ -76,7 +76,7 @@ static int find_end_of_log(struct old_state *old, DB_LSN *ret) {
     _cleanup_free_ DB_LOG_STAT *statistics = NULL;
     int r = open_environment(old, 0);
 
-    if (r == 0 && old->message[0]) /* it takes an error for the end */
+    if (r == 0 && old->message[0]) /* Berkeley DB takes an error for the end */
         r = -EIO;
     if (r == 0)
         r = old_errno(old->environment->log_stat(old->environment, &statistics, 0));

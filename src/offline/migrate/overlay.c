@@ -58,7 +58,8 @@ static ssize_t hook_pread(int descriptor, void *data, size_t size, off_t offset)
         n = -EIO;
     if (n >= 0)
         return n;
-    /* After an error Berkeley DB would retry without the hook. This page fails its checksum. */
+    /* After an error, Berkeley DB would retry the read without this hook. So return a page that
+     * fails its checksum instead. */
     overlay.error = (int)n;
     memset(data, 0xff, size);
     return (ssize_t)size;
@@ -77,7 +78,7 @@ int overlay_write_page(enum old_tree tree, uint32_t number, const void *page) {
                           (off_t)number * OLD_PAGE_SIZE);
 }
 
-/* Berkeley DB reads it without the hook. */
+/* Copies the first page, because Berkeley DB reads that page without the hook. */
 static int copy_first_page(enum old_tree tree) {
     uint8_t page[OLD_PAGE_SIZE];
     ssize_t n = store_read_at(overlay.layers[tree].original, page, sizeof page, 0);

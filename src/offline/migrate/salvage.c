@@ -45,7 +45,7 @@ static int copy_records(struct copy *copy, const char *target) {
             .applied_index = UINT64_MAX, .applied_term = 1, .protocol = PROTOCOL_V5};
         copy->old.keys = UINT64_MAX;
     }
-    store_skip_library_syncs(true); /* it syncs its temporary log for each damaged page it meets */
+    store_skip_library_syncs(true); /* Berkeley DB syncs its temporary log for each damaged page */
     if (r == 0)
         r = old_records_walk(&copy->old, &visitor);
     store_skip_library_syncs(false);

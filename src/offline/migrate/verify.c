@@ -30,7 +30,7 @@ static int add_shared(void *data, struct bytes name, struct bytes content) {
     return 0;
 }
 
-/* Reading them checks their pages. */
+/* Ignores the changes: reading them has already checked their pages. */
 static int skip_changes(void *data, struct change_place last, struct bytes changes) {
     (void)data;
     (void)last;

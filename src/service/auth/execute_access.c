@@ -1,4 +1,5 @@
-/* Changes of users and roles, which the leader makes, and logins, which any member checks. */
+/* Handles changes of users and roles, which the leader makes, and logins, which any member
+ * checks. */
 #include <stdio.h>
 #include <string.h>
 
@@ -85,7 +86,7 @@ static void propose_user(struct call *call) {
         bcrypt_store_locked(&locked);
         set.password = &locked.message;
     }
-    user.has_password = false; /* it is not stored */
+    user.has_password = false; /* this flag is not stored */
     user_record_keep_certificates(call->service->access, &user);
     user_record_propose(call, user.name, COMMAND_OF(SET_USER, set_user, &set));
 }
@@ -98,7 +99,8 @@ static void fail_for_administrator(struct call *call) {
 }
 
 /* The first role turns access control on. Writes admitted before this leader knew of any user carry
- * no access revision and cannot be checked again, so the role must follow them in the log. */
+ * no access revision and cannot be checked again, so the first role must follow those writes in the
+ * log. */
 static bool may_be_first_role(const struct call *call) {
     return kv_access_version(call->service->access) > 0;
 }

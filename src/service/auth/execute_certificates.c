@@ -12,7 +12,7 @@
 #include "service/core/core.h"
 #include "service/core/write.h"
 
-#define TIME_MAX (UINT64_C(1) << 37) /* it must fit in a CRL, and in a serial number */
+#define TIME_MAX (UINT64_C(1) << 37) /* a time must fit in a CRL and in a serial number */
 
 typedef Raftkv__V1__UserCertificate Certificate;
 
@@ -55,8 +55,8 @@ static int validate_update(const Raftkv__V1__Request *request, struct failure *f
 /* ---- changes to a copy of the user, whose list has room for one more certificate ---- */
 
 /* A certificate that follows a revocation is dated one second after it, even if that is in the
- * future. Those from invitations need no entry afterwards, unlike a key that may be certified again
- * by hand. */
+ * future. Revoked certificates from invitations need no entry in the list, unlike a key that may be
+ * certified again by hand. */
 static void revoke_all(Raftkv__V1__User *user, uint64_t until) {
     size_t kept = 0;
 
@@ -74,7 +74,8 @@ static void remove_at(Raftkv__V1__User *user, size_t index) {
         user->certificates[index] = user->certificates[index + 1];
 }
 
-/* Forgets the oldest certificate that is not revoked, if the list is full. It stays valid. */
+/* If the user's list is full, forgets the oldest certificate that is not revoked. That certificate
+ * stays valid. */
 static bool make_room(Raftkv__V1__User *user) {
     for (size_t i = 0; user->n_certificates >= CERTIFICATES_OF_USER_MAX; i++) {
         if (i >= user->n_certificates)
@@ -85,7 +86,7 @@ static bool make_room(Raftkv__V1__User *user) {
     return true;
 }
 
-/* What is recorded already wins, so that nothing can undo a revocation. */
+/* Recorded fields take precedence over requested ones, so that nothing can undo a revocation. */
 static void merge(Certificate *certificate, const Certificate *old) {
     certificate->revoked = old->revoked ?: certificate->revoked;
     certificate->issued = old->issued ?: certificate->issued;
@@ -176,7 +177,8 @@ static bool require_same_host(struct call *call, const Raftkv__V1__User *user) {
     return false;
 }
 
-/* Nothing that a user claims is stored: a false serial would put another's certificate in a CRL. */
+/* When users revoke their own certificate, the fields in the request are ignored: a false serial
+ * number would put another user's certificate in a CRL. */
 static Certificate requested_certificate(const struct call *call, uint64_t now) {
     Certificate certificate = *call->request->update_certificates->certificate;
 

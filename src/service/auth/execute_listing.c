@@ -1,4 +1,4 @@
-/* access: lists users and roles, without passwords. Any member can. */
+/* access: lists users and roles, without passwords. Any member can answer this request. */
 #include "proto/access_list.h"
 #include "service/auth/auth.h"
 #include "service/core/core.h"

@@ -23,7 +23,8 @@ static int validate_renewal(const Raftkv__V1__Request *request, struct failure *
                        CERTIFICATE_SIZE_MAX);
 }
 
-/* Signing takes time on the loop thread, and one user must not use up the turns of all. */
+/* Limits the renewals per second, in total and for each user. Signing takes time on the loop
+ * thread, and one user must not use up the whole limit. */
 static bool take_turn(struct service *service, const struct kv_user *user) {
     struct renewals *renewals = &service->auth->renewals;
     uint64_t now = service->host->now(service->host), id = user ? user->stored->id : 0;
@@ -55,7 +56,8 @@ static int check_holder(const struct read *read, const char *holder, struct fail
                            holder);
     if (kv_certificate_is_revoked(read->access, &id))
         return failure_set(failure, ERROR_PERMISSION_DENIED, "The certificate has been revoked.");
-    /* A removed machine may have such a certificate, and a unit that renews it. */
+    /* A removed machine may still have an administrator's certificate, and a unit that renews
+     * it. */
     if (user->administers && signer->is_rotating && signer->changes_authority(signer, certificate))
         return failure_set(failure, ERROR_PERMISSION_DENIED,
                            "The CA is being replaced. %s is an administrator, and needs a new "

@@ -18,7 +18,7 @@ enum {
     HASH_SIZE = 32,
     COST = 15,
     COST_OF_TOKEN = 4,
-    COST_MAX = 20, /* accepted in a hash that another version has stored */
+    COST_MAX = 20, /* the highest cost accepted in another version's hash */
     BLOCK_SIZE = 8,
     MEMORY_OF_COST = 128 * BLOCK_SIZE, /* bytes, times 2^cost */
     NEWEST_FIRST_MAX = 4,              /* see take_next() */
@@ -27,15 +27,15 @@ enum {
 struct password_job {
     struct job job;
     struct list link;  /* in password_queue.waiting */
-    struct call *call; /* held */
+    struct call *call; /* this job holds a reference */
     uint64_t round;
     char password[PASSWORD_MAX + 1];
     uint8_t salt[SALT_SIZE], made[HASH_SIZE + TICKET_SECRET_SIZE], expected[HASH_SIZE];
     struct ticket_secret secret;
     bool has_old_secret;
     uint32_t cost;
-    struct bcrypt_hash bcrypt; /* with a cost above 0, it replaces scrypt */
-    uint64_t revision;         /* of the password to compare with; 0: there is none */
+    struct bcrypt_hash bcrypt; /* replaces scrypt if its cost is above 0 */
+    uint64_t revision;         /* the stored password's revision; 0: there is none */
     bool made_it;
     void (*next)(struct call *call); /* exactly one of these two is set */
     password_checked checked;
@@ -79,7 +79,7 @@ static bool is_correct(const struct password_job *work) {
            CRYPTO_memcmp(work->made, work->expected, HASH_SIZE) == 0;
 }
 
-/* Tells a missing algorithm from a lack of memory. */
+/* Whether OpenSSL provides scrypt. This distinguishes a missing algorithm from a lack of memory. */
 static bool has_scrypt(void) {
     uint8_t hash[HASH_SIZE];
     bool works = EVP_PBE_scrypt("", 0, NULL, 0, 2, 1, 1, 0, hash, sizeof hash) == 1;
@@ -221,7 +221,8 @@ static uint64_t choose_round(const struct password_queue *queue, const struct ca
     return queue->round;
 }
 
-/* If that overfills the queue, refuses the last job in it, which may be this one. */
+/* Adds the job to the queue. If the queue was full, refuses its last job, which may be the new
+ * one. */
 static void enqueue(struct service *service, struct password_job *work) {
     struct password_queue *queue = &service->auth->passwords;
     bool is_full = drop_abandoned(queue) >= PASSWORDS_WAITING_MAX;
@@ -282,7 +283,7 @@ void password_check(struct call *call, const char *password, const Raftkv__V1__S
      * does not reveal which users exist. */
     if (hash && bcrypt_load(hash, &work.bcrypt)) {
         memcpy(work.expected, hash->hash.data, HASH_SIZE);
-        work.cost = COST; /* it is slow, whatever it looks like */
+        work.cost = COST; /* always hash slowly, even if it looks like a token */
         work.revision = user->password_revision;
     } else if (hash && (hash->cost == COST_OF_TOKEN) == is_token(password) &&
                hash->salt.len == SALT_SIZE && hash->hash.len == HASH_SIZE && hash->cost > 0 &&

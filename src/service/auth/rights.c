@@ -48,8 +48,9 @@ uint64_t rights_lease_owner(const struct kv_access *access, const struct asker *
     return user ? user->stored->id : UINT64_MAX;
 }
 
-/* Applies even while there are no roles, because the first may be in flight. A user must exist
- * before it, so in a cluster without users the version is 0 and commands do not grow. */
+/* Returns the access version to store in the caller's commands. It is needed even while there are
+ * no roles, because the first role may be in flight. A user must exist before that role, so in a
+ * cluster without users the version is 0 and commands do not grow. */
 uint64_t rights_version(const struct kv_access *access, const struct asker *asker) {
     return asker->machine ? 0 : kv_access_version(access);
 }
@@ -196,7 +197,8 @@ static int refuse_unknown(const struct kv_access *access, const struct asker *as
         "This request requires a user; log in with a password, token or certificate.");
 }
 
-/* For a request that otherwise needs nothing. Statistics stay open, as /metrics is. */
+/* Returns what a request that is otherwise open to all requires on a restricted port. Statistics
+ * stay open, as /metrics is. */
 static enum request_needs needs_on_port(const Raftkv__V1__Request *request) {
     switch (request->body_case) {
     case RAFTKV__V1__REQUEST__BODY_AUTHENTICATE:

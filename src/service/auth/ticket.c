@@ -85,8 +85,9 @@ bool ticket_matches(const struct asker *asker, const Raftkv__V1__PasswordHash *p
 
 /* ---- issuing ---- */
 
-/* A member that this node has not met does not count, so that an outage does not weaken tickets.
- * If it turns out to be old, it refuses the ticket, and the client logs in again. */
+/* Whether a member is too old for the current tickets. A member that this node has not met does not
+ * count, so that an outage does not weaken tickets. If it turns out to be old, it refuses the
+ * ticket, and the client logs in again. */
 static bool has_older_member(const struct service *service) {
     const struct configuration *members = member_configuration(service->member);
 
@@ -150,8 +151,8 @@ static bool has_expired(const struct service *service, uint64_t issued) {
     return MAX(now, issued) - MIN(now, issued) >= lifetime;
 }
 
-/* The ticket's slot, or else the least recently used one of its set, or NULL if uses do not count.
- * The holder of a ticket that was pushed out logs in again. */
+/* Returns the ticket's slot, or else the least recently used slot of its set. Returns NULL if using
+ * a ticket does not extend its lifetime. The holder of an evicted ticket logs in again. */
 static struct ticket_use *find_use(const struct service *service, uint64_t ticket) {
     struct auth *auth = service->auth;
     struct ticket_use *set, *oldest;
@@ -170,7 +171,8 @@ static struct ticket_use *find_use(const struct service *service, uint64_t ticke
     return oldest;
 }
 
-/* Returns the rest of the text, or NULL. */
+/* Parses `size` bytes in hexadecimal. Returns the rest of the text, or NULL if the text is
+ * invalid. */
 static const char *parse_hex(const char *text, void *data, size_t size) {
     for (size_t i = 0; i < size; i++, text += 2) {
         int high = OPENSSL_hexchar2int((unsigned char)text[0]);
@@ -218,7 +220,7 @@ void ticket_identify(const struct service *service, const char *ticket, struct a
         return;
     memcpy(asker->user, ticket, length);
     asker->ticket = parsed;
-    /* From here on it is an ordinary login, which older leaders understand too. */
+    /* The ticket becomes an ordinary login here, which older leaders understand too. */
     user = kv_find_user(service->access, asker->user);
     if (!user || !ticket_matches(asker, user->stored->password))
         return;

@@ -19,7 +19,8 @@ static Raftkv__V1__StoredMember record_of(const struct service *service, uint64_
     return kv_member(service->members, service->identity->cluster_id, id);
 }
 
-/* Until a successor has published its URL and name, those of the member that it replaces apply. */
+/* Returns the id of the record that has the member's URL and name. Until a successor has published
+ * its own, it uses the record of the member that it replaces. */
 static uint64_t published_id(const struct service *service, uint64_t id) {
     const struct configuration *configuration = member_configuration(service->member);
     const Raftkv__V1__StoredMembers *all = service->members;
@@ -45,7 +46,8 @@ char *member_records_url(struct service *service, uint64_t id) {
                                               : published_record(service, id).etcd_url;
 }
 
-/* Empty unless it differs from the member's name, which may change while the node joins. */
+/* Returns this node's etcd name, or "" if that equals the member's name, which may change while the
+ * node joins. */
 static char *own_etcd_name(const struct service *service) {
     char *name = service->cluster->records.etcd_name;
 
@@ -280,7 +282,8 @@ void member_records_init(struct service *service) {
     Raftkv__V1__StoredMembers *members;
 
     service->cluster->records.check_at = UINT64_MAX;
-    /* The lanes are still idle. A failure repeats there, where it stops the node. */
+    /* The lanes are still idle, so the state can be read here. A failed read is repeated on a lane,
+     * where a second failure stops the node. */
     if (kv_read_members(service->state, &members) != 0)
         member_records_reload(service, 0);
     else if (members)

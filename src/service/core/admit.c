@@ -11,7 +11,7 @@
 #include "service/core/stream.h"
 #include "service/core/validate.h"
 
-enum { COMPLAIN_MS = 60 * 1000 }; /* between two warnings about full queues */
+enum { COMPLAIN_MS = 60 * 1000 }; /* the interval between warnings about full queues */
 
 /* Whether the node's limits allow a call that has already been counted. */
 static bool within_limits(struct service *service) {
@@ -71,7 +71,8 @@ static bool has_current_roles(struct call *call) {
     return false;
 }
 
-/* Routing waits for a leader. There, a write waits for its turn in the write queue. */
+/* Starts the call, or routes it if it needs a leader. On the leader, a write then waits in the
+ * write queue. */
 static bool dispatch(struct call *call) {
     if (call->handler->prepare)
         call->handler->prepare(call);
@@ -126,7 +127,7 @@ static void begin(struct call *call) {
                        service->identity->name);
         return;
     }
-    /* The leader would not know the rule of the port. */
+    /* Authorize the call here, because the leader does not know this port's rule for the status. */
     if (call->caller.asker.status_rule != STATUS_IS_OPEN &&
         handler_needs(call->handler, call->request) == NEEDS_NOTHING &&
         call_authorize(call, &failure) != 0) {
@@ -178,7 +179,8 @@ struct call *service_handle_for(struct service *service, Raftkv__V1__Request *re
     return start(call);
 }
 
-/* A call that flow control holds back is in a queue of its connection, and ends with that. */
+/* Keeps a call running after its caller has gone, if its handler asks for that. A call that flow
+ * control holds back is in its connection's queue, and ends with the connection. */
 static bool outlives_caller(struct call *call) {
     if (!call->kind || !call->handler->outlives_caller || !call->phase->nothing_begun ||
         flow_control_holds_back(call))

@@ -4,7 +4,7 @@
 
 enum {
     WINDOW_MS = 5000,
-    SPAN_MIN_MS = 1000, /* or the first request of a connection would have an enormous rate */
+    SPAN_MIN_MS = 1000, /* keeps a new connection's first request from giving a huge rate */
     MINUTE_MS = 60 * 1000,
 };
 

@@ -5,8 +5,8 @@ void service_set_observer(struct service *service, service_observer observer, vo
     service->observer_data = data;
 }
 
-/* service_tick() notifies the observer, so at most once in a turn of the loop however much has
- * changed. Indexes change all the time, and are reported less often than that. */
+/* Schedules a notification of the observer. service_tick() sends it, so there is at most one in
+ * each turn of the loop. Changes of indexes are constant, and are reported less often. */
 void service_notice_at(struct service *service, uint64_t time) {
     if (service->observer && time < service->observe_at)
         service->observe_at = time;

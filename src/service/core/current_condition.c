@@ -9,7 +9,7 @@ static bool lacks_data(const struct member_view *view) {
     if (view->role == MEMBER_NONE || view->applied_index == 0)
         return true;
     if (view->impairments & IMPAIRMENT_LOG_ONLY)
-        return true; /* it runs without its state */
+        return true; /* the member runs without its state */
     /* A member that only asks for a repair still has its data. One that finishes a repair has its
      * data again. */
     return (view->impairments & IMPAIRMENT_REPAIRING) && !view->readable;
@@ -43,7 +43,8 @@ static uint64_t of_storage(const struct service *service, const struct member_vi
            WHEN(facts->damaged && !lacks_data(view), DAMAGED);
 }
 
-/* Where the log of this term's leader ended when this node first heard from it; 0: not known. */
+/* Returns the last index of the current leader's log when this node first heard from that leader,
+ * or 0 if the index is unknown. */
 static uint64_t backlog_end(const struct service *service, const struct member_view *view) {
     return service->backlog.term == view->term && service->backlog.end != 0
                ? service->backlog.end

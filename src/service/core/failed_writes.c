@@ -2,7 +2,7 @@
 
 #include "service/core/core.h"
 
-/* A client that waits less than this says nothing about the node. */
+/* A write whose client gave up sooner than this does not count as a failure of the node. */
 enum { WAIT_MIN_MS = 1000 };
 
 /* A node that is not ready may get no further write, so old failures must stop counting. */

@@ -9,8 +9,8 @@
 enum {
     FLOW_RESERVED_MAX = 16 * 1024 * 1024,
     NODE_RESERVED_MAX = 48 * 1024 * 1024,
-    /* The response of a write cannot be dropped, so this limits how many can exceed their estimate
-     * at once. */
+    /* A write's response cannot be dropped. This minimum estimate limits how many responses can
+     * exceed their estimate at once. */
     WRITE_ESTIMATE_MIN = 256 * 1024,
     RESPONSE_LIMIT_MIN = 16 * 1024,
 };
@@ -35,8 +35,9 @@ static bool needs_reservation(const struct call *call) {
 
 /* ---- reservations ---- */
 
-/* A write can reserve little if the state machine enforces that amount. One that exceeds it is
- * repeated, and later writes overtake it. */
+/* Returns the limit that the state machine enforces on the write's response, or 0 for none. With a
+ * limit, the write reserves little memory. A write that exceeds its limit is repeated, and later
+ * writes overtake it. */
 static uint32_t response_limit(const struct call *call) {
     size_t limit = MAX(2 * queue_of(call)->recent, RESPONSE_LIMIT_MIN);
 
@@ -46,7 +47,8 @@ static uint32_t response_limit(const struct call *call) {
     return (uint32_t)limit;
 }
 
-/* The many connections of one user must not keep another user from starting. */
+/* Returns the limit on the node's reserved bytes. It is higher for a user without reservations, so
+ * that one user's many connections cannot block another user. */
 static size_t node_limit(const struct call *call) {
     if (call->charge.tenant && call->charge.tenant->reservations[kind_of(call)] == 0)
         return NODE_RESERVED_MAX + FLOW_RESERVED_MAX;

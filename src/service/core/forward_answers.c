@@ -4,14 +4,15 @@
 
 enum {
     BACKLOG_MAX = LINK_QUEUE_SIZE_MAX / 2, /* the other half is left to raft */
-    HELD_PAUSE = 16 * 1024 * 1024,         /* from here on, large forwarded reads wait */
-    HELD_MAX = CLIENT_OUTPUT_TOTAL_MAX,    /* for older members, which forward without reserving */
+    /* Above this many held bytes, large forwarded reads wait. */
+    HELD_PAUSE = 16 * 1024 * 1024,
+    HELD_MAX = CLIENT_OUTPUT_TOTAL_MAX, /* for older members, which forward without reserving */
 };
 
 struct held_answer {
     struct list link;
     uint64_t member;
-    uint64_t deadline; /* after which the member no longer waits for it */
+    uint64_t deadline; /* the member stops waiting for the response at this time */
     uint8_t *data;
     size_t size;
 };

@@ -84,7 +84,7 @@ bool roles_must_wait(const struct call *call) {
     if (view.applied_index == 0 &&
         !condition_has(service_condition(call->service), OBSTACLE_REPAIRING))
         return false;
-    /* A state that is not readable refuses reads itself. */
+    /* While the state is not readable, reads of the state are refused anyway. */
     return view.readable || !call->handler->reads_state;
 }
 

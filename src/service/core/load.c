@@ -9,7 +9,8 @@
 #include "service/core/clients.h"
 #include "service/core/core.h"
 
-/* Only the proportions matter. A write and its bytes are replicated, logged and merged. */
+/* The estimated work of each activity; only the proportions matter. A write costs more because its
+ * bytes are replicated, logged and merged. */
 enum {
     REQUEST_WORK = 64,
     WRITE_WORK = 192,
@@ -63,7 +64,8 @@ static struct user_load **bucket_of(struct user_load **table, const char *name,
     return &table[hash % (LOAD_USERS_MAX / BUCKET_SIZE) * BUCKET_SIZE];
 }
 
-/* Idle connections count too, so that a leak stays visible. */
+/* Returns the bucket's entry with the least recent work. Idle connections count as work, so that a
+ * client that leaks connections stays visible. */
 static struct user_load *find_quietest(struct user_load **bucket, uint64_t now) {
     struct user_load *quietest = bucket[0];
     uint64_t least = UINT64_MAX;
@@ -102,7 +104,7 @@ static struct user_load *find_user(struct loads *loads, const char *name, uint64
     return find_or_add(loads->users, name, &(struct load_source){0}, now);
 }
 
-/* `from` is as in struct call. */
+/* Finds or adds the entry of a user's machine. `from` has the same meaning as in struct call. */
 static struct user_load *find_machine(struct loads *loads, const struct user_load *user,
                                       const char *address, uint64_t from, uint64_t now) {
     bool is_local = !address[0] || strcmp(address, "127.0.0.1") == 0 || strcmp(address, "::1") == 0;
@@ -140,7 +142,8 @@ void load_forget_client(struct service_client *client) {
     client->load.entry = NULL;
 }
 
-/* Empty over D-Bus. A name that is only claimed must not put the blame on its user. */
+/* Returns the name under which the caller's load is counted; it is empty for D-Bus. An unverified
+ * user name is replaced by the address, so that the real user is not blamed. */
 static const char *name_of(const struct asker *asker) {
     return asker->user[0] && asker->password_revision != PASSWORD_UNVERIFIED ? asker->user
                                                                              : asker->address;
@@ -189,7 +192,8 @@ static bool is_current(struct load_reference reference, uint64_t now) {
     return resolve(reference) && now < reference.entry->period_end;
 }
 
-/* Returns the user's current period, for the other counts. */
+/* Adds work to the connection, its machine and its user. Returns the user's current period, in
+ * which the caller updates the other counters. */
 static inline struct load_counts *add_work(struct service *service, struct service_client *client,
                                            const struct asker *asker, const char *name,
                                            uint64_t work, uint64_t now) {
@@ -202,7 +206,8 @@ static inline struct load_counts *add_work(struct service *service, struct servi
     return &client->load.entry->periods[0];
 }
 
-/* Takes up to `cost` from the last two periods of an entry, which may be NULL. Returns how much. */
+/* Subtracts up to `cost` from the last two periods of an entry, which may be NULL. Returns the
+ * amount subtracted. */
 static uint64_t refund(struct user_load *entry, uint64_t cost) {
     uint64_t refunded = 0;
 
@@ -233,7 +238,8 @@ static bool is_refusal(enum error_code code) {
            code == ERROR_UNAUTHENTICATED || code == ERROR_PERMISSION_DENIED;
 }
 
-/* The node that received the request has counted it, but cannot know of unusual work. */
+/* The node that received a forwarded request has already counted it. Count it here only if it
+ * caused more work than an ordinary write, which that node cannot know. */
 static void count_forwarded(const struct call *call, const char *name, uint64_t work,
                             uint64_t now) {
     const struct asker *asker = &call->caller.asker;
@@ -267,8 +273,8 @@ void load_count_call(const struct call *call, const Raftkv__V1__Response *respon
         work += refund_setup(call->caller.client, now);
     work += call->writes ? WRITE_WORK + received / RECEIVED_BYTES_PER_WORK : REQUEST_WORK;
     counts = add_work(call->service, call->caller.client, &call->caller.asker, name, work, now);
-    /* A correct password is hashed once for all machines of its user (auth/verified.h). That must
-     * not make the first of them outrank one that polls. */
+    /* A correct password is hashed once for all machines of its user (auth/verified.h). That cost
+     * must not rank the first machine to log in above a machine that polls. */
     if (logged_in)
         refund(call->caller.client->machine_load.entry, call->cost.work);
     counts->requests++;

@@ -4,10 +4,11 @@
 #include "service/core/read.h"
 
 enum {
-    /* Above this, only the largest read runs, and new ones keep no partial result. */
+    /* While long reads hold more bytes than this, only the largest one runs, and new reads keep no
+     * partial result. */
     HELD_BYTES_MAX = 16 * 1024 * 1024,
-    /* Above this, only a tenant's largest read runs, so that one tenant cannot use up
-     * HELD_BYTES_MAX. */
+    /* While a tenant's reads hold more bytes than this, only its largest read runs, so that one
+     * tenant cannot use up HELD_BYTES_MAX. */
     TENANT_HELD_BYTES_MAX = HELD_BYTES_MAX / 2,
 };
 

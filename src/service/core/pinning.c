@@ -15,7 +15,8 @@ bool pinning_is_compacted(const struct service *service, uint64_t revision) {
     return revision + 1 < service->compacted_revision;
 }
 
-/* A pin keeps the history from shrinking, so it ends before the disk refuses writes. */
+/* Sets a pin that expires after `milliseconds`. A pin keeps the history from shrinking, so it also
+ * expires before the disk is too full for writes. */
 void pinning_set_expiring(struct service *service, struct kv_pin *pin, uint64_t revision,
                           uint64_t milliseconds) {
     const struct kv_pin_limits limits = {
@@ -51,7 +52,7 @@ static void retain_done(struct job *job) {
     free(container_of(job, struct retain_job, job));
 }
 
-/* Pins cost nothing until the history is compacted past one, so none expires before that. */
+/* A pin costs nothing until the history is compacted past it, so no pin expires before then. */
 uint64_t pinning_deadline(const struct service *service) {
     const struct pinning *pinning = &service->pinning;
 

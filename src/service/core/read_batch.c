@@ -8,16 +8,16 @@
 #include "store/state/view.h"
 
 enum {
-    UNSLICED_SLICES_MAX = 4, /* of work by readers that have no slices; then the rest has to wait */
-    FIRST_SLICE_SHARE = 64,  /* a new read gets at least this fraction of a slice */
-    ATTEMPT_SLICE_SHARE = 32, /* and this fraction on the loop thread */
+    UNSLICED_SLICES_MAX = 4,  /* the work, in slices, of unsliced reads in one batch */
+    FIRST_SLICE_SHARE = 64,   /* a new read gets at least 1/64 of a slice */
+    ATTEMPT_SLICE_SHARE = 32, /* an attempt on the loop thread gets 1/32 of a slice */
     COLD_BYTES = 256 * 1024,
 };
 
 /* Many cold batches run at a time, so each is kept short and small. */
 static const struct batch_limits {
     unsigned slice_share; /* the new reads together get this fraction of a slice */
-    size_t bytes;         /* of answers; then the rest has to wait */
+    size_t bytes;         /* once the responses are this large, the other reads wait */
     size_t refuses_from;  /* see state_refuse_waiting() */
 } limits[] = {
     [BATCH_FIRST] = {1, 16 * 1024 * 1024, STATE_WAIT_NEVER},
@@ -38,8 +38,8 @@ static bool is_refused(const struct read_batch *batch, struct read *read) {
     return r != 0;
 }
 
-/* A revision that is readable now stays so in later slices. Otherwise the reader meets the error,
- * if it gets there. */
+/* Pins the read's inner revision if it is readable now, so that it stays readable in later slices.
+ * Otherwise the reader gets the error when it reaches that revision. */
 static void accept_inner_revision(struct read *read) {
     struct kv_slice inner = read->slice;
     int r = kv_slice_rewind(&inner, read->call->read.inner_revision, false);
@@ -77,7 +77,7 @@ static bool resume_read(struct read *read, const struct kv_slice *latest) {
     return read->started;
 }
 
-/* Returns the work that is left. */
+/* Runs one slice of a read, within a budget of `work`. Returns the unused part of the budget. */
 static uint64_t run_slice(struct read_batch *batch, struct read *read,
                           const struct kv_slice *latest, uint64_t work) {
     read->state = batch->state;
@@ -129,7 +129,7 @@ void read_batch_run_first(struct job *job) {
     run_reads(batch);
 }
 
-/* The lane continues with the first read that is not finished. */
+/* Attempts the batch on the loop thread. The lane continues with the first unfinished read. */
 bool read_batch_attempt_first(struct job *job) {
     struct read_batch *batch = container_of(job, struct read_batch, job);
     const struct kv_slice latest = kv_slice_latest(batch->state);

@@ -86,7 +86,8 @@ bool read_can_be_left_to_leader(const struct call *call) {
            node->member_protocol(node->data, view.leader) >= needed;
 }
 
-/* A password is never forwarded. */
+/* Whether the leader should answer the read instead of this node. A request with a password is
+ * never forwarded. */
 bool read_avoids_own_state(const struct call *call, struct node_condition condition) {
     return condition_refuses(condition, USE_OWN_STATE) && !request_has_password(call->request) &&
            read_can_be_left_to_leader(call);
@@ -142,7 +143,7 @@ void read_index_applied(struct service *service) {
         if (call->read_index.index > view.applied_index)
             break;
         list_remove(&call->link);
-        /* The entries that it has waited for may have raised the alarm data-differs. */
+        /* The entries that this read has waited for may have raised the alarm data-differs. */
         if (view.state != MEMBER_LEADER && read_avoids_own_state(call, condition))
             read_leave_to_leader(call);
         else

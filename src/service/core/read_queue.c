@@ -16,7 +16,7 @@ enum {
     ABANDONED_WEIGHT = 2,
     ABANDONED_LIMIT = 16,
     PATIENCE_VALID_MS = 5000,
-    /* Refusing a caller that cannot wait this long is no sign of overload. */
+    /* A refusal counts as overload only if the caller was willing to wait at least this long. */
     OVERLOAD_WAIT_MS = 100,
     OVERLOAD_LASTS_MS = 5000,
 };
@@ -77,7 +77,8 @@ void read_queue_release(struct service *service, struct admitted_read *admission
 
 /* ---- waiting reads ---- */
 
-/* One user's impatience must not shorten the wait of another. */
+/* Each user's timeouts are tracked separately, so that one user's short timeout does not shorten
+ * another user's wait. */
 static struct patience *patience_of(const struct call *call) {
     return call->tenant->key.user[0] ? &call->tenant->patience
                                      : &call->service->read_queue.patience;
@@ -136,7 +137,8 @@ static bool is_too_late(const struct call *call, uint64_t now) {
     return now - call->begun + MAX(allowed / 2, 2 * queue->typical_ms) > allowed;
 }
 
-/* Only read_queue_tick() refuses calls, so one may be late by CHECK_MS here. */
+/* Takes the next waiting read if there is room. Only read_queue_tick() refuses calls, so the read
+ * may be overdue by up to CHECK_MS. */
 struct call *read_queue_take(struct service *service, struct admitted_read **ret_admission) {
     struct call *call;
 
@@ -177,7 +179,7 @@ uint64_t read_queue_deadline(const struct service *service) {
     return read_queue_is_empty(queue) ? queue->overloaded_until ?: UINT64_MAX : queue->check_at;
 }
 
-/* An answer may cancel other calls, so they are collected first. */
+/* Answering one call may cancel others, so the late calls are collected first. */
 static void refuse_late(struct service *service, uint64_t now) {
     struct list late;
 

@@ -1,7 +1,5 @@
-/*
- * Only the state lane can open a view. The newest one is kept here while there is work, and each
- * job gets a copy of it when it gets a lane.
- */
+/* Runs read jobs on the reader lanes. Only the state lane can open a view of the state. The newest
+ * view is kept here while there is work, and each job gets a copy when it starts. */
 #include <sys/param.h>
 
 #include "base/check.h"
@@ -24,10 +22,10 @@ struct reader_lanes {
     unsigned running_bulk;
 
     struct state *view;   /* may be NULL */
-    uint64_t view_number; /* of that view */
+    uint64_t view_number; /* the number of `view` */
     uint64_t requested;   /* the number of the last view that the state lane was asked for */
     struct job open_job;
-    struct state *opened; /* its result */
+    struct state *opened; /* the result of the job that opens a view */
 };
 
 static struct reader_job *job_of(struct list *link) {

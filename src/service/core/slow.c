@@ -31,7 +31,8 @@ static uint64_t interval_of(const struct service *service) {
     return MAX(service->slow.threshold_ms / SAMPLES_PER_THRESHOLD, 1);
 }
 
-/* Each scrape causes one, and it waits for every member that is silent. */
+/* Whether the call is this node's own status request. Each scrape of the metrics causes one, which
+ * waits for every silent member. */
 static bool is_own_status_request(const struct call *call) {
     return call->request->body_case == RAFTKV__V1__REQUEST__BODY_STATUS && call->caller.door &&
            strcmp(call->caller.door, DOOR_NODE) == 0;

@@ -5,7 +5,7 @@
 #include "service/core/read.h"
 #include "service/core/route.h"
 
-enum { AHEAD_BYTES_MAX = 128 * 1024 * 1024 }; /* of all streams */
+enum { AHEAD_BYTES_MAX = 128 * 1024 * 1024 }; /* the limit for all streams together */
 
 static const struct phase phase_paused = {.name = "waiting for the client to read"};
 

@@ -59,7 +59,7 @@ static void written(struct proposal *proposal, const struct failure *failure, co
     author_forget(&call->author);
     if (call->turn.work > 0 && call->service)
         write_queue_completed(call, result);
-    /* If the call has ended, only the proposal has kept it alive. */
+    /* If the call has already ended, only the proposal still holds a reference to it. */
     if (!call->ended) {
         call->phase = &phase_routing;
         if (!failure) {

@@ -4,15 +4,17 @@
 
 #include "service/core/core.h"
 
-/* More than a slice of stored data. One such write is in flight at a time. */
+/* Marks a write that touches more than a slice of stored data. One such write is in flight at a
+ * time. */
 #define WORK_LARGE (WORK_UNKNOWN - 1)
 
 enum {
-    LIGHT_WORK_MAX = 64,                 /* such writes are limited only by their number */
+    /* Writes up to this work are limited only by their number. */
+    LIGHT_WORK_MAX = 64,
     WORK_IN_FLIGHT = 32 * KV_SLICE_WORK, /* about 30 ms, or 32 MiB */
-    MEASURED_MAX = 512,                  /* writes in one job, */
+    MEASURED_MAX = 512,                  /* the most writes that one job measures */
     MEASURED_OF_TENANT_MAX = 128,
-    MEASURED_SLICES = 4, /* and its work */
+    MEASURED_SLICES = 4, /* the most work of that job, in slices */
 };
 
 static struct call *next_write(const struct tenant *tenant) {
@@ -48,7 +50,8 @@ static void schedule(struct write_queue *queue, struct tenant *tenant) {
     deadlines_add(&queue->ready, &tenant->write_turn);
 }
 
-/* The clock advances too, or a stream of new tenants could overtake a waiting one forever. */
+/* Charges work to a tenant. The queue's virtual clock advances too, or a stream of new tenants
+ * could overtake a waiting one forever. */
 static void charge(struct write_queue *queue, struct tenant *tenant, uint64_t work) {
     tenant->write_work += work;
     queue->clock += work / (queue->ready.count + 1);
@@ -84,7 +87,7 @@ static const struct phase phase_queued = {
     .expire = expire,
 };
 
-/* A tenant saves up no work while it is idle. */
+/* Queues a write. A tenant earns no credit for the time in which it was idle. */
 static void enter_queue(struct write_queue *queue, struct call *call) {
     struct tenant *tenant = tenant_of_call(call);
     bool was_idle = list_empty(&tenant->writes.calls);
@@ -105,7 +108,7 @@ static bool is_large_for_a_feature(const struct call *call) {
     return false;
 }
 
-/* 0 for a light write. */
+/* Returns the estimated work of a write, or 0 if the write is light. */
 static uint64_t estimate(const struct call *call) {
     uint64_t work = call->handler->work ? call->handler->work(call->request) : 0;
 
@@ -117,8 +120,9 @@ static uint64_t estimate(const struct call *call) {
     return work > LIGHT_WORK_MAX ? work : 0;
 }
 
-/* Without competition, a write of unknown work is not measured, but counts as large. A deferrable
- * one is always measured, so that it does not wait in the one place for a large write. */
+/* If no other write waits, a write of unknown work is not measured, but counts as large. A
+ * deferrable write is always measured, so that it need not wait for the single slot for large
+ * writes. */
 bool write_queue_delays(struct call *call) {
     struct write_queue *queue = &call->service->write_queue;
 
@@ -136,12 +140,12 @@ bool write_queue_delays(struct call *call) {
 
 struct write_measurement {
     struct job job;
-    struct service *service; /* NULL once it is gone */
+    struct service *service; /* NULL once the service is freed */
     struct state *state;
     uint64_t slice_work;
     size_t count;
     struct {
-        struct call *call; /* held */
+        struct call *call; /* this job holds a reference */
         uint64_t work;
     } writes[MEASURED_MAX];
 };
@@ -183,7 +187,8 @@ static void measurement_done(struct job *job) {
     free(batch);
 }
 
-/* Looks only a little ahead, because the data may change before a write has its turn. */
+/* Adds a tenant's next few writes to the measurement. It takes only a few, because the data may
+ * change before a write has its turn. */
 static void add_writes(struct write_measurement *batch, const struct list *calls) {
     struct list *link = calls->next;
 
@@ -257,7 +262,8 @@ void write_queue_proposed(struct call *call) {
         queue->work += call->turn.work;
 }
 
-/* Only now is the work of a large write known. */
+/* Accounts for a completed write. A large write is charged here, because its work was unknown
+ * before. */
 void write_queue_completed(struct call *call, const struct kv_result *result) {
     struct write_queue *queue = &call->service->write_queue;
 

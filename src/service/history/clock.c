@@ -12,20 +12,21 @@
 enum {
     SECOND_MS = 1000,
     TOLERANCE_MS = 2000,   /* a smaller step only makes the time stand still, or skip */
-    APPLY_DELAY_MS = 8000, /* from the stamp to the apply, on a member that is up to date */
+    APPLY_DELAY_MS = 8000, /* the longest delay from stamping to applying on a current member */
     READING_MS = 100,
     DRIFT_DIVISOR = 10000, /* the clocks of two machines drift apart by up to 100 ppm */
-    FADING_MS = 250,       /* per second of writes; NTP changes a clock's rate by less than this */
+    FADING_MS = 250,       /* fading per second of writes; faster than NTP slews a clock */
 };
 
-/* Keeps the arithmetic in range for any time in a command. */
+/* Limits the time in a command, so that the arithmetic cannot overflow. */
 #define TIME_MAX (UINT64_C(1) << 40)
 
 static int64_t offset_of(struct host *host, uint64_t time) {
     return (int64_t)MIN(time, TIME_MAX) * SECOND_MS - (int64_t)host->now(host);
 }
 
-/* A process that is stopped between reading the two clocks must not see a step. */
+/* Returns the wall clock's offset from the monotonic clock. The reading is repeated if the process
+ * was paused between the two clocks, because the pause would look like a step. */
 static int64_t own_offset(struct host *host, uint64_t *ret_time) {
     uint64_t before, wall;
 
@@ -72,9 +73,10 @@ static bool is_step(const struct service *service, int64_t offset) {
            (clock.slack > 0 && offset > clock.offset + clock.slack + TOLERANCE_MS);
 }
 
-/* The true offset is at least that of any entry. Earlier entries count less with each one that is
- * applied as it is written, because NTP may be correcting the leader's clock too. One entry alone
- * changes little: this process may have been stopped before it applied it. */
+/* Updates the estimated offset to the leader's clock from an applied entry. The true offset is at
+ * least the offset of any entry. Each entry that is applied live reduces the weight of earlier
+ * ones, because NTP may be correcting the leader's clock too. A single entry changes little,
+ * because this process may have been paused before applying it. */
 static void take_offset(struct cluster_clock *clock, int64_t offset, bool is_live) {
     const int64_t fading = is_live ? FADING_MS : 0, most = clock->offset + clock->slack - fading;
 
@@ -133,7 +135,8 @@ static void log_step(int64_t milliseconds) {
                  imaxabs(milliseconds) / SECOND_MS, milliseconds > 0 ? "ahead of" : "behind");
 }
 
-/* Every command reports a step until one of them has been applied, because a proposal may fail. */
+/* Adds the time to a command. After a step of the clock, every command reports the step until one
+ * such command has been applied, because a proposal may fail. */
 void cluster_clock_stamp(struct service *service, uint8_t **data, size_t *size) {
     struct cluster_clock *clock = service->clock;
     uint64_t time;

@@ -23,7 +23,7 @@
 
 /* A proposal, or a job on the state lane. */
 struct search_step {
-    struct service *service; /* NULL once it is gone */
+    struct service *service; /* NULL once the service is freed */
     struct proposal proposal;
     struct job job;
     struct state *state;
@@ -34,7 +34,7 @@ struct common_start {
     bool agreed;
     uint64_t compaction; /* the index of the first compaction, unless agreed; 0: none */
     struct list calls;
-    uint64_t oldest_wanted;            /* by those calls */
+    uint64_t oldest_wanted;            /* the oldest revision that a waiting call needs */
     char missing[MEMBER_NAME_MAX + 1]; /* the member that did not answer */
     struct search_step *step;          /* in flight; NULL: none */
     bool collecting;
@@ -65,7 +65,7 @@ static struct service *end_step(struct search_step *step) {
 
 static void proposal_done(struct proposal *proposal, const struct failure *failure,
                           const void *result) {
-    (void)failure, (void)result; /* the next step repeats it if necessary */
+    (void)failure, (void)result; /* the next step repeats the proposal if necessary */
     end_step(container_of(proposal, struct search_step, proposal));
 }
 
@@ -178,7 +178,8 @@ static uint64_t deadline(const struct service *service) {
     return start->next_at;
 }
 
-/* Routing releases the calls that need not wait, and those of a node that has stepped down. */
+/* Routes the waiting calls again. That releases calls that no longer need to wait, and all calls if
+ * this node has stepped down. */
 static void tick(struct service *service) {
     struct common_start *start = service->common_start;
     uint64_t now = service->host->now(service->host);

@@ -1,4 +1,5 @@
-/* The request changes, which archives read. See docs/internals/archive.md. */
+/* Handles the request `changes`, with which archives read the history. See
+ * docs/internals/archive.md. */
 #include <inttypes.h>
 #include <sys/param.h>
 
@@ -65,14 +66,15 @@ static int step_changes(struct read *read, size_t *bytes) {
 
 /* ---- answering ---- */
 
-/* The history is complete from the first command with a time on. An idle cluster may have none. */
+/* The history is complete only from the first command that carries a time. An idle cluster may have
+ * no such command, so this proposes one. */
 static void start_recording(struct call *call) {
     if (call_require_protocol(call, PROTOCOL_V6, "archives"))
         cluster_clock_record(call);
 }
 
-/* The leader has confirmed its term since the call arrived, so the state has every write that was
- * acknowledged before. */
+/* Returns the time before which the state has all writes. The leader has confirmed its term since
+ * the call arrived, so the state has every write that was acknowledged earlier. */
 static uint64_t complete_before(const struct call *call) {
     struct host *host = call->service->host;
     uint64_t age = host->now(host) - call->begun + COMMIT_MS, now = host->wall_clock(host);

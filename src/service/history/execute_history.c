@@ -1,4 +1,4 @@
-/* The requests history and compact. */
+/* Handles the requests `history` and `compact`. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -151,7 +151,8 @@ static const struct phase phase_relayed = {
     .expire = answer_compaction,
 };
 
-/* Until this node has applied the compaction, it would still serve what the client has removed. */
+/* Delays the response until this node has applied the compaction. Before that, the node would still
+ * serve revisions that the client has removed. */
 static void relay_compaction(struct call *call, const Raftkv__V1__Response *response) {
     struct member_view view;
 

@@ -1,4 +1,5 @@
-/* The request revision-time: the revision at a time, and the time of a revision. */
+/* Handles the request `revision-time`, which finds the revision at a time, or the time of a
+ * revision. */
 #include <inttypes.h>
 
 #include "base/moment.h"
@@ -56,8 +57,8 @@ static void fail_too_early(struct call *call, const struct kv_found_moment *foun
                        found->compacted_revision);
 }
 
-/* Only the leader knows whether its clock was set since the last write. Returns false if the call
- * has been taken care of. */
+/* Only the leader knows whether its clock was set since the last write. Returns false if the caller
+ * must not answer the call. */
 static bool check_clock(struct call *call, const struct kv_found_moment *found) {
     const Raftkv__V1__RevisionTimeRequest *request = call->request->revision_time;
 

@@ -122,7 +122,8 @@ static int step_hash(struct read *read, size_t *bytes) {
         raftkv__v1__hash_response__init(&hash->result);
         hash->result.revision = read->slice.revision;
         hash->result.compacted_revision = kv_compacted_revision(read->state);
-        /* They have no history. */
+        /* Users and roles have no history, so hash them only if they are unchanged since the
+         * revision. */
         if (kv_access_version(read->access) <= read->slice.revision)
             hash->result.access_hash = hash_access(read->access);
     }

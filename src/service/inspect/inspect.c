@@ -6,7 +6,8 @@
 #include "metrics/statistics.h"
 #include "service/core/core.h"
 
-/* After an election or a failed attempt, the cluster has more urgent work. */
+/* Verification waits this long after an election or a failed attempt, because the cluster then has
+ * more urgent work. */
 enum { SETTLE_MS = 3600 * 1000 };
 
 void service_set_verify_interval(struct service *service, uint64_t milliseconds) {
@@ -29,7 +30,7 @@ static uint64_t deadline(const struct service *service) {
 static void verified(void *data, const Raftkv__V1__Response *response) {
     struct service *service = data;
 
-    (void)response; /* it is in the journal */
+    (void)response; /* the result is already in the journal */
     service->inspect->running = false;
     service->inspect->last_attempt = service->host->now(service->host);
 }
@@ -64,7 +65,8 @@ static struct call *find_long_call(const struct service *service) {
     return NULL;
 }
 
-/* They may take minutes, so a stopping node does not wait for them. */
+/* Refuses this feature's long calls. They may take minutes, so a stopping node does not wait for
+ * them. */
 static void drain(struct service *service) {
     struct call *call;
 

@@ -16,7 +16,8 @@
 #include "service/inspect/inspect.h"
 #include "service/inspect/verdicts.h"
 
-/* Once the leader has its own hash, the others get this long, plus a multiple of its time. */
+/* Once the leader has its own hash, the other members get PATIENCE_MS, plus PATIENCE_FACTOR times
+ * the time that the leader took. */
 enum { PATIENCE_MS = 10 * 1000, PATIENCE_FACTOR = 5 };
 
 struct verification {

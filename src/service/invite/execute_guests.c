@@ -53,7 +53,8 @@ static const struct phase phase_step = {.name = "waiting for the cluster", .leav
 static const struct phase phase_step_with_effect = {
     .name = "waiting for the cluster", .may_take_effect = true, .leave = cancel_step};
 
-/* A certificate is valid without its record, so a leader that cannot store one stops no join. */
+/* A certificate is valid even if it is not recorded, so a join continues if the leader cannot store
+ * the record. */
 static bool may_skip_step(const struct guest_call *guest, const Raftkv__V1__Error *error) {
     return guest->recording && (error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_UNSUPPORTED ||
                                 error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_TOO_LARGE);
@@ -83,12 +84,13 @@ static void step_answered(void *data, const Raftkv__V1__Response *response) {
         guest->next(call, response);
 }
 
-/* Calls next() with the response, or fails the call with its error. */
+/* Sends a request on behalf of the guest. Calls next() with the response, or fails the call with
+ * the response's error. */
 static void take_step(struct call *call, Raftkv__V1__Request *request,
                       void (*next)(struct call *call, const Raftkv__V1__Response *response)) {
     struct guest_call *guest = call->state;
     uint64_t now = call->service->host->now(call->service->host);
-    /* It ends just before the call, because its error says more. */
+    /* The step times out just before the call does, because the step's error is more specific. */
     uint64_t left = call->deadline.time > now + 1 ? call->deadline.time - now - 1 : 1;
     struct call *step;
 
@@ -110,7 +112,8 @@ static void update(struct call *call, Raftkv__V1__UpdateInvitationRequest *body,
 
 /* ---- refusals ---- */
 
-/* The invitation is NULL unless the caller has proved it. */
+/* Refuses the call and logs that. `invitation` is NULL unless the caller has proved that it has the
+ * secret. */
 static void refuse(struct call *call, const Raftkv__V1__Invitation *invitation, const char *reason,
                    const char *advice) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_INVITATION_REFUSED);
@@ -136,7 +139,7 @@ static void refuse_used(struct call *call, const Raftkv__V1__Invitation *invitat
            "If that was not you, tell an administrator. Otherwise ask for a new one.");
 }
 
-/* Says why the invitation does not admit the caller. */
+/* Refuses the call with the reason why the invitation does not admit the caller. */
 static void refuse_closed(struct call *call, const Raftkv__V1__Invitation *invitation,
                           bool by_other_key) {
     if (invitation->state == INVITATION_STATE(REVOKED))
@@ -200,7 +203,8 @@ static struct bytes certificate_request_of(const struct call *call) {
     return bytes_in(bytes_field_of(call->request->use_invitation->certificate_request));
 }
 
-/* Gives the hash of the caller's key as in Invitation.key, or fails the call. */
+/* Stores the hash of the caller's key in `ret`, in the format of Invitation.key, or fails the
+ * call. */
 static bool require_key(struct call *call, char ret[static KEY_DIGITS + 1]) {
     const struct signer *signer = invite_require_signer(call);
     uint8_t hash[SIGNER_HASH_SIZE];
@@ -217,7 +221,7 @@ static bool require_key(struct call *call, char ret[static KEY_DIGITS + 1]) {
     return true;
 }
 
-/* What the holder of a token gets. */
+/* The certificates and keys that the holder of a token receives. */
 struct issued {
     struct buffer certificate, trusted, authority, crl, key;
 };
@@ -232,7 +236,7 @@ static void issued_deinit(struct issued *issued) {
     buffer_deinit(&issued->key);
 }
 
-/* Returns them with commas in between, or NULL if there are none. */
+/* Returns the request's addresses, separated by commas, or NULL if there are none. */
 static char *join_addresses(const Raftkv__V1__UseInvitationRequest *request) {
     struct buffer text = BUFFER_NULL;
 
@@ -243,8 +247,8 @@ static char *join_addresses(const Raftkv__V1__UseInvitationRequest *request) {
     return (char *)text.data;
 }
 
-/* Fails the call if it returns false. A node may name any addresses: with the CA's key, it could
- * sign them itself. */
+/* Issues the certificate, or fails the call and returns false. A node may name any addresses: with
+ * the CA's key, it could sign them itself. */
 static bool issue(struct call *call, const Raftkv__V1__Invitation *invitation,
                   struct issued *issued) {
     _cleanup_free_ char *addresses = join_addresses(call->request->use_invitation);
@@ -365,7 +369,7 @@ static void record_and_answer(struct call *call, const Raftkv__V1__Invitation *i
         answer_use(call, invitation);
 }
 
-/* Refuses the call if it returns false. */
+/* Returns whether the invitation admits this key. If not, refuses the call. */
 static bool require_admission(struct call *call, const Raftkv__V1__Invitation *invitation,
                               const char *key) {
     if (kv_invitation_admits(invitation, key, invite_now(call->service)))
@@ -399,7 +403,8 @@ static bool require_usable_request(struct call *call, const Raftkv__V1__Invitati
            (invitation->state != INVITATION_STATE(OPEN) || issue(call, invitation, &trial));
 }
 
-/* Certificates carry this time, and a revocation of the name covers all of its second. */
+/* Returns the time to put in the certificate. It must be later than any revocation of the name,
+ * because a revocation covers its whole second. */
 static uint64_t time_of_use(const struct call *call, const Raftkv__V1__Invitation *invitation) {
     const struct signer *signer = call->service->signer;
     uint64_t now = invite_now(call->service);
@@ -466,7 +471,8 @@ static void add_voter(struct call *call, const Raftkv__V1__Invitation *invitatio
     take_step(call, REQUEST_OF(ADD_VOTER, add_voter, &body), voter_added);
 }
 
-/* The token has no more effect: it does not undo a later removal or demotion. */
+/* Answers a node that has already joined. A used token does not undo a later removal or
+ * demotion. */
 static void confirm_joined(struct call *call, const Raftkv__V1__Invitation *invitation) {
     struct guest_call *guest = call->state;
     const struct configuration *configuration = member_configuration(call->service->member);

@@ -70,7 +70,8 @@ static void prepare_create(struct call *call) {
     }
 }
 
-/* "root" alone is the machine's root, and etcd's administrator has the same name. */
+/* How a user named root is recorded as a creator. Plain "root" means the machine's root, but etcd's
+ * administrator has that name too. */
 static char user_named_root[] = "user root";
 
 static const char *missing_role(const struct call *call) {
@@ -94,7 +95,7 @@ static const Raftkv__V1__User *find_record_to_keep(const struct call *call) {
     return user->n_certificates > 0 || user->revoked_until > 0 ? user : NULL;
 }
 
-/* Returns false if the user has the invitation's roles already. */
+/* Proposes to give the user the invitation's roles. Returns false if the user has them already. */
 static bool propose_roles(struct call *call, Raftkv__V1__User user) {
     const Raftkv__V1__CreateInvitationRequest *request = call->request->create_invitation;
     bool differ = user.n_roles != request->n_roles;
@@ -149,7 +150,8 @@ static void execute_create(struct call *call) {
     propose(call, &command);
 }
 
-/* This node comes first, because it is known to have the CA's key. Members that are up follow. */
+/* Adds the members' addresses to the token. This node comes first, because it is known to have the
+ * CA's key. Members that are up follow. */
 static void add_addresses(struct service *service, struct invitation_token *token) {
     const struct configuration *configuration = member_configuration(service->member);
 
@@ -213,7 +215,7 @@ static void created(struct call *call, const struct kv_result *result) {
         if (result->access)
             audit_access(call, call->request->create_invitation->name);
         if (!result->invitation) {
-            route_call(call); /* that was the command of propose_roles() */
+            route_call(call); /* only the command of propose_roles() was applied */
             break;
         }
         audit(call, &event, "create", result->invitation);
@@ -313,7 +315,8 @@ static bool is_wanted(const struct call *call, const Raftkv__V1__StoredInvitatio
                               bytes_begin_with(bytes_in(hash), bytes_in(stored->secret_hash))));
 }
 
-/* An administrator may have kept the tokens. Root on a node needs no user. */
+/* Whether the invitation's creator is no longer an administrator; they may have kept the token.
+ * Root on a node needs no user, and so never leaves. */
 static bool creator_has_left(const Raftkv__V1__Invitation *invitation,
                              const struct kv_access *access) {
     const struct kv_user *user = kv_find_user(

@@ -22,7 +22,8 @@ void service_set_rotator(struct service *service, struct rotator *rotator) {
     list_init(&rotator->waiting);
 }
 
-/* Whether its certificate still gives access. An open connection outlasts its certificate. */
+/* Whether the machine's certificate still gives access. An open connection outlasts its
+ * certificate. */
 static bool is_admitted(const struct service *service, const struct client_machine *machine) {
     const struct signer *signer = service->signer;
     struct asker asker = {.certificate = machine->id};
@@ -110,7 +111,8 @@ static int advance(struct call *call, const Raftkv__V1__Rotation *rotation,
     return r;
 }
 
-/* That is how raftkvctl examines a member. A user's machine names its issuer. */
+/* raftkvctl examines a member with a request that has neither a rotation nor an issuer. A user's
+ * machine always names its issuer. */
 static bool asks_for_preview(const Raftkv__V1__RotateAuthorityRequest *request) {
     return !request->rotation && request->issuer.len == 0;
 }

@@ -7,7 +7,7 @@
 #include "service/core/core.h"
 #include "service/invite/invite.h"
 
-/* A later invitation is for the member's successor. */
+/* An invitation that was created after the member's removal is meant for its successor. */
 static bool is_of_former_member(const struct invite *invite,
                                 const Raftkv__V1__Invitation *invitation) {
     if (invitation->kind != INVITATION_KIND(NODE) || (invitation->state != INVITATION_STATE(OPEN) &&

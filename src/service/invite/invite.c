@@ -64,7 +64,8 @@ bool invite_require_free_name(struct call *call, const char *name) {
     return !member;
 }
 
-/* A holder of the old CA's key could invite a node, and so obtain the new key. */
+/* Fails the call while the CA is being replaced: a holder of the old CA's key could invite a node,
+ * and so obtain the new key. */
 const struct signer *invite_require_signer(struct call *call) {
     const struct signer *signer = call_require_signer(call);
 

@@ -37,7 +37,7 @@ static bool make_room(struct client_machines *machines) {
     return true;
 }
 
-/* NULL: the table is full of machines that are connected. */
+/* Returns NULL if the machine is new and the table is full of connected machines. */
 static struct client_machine *find_or_add(struct client_machines *machines,
                                           const struct asker *asker) {
     struct client_machine wanted = {.id = asker->certificate}, **found, *machine;

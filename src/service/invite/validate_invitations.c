@@ -7,7 +7,7 @@
 #include "service/core/validate.h"
 #include "service/invite/invite.h"
 
-/* A certificate allows fewer names than SetUser. */
+/* User names in certificates are more restricted than those that SetUser accepts. */
 static int validate_invited_user(const Raftkv__V1__CreateInvitationRequest *body,
                                  struct failure *failure) {
     if (!user_name_valid(body->name) || !isalnum((unsigned char)body->name[0]))

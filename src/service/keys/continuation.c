@@ -17,7 +17,8 @@ static uint32_t add_bytes(uint32_t checksum, struct bytes bytes) {
     return crc32c(crc32c(checksum, &size, sizeof size), bytes.data, bytes.size);
 }
 
-/* Covers the bound at which the list ends, but not its start, which only the first page uses. */
+/* The checksum covers the bound at which the list ends, but not its start, which only the first
+ * page uses. */
 static uint32_t list_checksum(const struct kv_list_options *list) {
     uint8_t order = (uint8_t)(list->sort << 1 | list->reverse);
     uint32_t checksum = crc32c(0, &order, sizeof order);

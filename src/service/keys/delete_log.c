@@ -15,7 +15,7 @@
 
 enum {
     ALWAYS_LOGGED_KEYS = 100,
-    SMALL_DELETES_MAX = 100, /* that are logged in one interval */
+    SMALL_DELETES_MAX = 100, /* the most small deletes that are logged in one interval */
     INTERVAL_MS = 10 * 1000,
 };
 

@@ -203,7 +203,7 @@ static void execute_list(struct call *call) {
         stream_read(call);
 }
 
-/* Between members a list has only one page. */
+/* A forwarded list returns only one page, so a stream that needs more continues on this node. */
 static void relay_list(struct call *call, const Raftkv__V1__Response *response) {
     const Raftkv__V1__ListResponse *page = response->list;
     Raftkv__V1__Response answer = *response;

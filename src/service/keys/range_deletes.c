@@ -23,7 +23,8 @@ void range_delete_propose(struct call *call) {
     write_propose(call, data, size);
 }
 
-/* The delete has taken effect, even if not all keys are counted yet. */
+/* Answers with the count so far. The delete has taken effect, even if not all keys are counted
+ * yet. */
 static void answer_so_far(struct call *call) {
     const struct delete_count *count = call->state;
 
@@ -112,8 +113,8 @@ static void look_work(struct job *job) {
     work->result = kv_next_range_delete(work->state, &work->next);
 }
 
-/* The lane's jobs complete in order, so later batches are reported after this. If the read failed
- * for lack of space, the next batch repeats it. */
+/* The lane's jobs complete in order, so later batches are reported after this read. If the read
+ * failed for lack of space, the next batch repeats it. */
 static void look_done(struct job *job) {
     struct range_delete_work *work = container_of(job, struct range_delete_work, job);
     uint64_t next = work->next;
@@ -131,8 +132,8 @@ static void look_done(struct job *job) {
     advance(service);
 }
 
-/* The result was already reported with its batch. If the proposal was refused, the next batch or
- * the next term repeats it. */
+/* The step's result was already reported with its batch. If the proposal was refused, the next
+ * batch or the next term repeats the step. */
 static void step_done(struct proposal *proposal, const struct failure *failure,
                       const void *result) {
     struct service *service = end_work(container_of(proposal, struct range_delete_work, proposal));

@@ -6,12 +6,12 @@ enum {
     TOTALS_MAX = 64,
     /* A list that starts further on is probably not the next page, and may be much shorter. */
     GAP_PAGES_MAX = 2 * MEMBERS_MAX,
-    KEYS_PER_EVENT = 2, /* that can be counted in the same time */
+    KEYS_PER_EVENT = 2, /* reading one event costs as much as counting this many keys */
 };
 
 struct total {
     struct counted_range range;
-    uint64_t revision; /* at which it was counted */
+    uint64_t revision; /* the revision at which the range was counted */
     struct kv_total total;
     uint64_t gap_keys_max; /* 0: it serves only the same range */
 };
@@ -21,10 +21,11 @@ struct total_ring {
     size_t added;
 };
 
-/* They are separate so that the pages of a long list do not displace the polled ranges. */
+/* The two rings are separate so that the pages of a long list do not displace the ranges that
+ * clients poll. */
 struct totals {
-    struct total_ring ranges; /* of lists at the latest revision */
-    struct total_ring rests;  /* what follows a page */
+    struct total_ring ranges; /* totals of lists at the latest revision */
+    struct total_ring rests;  /* totals of the keys that follow a page */
 };
 
 /* ---- ranges ---- */
@@ -37,7 +38,7 @@ static bool is_same_range(const struct counted_range *a, const struct counted_ra
     return compare_buffers(&a->first, &b->first) == 0 && compare_buffers(&a->end, &b->end) == 0;
 }
 
-/* Whether a list of `whole` in this direction reaches `part` later, and ends with it. */
+/* Whether `part` is the tail of `whole`, in the direction of the list. */
 static bool ends_with(const struct counted_range *whole, const struct counted_range *part,
                       bool reverse) {
     if (reverse)
@@ -47,7 +48,7 @@ static bool ends_with(const struct counted_range *whole, const struct counted_ra
            compare_buffers(&whole->first, &part->first) < 0;
 }
 
-/* Leaves the keys that follow `key` in this direction. */
+/* Shrinks the range to the keys that follow `key` in the direction of the list. */
 static void skip_through(struct counted_range *range, struct bytes key, bool reverse) {
     if (reverse && key_is_below(key, buffer_bytes(&range->end)))
         buffer_set(&range->end, key);
@@ -125,7 +126,8 @@ void totals_remember(struct totals *totals, const struct total_derivation *deriv
 
 /* ---- finding ---- */
 
-/* The work consists of the keys in the gap and the events since the entry's revision. */
+/* Whether deriving a total from `a` is cheaper than from `b`. The work consists of the keys in the
+ * gap and the events since the entry's revision. */
 static bool needs_less_work(const struct total *a, const struct total *b) {
     return a->total.count + KEYS_PER_EVENT * b->revision <
            b->total.count + KEYS_PER_EVENT * a->revision;

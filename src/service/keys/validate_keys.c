@@ -56,7 +56,7 @@ int validate_compare(const Raftkv__V1__Compare *compare, struct failure *failure
     return r != 0 ? r : validate_target(compare, failure);
 }
 
-/* The condition of a put or delete; NULL: none. */
+/* Validates the condition of a put or delete, which may be NULL. */
 static int validate_condition(const Raftkv__V1__Compare *only_if, struct failure *failure) {
     if (!only_if)
         return 0;

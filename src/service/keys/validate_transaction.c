@@ -112,7 +112,8 @@ static bool collides(const Raftkv__V1__TransactionOperation *operation, void *da
 static int validate_writes(const Raftkv__V1__TransactionRequest *transaction,
                            struct failure *failure);
 
-/* Two operations with different hashes cannot collide, unless one is 0. */
+/* Returns the hash of a put's key, or 0 for other operations. Operations with different nonzero
+ * hashes cannot collide. */
 static uint32_t hash_of_put(const Raftkv__V1__TransactionOperation *operation) {
     if (operation->body_case != RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)
         return 0;

@@ -1,9 +1,10 @@
-/* How much work it is to apply a write. Both branches of a transaction count. */
+/* Estimates the work of applying a write. Both branches of a transaction count. */
 #include "proto/bytes.h"
 #include "service/keys/keys.h"
 
-/* Without a slice, the survey adds up what the request alone tells, and ends with KV_AGAIN if the
- * work depends on stored data. With one, it spends the slice's work instead. */
+/* Without a slice, a survey adds up the work that is evident from the request, and ends with
+ * KV_AGAIN if the work depends on stored data. With a slice, it reads that data and spends the
+ * slice's work instead. */
 struct survey {
     struct kv_slice *slice;
     uint64_t work;

@@ -9,8 +9,8 @@ enum { LOOKUPS_MAX = 1024, SLICE_SIZE = 64 * 1024 };
 
 /* Allocated when the first prefixes are set. */
 struct write_log {
-    struct kv_interests keys; /* that are logged */
-    struct arena memory;      /* of `keys` */
+    struct kv_interests keys; /* the keys whose writes are logged */
+    struct arena memory;      /* backs `keys` */
     struct list lookups;      /* the first has a job in flight */
     size_t lookup_count;
     struct write_messages messages;
@@ -68,7 +68,8 @@ static bool may_cover_operation(const Raftkv__V1__TransactionOperation *operatio
            may_cover_delete(log, operation->delete_);
 }
 
-/* Spares the state machine the list of changes while only other keys are written. */
+/* Whether the call may write a logged key. If no call does, the state machine need not collect the
+ * changes. */
 static bool may_cover_call(const struct call *call) {
     struct write_log *log = call->service->write_log;
 

@@ -11,7 +11,7 @@ enum {
     TOKEN_MS = 10,            /* the bucket gains one token in this time */
     RESERVE_BY_KEY = 5,       /* tokens that must remain, for each recent write of the key */
     RESERVE_BY_CLIENT = 35,   /* further tokens, if that write came from the same client */
-    HALF_LIFE_MS = 10 * 1000, /* of the counts of recent writes */
+    HALF_LIFE_MS = 10 * 1000, /* the half-life of the counts of recent writes */
     REPORT_DELAY_MS = 5000,
     SHOWN_KEY_SIZE = 400, /* in a message's text; RAFTKV_KEY has the whole key */
 };
@@ -49,8 +49,9 @@ static uint64_t count_hash(struct write_messages *messages, uint64_t hash) {
     return least;
 }
 
-/* Counts a write, and returns how many tokens it has to leave for others. The key also counts by
- * itself, because a fleet can keep it busy although each machine writes rarely. */
+/* Counts a write, and returns how many tokens of the rate limit it must leave for other writes. The
+ * key also counts by itself, because a fleet can keep it busy although each machine writes
+ * rarely. */
 static uint64_t count_write(struct write_messages *messages, struct bytes key,
                             const struct write_origin *origin) {
     uint64_t hash = hash_more(key.size, key);
@@ -71,7 +72,8 @@ static bool take_token(struct write_messages *messages, uint64_t reserve, uint64
 
 /* ---- messages ---- */
 
-/* journal_field() would cut a long key short. The caller frees the result after logging. */
+/* Adds the field RAFTKV_KEY without journal_field(), which would truncate a long key. The caller
+ * frees the result after logging. */
 static char *add_key_field(struct journal_event *event, struct bytes key) {
     _cleanup_free_ char *text = text_escape(key.data, key.size);
     char *field = xasprintf("RAFTKV_KEY=%s", text);

@@ -8,19 +8,19 @@ enum {
     IDLE_MIN_MS = 2000,
     IDLE_MAX_MS = 30 * 1000,
     /* A lease that got its full TTL back after a crash is saved at the first periodic review, so
-     * that further crashes cannot do the same. */
+     * that further crashes cannot extend it again. */
     IDLE_AFTER_CRASH_MS = 500,
-    PERIOD_MS = 1000,   /* between reviews, and at least between saves of the clock */
-    SAVES_PER_TTL = 20, /* of the clock, for the shortest saved lease */
+    PERIOD_MS = 1000,   /* between reviews; also the least time between saves of the clock */
+    SAVES_PER_TTL = 20, /* saves of the clock in the TTL of the shortest saved lease */
     HANDOVER_MAX_MS = 1000,
     RETRY_MS = 100,
-    ITEMS_MAX = 4096, /* in one checkpoint, and leases reviewed in one turn of the loop */
+    ITEMS_MAX = 4096, /* the most items in a checkpoint, and reviews in one turn */
 };
 
 struct checkpoint {
     struct proposal proposal;
-    struct service *service; /* NULL once it is abandoned */
-    size_t count;            /* it holds this many items from the start of the queue */
+    struct service *service; /* NULL once the checkpoint is abandoned */
+    size_t count;            /* the number of items that it took from the start of the queue */
     bool completes_handover;
 };
 
@@ -60,7 +60,8 @@ static void clear(struct checkpoints *checkpoints, struct lease *lease) {
     lease->cleared_by = checkpoints->applied + queue_length(checkpoints);
 }
 
-/* A little more than the third of the TTL after which our own clients renew. */
+/* A lease counts as idle after a little more than a third of its TTL, which is when raftkv's own
+ * clients renew. */
 static uint64_t default_idle_ms(const struct lease *lease) {
     uint64_t idle_ms = MAX(lease->ttl_ms * 2 / 5, IDLE_MIN_MS);
 
@@ -92,7 +93,8 @@ void checkpoints_inherit(struct service *service, struct lease *lease,
         lease->idle_ms = stored->idle_ms;
         set_saved(checkpoints, lease, true);
     }
-    /* If it was saved only for a handover, the review clears it before its owner next renews. */
+    /* If the lease was saved only for a handover, the review clears the saved expiry before the
+     * owner next renews. */
     schedule_review(checkpoints, lease, 0);
 }
 
@@ -231,7 +233,8 @@ static void propose(struct service *service, bool completes_handover) {
     member_propose(service->member, &checkpoint->proposal);
 }
 
-/* What a crash may add to the shortest saved lease, less the time until the next review. */
+/* Returns the longest allowed interval between saves of the clock: the time that a crash may add to
+ * the shortest saved lease, minus the time until the next review. */
 static uint64_t longest_period(const struct checkpoints *checkpoints) {
     uint64_t periods = 0;
 
@@ -240,8 +243,8 @@ static uint64_t longest_period(const struct checkpoints *checkpoints) {
     return periods > 0 ? (periods - 1) * PERIOD_MS : 0;
 }
 
-/* The period doubles from the start of the term, so that a leader that
- * crashes early still saves half of the time that it has counted. */
+/* The interval between saves doubles from the start of the term, so that a leader that crashes
+ * early still saves half of the time that it has counted. */
 static bool clock_needs_saving(const struct leases *leases) {
     const struct checkpoints *checkpoints = &leases->checkpoints;
     uint64_t last = MAX(checkpoints->proposed_at, leases->resumed_at);

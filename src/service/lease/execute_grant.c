@@ -13,7 +13,7 @@
 
 /* The state of a call. */
 struct grant {
-    bool has_majority; /* one has confirmed the leader's term since the request arrived */
+    bool has_majority; /* a majority has confirmed the term since the request arrived */
 };
 
 static void report_limit(struct call *call) {
@@ -66,14 +66,16 @@ uint64_t service_choose_lease_id(struct service *service) {
     return generate_id(service);
 }
 
-/* Vacancies do not count. A store that has just started again without data is likely to have one,
- * and that is when the clients of the old store come back. */
+/* Whether all members support generated IDs. Vacancies do not count: a store that has just started
+ * again without data is likely to have one, and that is when the clients of the old store come
+ * back. */
 static bool may_generate_id(const struct service *service) {
     return service_members_speak(service, PROTOCOL_V8) ||
            service->node->present_protocol(service->node->data) >= PROTOCOL_V8;
 }
 
-/* The state machine would replace an ID that is taken. */
+/* A grant is not answered early if its ID is taken, because the state machine would choose another
+ * ID. */
 static bool may_answer_early(const struct call *call, uint64_t id, struct log_position *ret) {
     const struct service *service = call->service;
 
@@ -106,7 +108,8 @@ static void grant_generated(struct call *call) {
     uint8_t *data;
     size_t size;
 
-    /* Without a majority, the client is better off if it knows that its write was never sent. */
+    /* Confirm the majority before proposing. If there is none, the client can then be sure that its
+     * write was never sent. */
     if (early && !grant->has_majority) {
         read_index_wait(call);
         return;

@@ -124,7 +124,7 @@ static bool renewal_is_settled(struct call *call) {
         const struct lease *lease = leases_find_for(call, renew->leases[i]);
 
         wait = lease && lease->ending;
-        /* The caller has gained the right to renew it since the request arrived. */
+        /* The caller may have gained the right to renew the lease after the request arrived. */
         repeat = lease && lease_renewed_at(lease) < renewal->time;
     }
     if (repeat)
@@ -146,7 +146,8 @@ static void answer_renewed(struct call *call) {
     if (!leases_ready(call) || !renewal_is_settled(call))
         return;
     call->phase = &phase_routing;
-    /* If the caller lost its rights during the round, refuse it: its leases have not ended. */
+    /* If the caller lost its rights while the renewal waited, refuse the call instead of reporting
+     * its leases as ended. */
     if (call_authorize(call, &failure) != 0) {
         refuse_call(call, &failure);
         return;
@@ -206,12 +207,12 @@ static void execute_leases(struct call *call) {
 struct leases_read {
     struct kv_lease *leases;
     size_t count;
-    uint64_t next; /* the first one that does not fit; 0: there is none */
+    uint64_t next; /* the first lease of the next page; 0: there is none */
     struct kv_list keys;
     uint64_t revision;
 };
 
-/* On a lane. Returns 0, ERROR_NOT_FOUND or a negative errno. */
+/* Runs on a lane. Returns 0, ERROR_NOT_FOUND or a negative errno. */
 static int read_leases(struct state *state, const Raftkv__V1__LeasesRequest *request,
                        struct leases_read *ret) {
     uint64_t from = request->lease > 0 ? request->lease : request->from;
@@ -327,7 +328,8 @@ static int skip_unreadable_keys(struct read *read, struct buffer *next) {
     return r;
 }
 
-/* A user sees another's lease through a key that they may read, as its ID is on that key. */
+/* A user may see another user's lease if they may read one of its keys, because that key shows the
+ * lease's ID anyway. */
 static bool is_visible(const struct read *read, const struct leases_read *found) {
     uint64_t user = rights_lease_owner(read->access, &read->call->caller.asker);
 
@@ -345,8 +347,8 @@ static bool is_readable(void *data, struct bytes key) {
     return search->found;
 }
 
-/* The list is for administrators. Under etcd's rules it is also for a user who may read all keys
- * of the listed leases; so many keys that checking them would take long count as unreadable. */
+/* Only administrators may list leases. Under etcd's rules, so may a user who can read all keys of
+ * the listed leases. If there are too many keys to check quickly, they count as unreadable. */
 static int check_listed_keys(struct read *read, const struct leases_read *found) {
     struct readable_search search = {.read = read, .found = true};
     struct failure unused;

@@ -6,15 +6,15 @@
 
 enum {
     CHECKS_MAX = 20000, /* leases checked in one turn of the loop; most have been renewed */
-    /* Proposals in flight: one batch is applied while the next is flushed. More would only delay
-     * the writes of clients. */
+    /* The limit on proposals in flight. It allows one batch to be applied while the next is
+     * flushed. More would only delay the writes of clients. */
     ENDS_MAX = 2 * APPEND_ENTRIES_MAX,
 };
 
 struct lease_end {
     struct proposal proposal;
     struct author author;
-    struct service *service; /* NULL once it is abandoned */
+    struct service *service; /* NULL once the proposal is abandoned */
     struct list link;
     uint64_t lease, granted;
 };

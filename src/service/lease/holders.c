@@ -9,7 +9,7 @@
 #include "service/lease/table.h"
 
 struct holding {
-    uint64_t lease; /* first, so that an ID is a search key */
+    uint64_t lease; /* must be first, so that an ID can be the search key */
     struct service_client *client;
     struct list link; /* in client->leases */
 };

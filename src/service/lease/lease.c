@@ -29,7 +29,7 @@
 
 enum {
     STEP_MS = 100,
-    GRACE_MAX_MS = 2000, /* for clients to find the leader after an outage */
+    GRACE_MAX_MS = 2000, /* the time for clients to find the leader after an outage */
     PAGE_LEASES = 4096,  /* leases read in one job */
     PAGE_KEYS = 10000,   /* roughly how many of their keys one job checks */
 };
@@ -41,7 +41,7 @@ static void add_granted(struct service *service, const struct kv_result *result)
     uint64_t id = result->lease ?: result->revision;
     struct lease *lease;
 
-    /* Until all leases are known, a page that is still to come may have this one. */
+    /* While leases are still being loaded, a later page may contain this lease. */
     if ((!leases->known && id >= leases->read_from) || leases_find(service, id))
         return;
     leases_count_time(service);
@@ -219,7 +219,7 @@ static void page_done(struct job *job) {
         service->leases->page = NULL;
         if (page->result == 0)
             take_page(service, page);
-        else if (page->result == -ENOSPC) /* it is read again with the next step */
+        else if (page->result == -ENOSPC) /* the next step reads the page again */
             service->leases->outdated = true;
         else
             service->node->state_failed(service->node->data, page->result);
@@ -373,7 +373,8 @@ struct lease_user {
     uint64_t id;
 };
 
-/* A new leader has yet to read some of the leases. */
+/* Whether the lease may belong to another user. A new leader has not read all leases yet, so an
+ * unknown lease may. */
 static bool may_be_foreign(const struct lease_user *user, uint64_t id) {
     const struct lease *lease;
 

@@ -94,8 +94,8 @@ static void prepare(struct read *read) {
     }
 }
 
-/* Looks at about as many keys as one lease can have. Further leases keep their mark, and
- * are not shared. */
+/* Checks about as many keys as one lease can have. The remaining leases keep their `unrenewable`
+ * flag, and do not count as shared. */
 static int step(struct read *read, size_t *bytes) {
     struct permission_read *found = read->data;
     size_t keys = 0;
@@ -112,7 +112,8 @@ static int step(struct read *read, size_t *bytes) {
     return r;
 }
 
-/* Jobs of the lane end in their order, so a key that was put later marks its lease afterwards. */
+/* The lane's jobs complete in order, so a put that follows this check sets its lease's
+ * `unrenewable` flag after this function has run. */
 static void answer(struct read *read) {
     struct call *call = read->call;
     struct renewal *renewal = call->state;

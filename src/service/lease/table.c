@@ -7,7 +7,7 @@
 #include "service/core/core.h"
 #include "service/core/feature.h"
 
-/* A longer interval between two readings of the clock was a pause of the process. */
+/* A longer interval between two readings of the clock means that the process was paused. */
 enum { COUNTED_MAX_MS = 150 };
 
 struct owner {

@@ -1,8 +1,5 @@
-/*
- * Collects the statistics. The node first reads what only its lanes know; then everything that is
- * waiting gets the same values. Metrics are needed most when the disk hangs, so they wait only
- * briefly.
- */
+/* Collects the statistics. The node first reads what only its lanes know; then all waiting requests
+ * get the same values. Metrics are needed most when the disk hangs, so they wait only briefly. */
 #include "base/memory.h"
 #include "metrics/statistics.h"
 #include "service/auth/callers.h"

@@ -11,14 +11,14 @@
 /* The maximum keeps a response within the number of fields that clients decode. */
 enum { LISTED_DEFAULT = 1000, LISTED_MAX = 5000 };
 enum { MEMBER_ANSWER_MS = 2000 };
-enum { MEMBER_ROWS_MAX = 2 * LOAD_USERS_MAX }; /* its users and their machines */
+enum { MEMBER_ROWS_MAX = 2 * LOAD_USERS_MAX }; /* a member's users and their machines */
 
 /* The state of a call. */
 struct load_collection {
     struct user_loads users;
     size_t count, awaited;
     struct {
-        char *name;        /* NULL: its load is included */
+        char *name;        /* NULL once the member's load is included */
         uint64_t question; /* a forward id; 0: none in flight */
     } members[MEMBERS_MAX];
 };
@@ -43,7 +43,8 @@ static int compare(const void *first, const void *second) {
                       ?: descending(a->client->requests, b->client->requests);
 }
 
-/* By user first, or a load that is spread over many connections would rank low. */
+/* Ranks connections by their user's load first. Otherwise a load that is spread over many
+ * connections would rank low. */
 static struct ranked *rank(struct service *service, const struct user_loads *users, uint64_t now,
                            size_t *ret_count) {
     struct ranked *all = xcalloc(list_count(&service->clients), sizeof *all);
@@ -103,8 +104,8 @@ static void add_connections(struct service *service, const struct user_loads *us
 
 /* ---- the call ---- */
 
-/* Another member gets the rows of all users and machines, and no connections. To a release before
- * 0.9.0, the row of a machine is one that adds nothing to its user. */
+/* Another member gets the rows of all users and machines, and no connections. A release before
+ * 0.9.0 takes a machine's row for a user's row without any load. */
 static void answer(struct call *call) {
     Raftkv__V1__ClientsResponse body = RAFTKV__V1__CLIENTS_RESPONSE__INIT;
     size_t limit = call->request->clients->limit ?: LISTED_DEFAULT;

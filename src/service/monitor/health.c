@@ -1,11 +1,13 @@
-/* The cluster's health for the metrics. It comes from the same request as that of `status`. */
+/* Provides the cluster's health for the metrics. It uses the same request as the command
+ * `status`. */
 #include "proto/health.h"
 #include "metrics/statistics.h"
 #include "proto/copy.h"
 #include "service/core/core.h"
 #include "service/monitor/monitor.h"
 
-/* While a member is slow to answer, each scrape shows what the one before it asked for. */
+/* While a member is slow to answer, each scrape shows the health that the previous scrape
+ * requested, up to this age. */
 enum { HEALTH_AGE_MAX_MS = 5 * 60 * 1000 };
 
 static void answered(void *data, const Raftkv__V1__Response *response) {

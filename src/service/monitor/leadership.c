@@ -1,4 +1,4 @@
-/* What the raft member knows of the leader and its peers, as statistics. */
+/* Reports as statistics what the raft member knows of the leader and its peers. */
 #include "metrics/statistics.h"
 #include "service/core/core.h"
 #include "service/monitor/monitor.h"

@@ -9,7 +9,7 @@
 
 enum {
     LEADER_CHECK_MS = 500,
-    SWEEP_RANGES = 4096, /* of ended watches, removed from the index in one tick */
+    SWEEP_RANGES = 4096, /* the most ranges of ended watches to remove in one tick */
 };
 
 /* ---- start and stop ---- */
@@ -80,7 +80,7 @@ static void deinit(struct service *service) {
 
 /* ---- timers and statistics ---- */
 
-/* Polled, because a member forgets a silent leader without any event. */
+/* The leader is polled, because a member forgets a silent leader without any event. */
 static void check_leader(struct service *service, uint64_t now) {
     struct watches *watches = service->watches;
     bool before = watches->no_leader;

@@ -1,4 +1,4 @@
-/* The requests of a watcher: validating and starting a watch, and cancelling one. */
+/* Handles a watcher's requests to start and to cancel a watch. */
 #include <string.h>
 
 #include "base/memory.h"
@@ -179,7 +179,7 @@ static int check_watch(struct watcher *watcher, const Raftkv__V1__Request *reque
     struct watch *same = watcher_find(watcher, request->id);
     int r;
 
-    /* The watch of a lock is deferred instead. */
+    /* A lock's watch is not refused here, but deferred (watch_defer.c). */
     if ((service->draining || !watch_is_of_lock(request->watch)) &&
         service_check_use(service, USE_WATCH, failure) != 0)
         return ERROR_UNAVAILABLE;

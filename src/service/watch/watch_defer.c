@@ -1,11 +1,9 @@
-/*
- * A node that avoids its own state cannot serve watches, but it still renews leases. A waiter for a
- * lock that has no other endpoint would retry a refused watch forever, and block the queue.
+/* A node that must not use its own state cannot serve watches, but it still renews leases. A waiter
+ * for a lock that has no other endpoint would retry a refused watch forever, and block the queue.
  *
  * The watch of a lock therefore ends with Compacted instead. Clients of every release then try
  * their other endpoints, and otherwise read the queue again, which the leader answers. The error is
- * delayed, because that sets the pace of their polling.
- */
+ * delayed, because that sets the pace of their polling. */
 #include "base/memory.h"
 #include "service/core/core.h"
 #include "service/watch/watches.h"

@@ -11,12 +11,13 @@ enum {
     /* Limits of one feed. Beyond them, watches continue from the history in a later turn. */
     MATCHES_MAX = 256 * 1024,
     WATCHER_MATCHES_MAX = MATCHES_MAX / 8, /* leaves a share for other connections */
-    SKIPS_MAX = 1024 * 1024,               /* changes that a watch has received before */
+    /* The most changes to skip because a watch already has them. */
+    SKIPS_MAX = 1024 * 1024,
     FEED_BYTES_MAX = 256 * 1024 * 1024,
 
     SLICE_BYTES_MAX = 512 * 1024, /* for one watch at a time; about what a connection takes */
-    RANGE_WORK = 512,             /* of searching a slice, in bytes of events */
-    SELECTED_WORK = 8,            /* the same for each event that is found */
+    RANGE_WORK = 512,             /* the cost of searching a slice, in bytes of events */
+    SELECTED_WORK = 8,            /* the cost of each event that is found, in the same unit */
 
     ANSWER_EVENTS_MAX = 256,
     EVENT_OVERHEAD = 64, /* encoded size of an event without its keys and values */
@@ -33,7 +34,7 @@ struct watch_answer {
     Raftkv__V1__Event *pointers[ANSWER_EVENTS_MAX];
     const struct kv_event *sources[ANSWER_EVENTS_MAX];
     size_t count, bytes;
-    uint64_t slice; /* that the sources belong to; 0: a batch */
+    uint64_t slice; /* the slice that the sources belong to; 0: a batch */
     unsigned parts;
     bool without_puts;
 };
@@ -68,7 +69,7 @@ static bool reserve_match(struct matching *matching, struct watcher *watcher) {
     return true;
 }
 
-/* Matches the current change with the watch. Returns as reserve_match() does. */
+/* Matches the current change with the watch. Returns false at the limit of matches. */
 static bool add_match(struct matching *matching, struct watch *watch) {
     struct watches *watches = matching->service->watches;
 
@@ -116,7 +117,8 @@ static bool match(struct matching *matching, struct watch *watch) {
     return true;
 }
 
-/* Hiding a range only pays if further changes follow. */
+/* Returning false hides the range for the rest of the feed, which only pays if further changes
+ * follow. */
 static bool visit(void *data, struct watched_range *range) {
     struct matching *matching = data;
 
@@ -269,7 +271,8 @@ static void answer_watch(struct matching *matching, struct watch *watch) {
     watch->first_match = watch->last_match = 0;
     while (at && matching->bytes < FEED_BYTES_MAX && options->takes(options->data))
         at = answer_from(matching, watch, at);
-    /* The batch or one revision is too large. A client that is merely slow gets no grace. */
+    /* If the batch or one revision was too large, keep its history pinned for the watch
+     * (watch_grace.c). A client that is merely slow gets no pin. */
     if (watch->phase == WATCH_LIVE && (has_stopped(matching, watch) || (at && watch->more)))
         watch_grace_begin(watch);
     if (at)

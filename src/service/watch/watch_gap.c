@@ -13,7 +13,7 @@ enum { JOB_RANGES = 256 }; /* watches join a job until it has this many keys and
 
 struct gap_job {
     struct reader_job job;
-    struct service *service; /* NULL once it is gone */
+    struct service *service; /* NULL once the service is freed */
     struct kv_gap gaps[JOB_RANGES];
     size_t count;
     struct arena memory; /* copies of the keys, because a watch may end while the job runs */
@@ -21,7 +21,7 @@ struct gap_job {
 };
 
 void watch_gap_enter(struct watch *watch) {
-    /* It has a part of a revision, and has missed the rest. */
+    /* The watch has received part of a revision, and has missed the rest. */
     if (watch->more || watch->next.number > 0 || watch->next.key.size > 0) {
         watch_end_compacted(watch);
         return;
@@ -56,7 +56,8 @@ static void resolve(struct watch *watch, uint64_t floor) {
         watch_end_compacted(watch);
         return;
     }
-    /* A watcher that takes nothing now is held, and is checked again later. */
+    /* If the watcher cannot accept the events now, the watch is held, and is checked again
+     * later. */
     if (gap->events.count == 0 || options->takes(options->data)) {
         if (gap->events.count > 0)
             send_rebuilt(watch, &gap->events);
@@ -74,7 +75,8 @@ static void finish(struct service *service, const struct gap_job *job) {
     LIST_EACH (struct watch, watch, &watches->in_gap, link) {
         if (!watch->gap)
             break;
-        /* A new state's roles are not in force yet; watches_state_replaced() continues. */
+        /* The job has read a new state whose roles are not in force yet. The watch continues once
+         * they are. */
         if (job->result.applied > watches->newest)
             watch_settle(watch);
         else if (watch->gap < job->gaps + job->result.checked)

@@ -128,7 +128,8 @@ static void submit_to_reader(struct history_job *job) {
     reader_lanes_submit(job->service->reader_lanes, &job->reader_job);
 }
 
-/* This job ends before later batches do, so a watch can catch up with steady writes. */
+/* A job on the state lane completes before later batches do, so a watch can catch up despite steady
+ * writes. */
 static void state_work(struct job *base) {
     struct history_job *job = container_of(base, struct history_job, job);
 
@@ -246,7 +247,7 @@ static struct tenant *tenant_of(const struct watch *watch) {
     return tenant_of_client(watcher->service, watcher->options.client);
 }
 
-/* The watch that has waited longest, of the tenant whose last turn is longest ago. */
+/* Picks the tenant that has gone longest without a turn, and returns its longest-waiting watch. */
 static struct watch *take_tenants_turn(const struct watches *watches, uint64_t now) {
     struct tenant *chosen = NULL;
     struct watch *found = NULL;
@@ -268,17 +269,17 @@ static struct watch *take_tenants_turn(const struct watches *watches, uint64_t n
     return found;
 }
 
-/* A watch that has just started is soon followed by others. One that has lost the rest of a slice
- * is slow, and would lose most of the next one too. */
+/* A watch gets a large slice only after it has consumed a whole slice. A watch that has just
+ * started is soon followed by others, and a watch that lost the rest of its last slice is slow, and
+ * would lose most of the next one too. */
 static bool can_use_large_slice(const struct watch *watch) {
     return watch->read_to > 0 && watch->next.revision >= watch->read_to;
 }
 
-/*
- * Alternates between the watch that is farthest behind and one of the next tenant, so that neither
- * a long catch-up nor many of them delay another's watch. Only the first gets large slices, so it
- * catches up with the others, and from then on they share each slice.
- */
+/* Alternates between the watch that is farthest behind and a watch of the next tenant, so that
+ * neither one long catch-up nor many catch-ups delay another tenant's watch. Only the farthest
+ * watch gets large slices, so it catches up with the others, and from then on they share each
+ * slice. */
 static void read_next_slice(struct service *service) {
     struct watches *watches = service->watches;
     uint64_t now = service->host->now(service->host);

@@ -1,11 +1,11 @@
-/* Requests for a progress mark. Each waits until its watches are live. */
+/* Handles requests for a progress mark. Each request waits until its watches are live. */
 #include <inttypes.h>
 
 #include "base/memory.h"
 #include "service/core/core.h"
 #include "service/watch/watches.h"
 
-/* Of one node. All waiting requests are checked after each batch. */
+/* The limit on a node's waiting progress requests. All of them are checked after each batch. */
 enum { WAITING_MAX = 16384 };
 
 struct progress_request {

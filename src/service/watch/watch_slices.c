@@ -1,12 +1,10 @@
-/*
- * The slices of the history that were read last. A watch that is behind gets its events from any of
+/* The slices of the history that were read last. A watch that is behind gets its events from any of
  * them that has all its keys, so neither a watch that starts a little later than others nor one
  * whose connection was full for a moment makes the node read them again.
  *
  * No watch holds a slice. When they take too much memory the oldest is dropped, and the watches
- * that still needed it read the history again. The least recently used one would often be the next
- * that the slower watches of a group need.
- */
+ * that still needed it read the history again. Dropping the least recently used slice would be
+ * worse, because slower watches often need that one next. */
 #include <sys/param.h>
 
 #include "base/memory.h"
@@ -14,13 +12,14 @@
 #include "service/watch/watches.h"
 
 enum {
-    SLICES_BYTES_MAX = 20 * 1024 * 1024, /* two large ones */
-    UNUSED_MS = 1000,                    /* after which a slice is dropped */
+    SLICES_BYTES_MAX = 20 * 1024 * 1024, /* room for two large slices */
+    UNUSED_MS = 1000,                    /* a slice that is unused for this long is dropped */
 
     /* Limits of one turn of the loop. */
     TURN_WORK = 16 * 1024 * 1024, /* see watch_feed_give_slice() */
     WATCH_WORK = 16,              /* for each watch that is examined */
-    TURN_COMPARISONS = 64 * 1024, /* of ranges; after that, slices serve only their own watches */
+    /* After this many range comparisons, slices serve only their own watches. */
+    TURN_COMPARISONS = 64 * 1024,
 };
 
 struct turn {

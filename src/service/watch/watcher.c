@@ -39,7 +39,7 @@ static void check_watches(struct watcher *watcher) {
     struct service *service = watcher->service;
 
     if (!roles_known_for(service, &watcher->options.asker))
-        return; /* they are suspended, and are checked before they resume */
+        return; /* the watches are suspended, and are checked before they resume */
     LIST_EACH (struct watch, watch, &watcher->watches, of_watcher) {
         struct failure failure;
         int r = 0;

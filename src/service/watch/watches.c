@@ -108,7 +108,7 @@ static const unsigned transitions[] = {
     [WATCH_HELD] = SETTLED | INTERRUPTED,
     [WATCH_IN_GAP] = SETTLED | INTERRUPTED,
     [WATCH_SUSPENDED] = TO(EARLY) | SETTLED | INTERRUPTED,
-    /* Its client must start a new watch. */
+    /* A deferred watch never resumes: its client must start a new one. */
     [WATCH_DEFERRED] = TO(ENDED),
     [WATCH_ENDED] = 0,
 };

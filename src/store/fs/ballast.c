@@ -15,12 +15,14 @@
 #include "base/memory.h"
 #include "store/fs/space.h"
 
-/* Bytes freed at a time. Another program that fills the disk takes whatever the write leaves. */
+/* The ballast frees only this many bytes at a time, because another program that is filling the
+ * disk takes whatever space the write leaves. */
 enum { PORTION = 1024 * 1024 };
 
-/* Either number identifies a file system, and neither is enough. One file system may have several
- * mounts. One mount may have several devices: overlayfs has one for its directories and one for the
- * files from each layer, and btrfs one for each subvolume. */
+/* Two files are on the same file system if either their devices or their mounts are equal. Neither
+ * test is enough alone. One file system may have several mounts. One mount may have several
+ * devices: overlayfs has one for its directories and one for the files from each layer, and btrfs
+ * one for each subvolume. */
 struct location {
     dev_t device;
     uint64_t mount; /* 0: unknown, as before Linux 5.8 */
@@ -30,7 +32,7 @@ struct ballast {
     char *path;
     struct location location;
     uint64_t size, kept;
-    /* btrfs frees an extent only as a whole, so each portion has to be one of its own. */
+    /* btrfs frees an extent only as a whole, so each portion must be a separate extent. */
     bool needs_portions;
     bool is_inherited; /* the file was there at the start, so its extents are unknown */
     struct ballast *next;
@@ -53,7 +55,8 @@ static bool share_space(struct location a, struct location b) {
     return a.device == b.device || (a.mount != 0 && a.mount == b.mount);
 }
 
-/* A copy of a data directory may have a file with holes. */
+/* Returns the bytes that the file really occupies. In a copied data directory, the file may have
+ * holes. */
 static uint64_t allocated(const struct stat *status) {
     uint64_t size = (uint64_t)status->st_size, blocks = (uint64_t)status->st_blocks * 512;
 
@@ -66,7 +69,8 @@ static void look(struct ballast *ballast) {
     ballast->size = stat(ballast->path, &status) == 0 ? allocated(&status) : 0;
 }
 
-/* A copy keeps the original's mtime. Not every file system records when a file was created. */
+/* A copy keeps the original's mtime, which is then older than its creation time. Not every file
+ * system records a creation time. */
 static bool is_unchanged_copy(const char *path) {
     struct statx status;
 
@@ -74,8 +78,9 @@ static bool is_unchanged_copy(const char *path) {
            (status.stx_mask & STATX_BTIME) && status.stx_mtime.tv_sec < status.stx_btime.tv_sec;
 }
 
-/* Opening such a file for writing copies it to the writable layer, which changes its ctime. An
- * interrupted start, or a chown, may have made that copy already. */
+/* Whether the file comes from a read-only layer of overlayfs. Opening such a file for writing
+ * copies it to the writable layer, which changes its ctime. An interrupted start, or a chown, may
+ * have made that copy already. */
 static bool came_from_read_only_layer(const char *path) {
     _cleanup_close_ int fd = -1;
     struct stat before, after;
@@ -101,7 +106,8 @@ struct ballast *ballast_open(const char *directory) {
     if (stat(directory, &status) == 0)
         ballast->location = (struct location){status.st_dev, mount_of(AT_FDCWD, directory)};
     ballast->needs_portions = type == BTRFS_SUPER_MAGIC;
-    /* A ballast in an image reserves nothing, and a whole copy may leave no space to work in. */
+    /* A ballast in a container image reserves nothing, and copying it to the writable layer may use
+     * up the free space. */
     if (type == OVERLAYFS_SUPER_MAGIC && came_from_read_only_layer(ballast->path))
         (void)unlink(ballast->path);
     look(ballast);
@@ -155,7 +161,8 @@ static bool should_replace(const struct ballast *ballast, uint64_t size) {
            store_free_space(ballast->path, &free) == 0 && free > 2 * size;
 }
 
-/* Also fills the holes of a copied file. After a failure, truncates it to its previous size. */
+/* Grows the file to `size`, and fills any holes from copying. After a failure, truncates the file
+ * to its previous size. */
 static int allocate(const struct ballast *ballast, uint64_t size) {
     _cleanup_close_ int fd = open(ballast->path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     int r;

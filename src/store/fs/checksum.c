@@ -55,7 +55,7 @@ __attribute__((target("avx2"))) static uint32_t sum_wide(const uint8_t *at, uint
 
 uint32_t store_checksum(void *tree, const void *data, uint32_t size) {
     const uint8_t *at = data;
-    words even = {0}, odd = {0}; /* two, so that one multiplication need not wait for the other */
+    words even = {0}, odd = {0}; /* two sums, so that their multiplications can overlap */
     uint32_t sum = 0;
 
     (void)tree;

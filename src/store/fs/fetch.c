@@ -63,7 +63,8 @@ ssize_t fetch_pread(int fd, void *data, size_t size, off_t offset) {
         return (ssize_t)size;
     }
     n = read_once(fetch, fd, data, size, offset);
-    /* Some file systems refuse the flag. Any real error is left to the read that waits. */
+    /* Some file systems refuse RWF_NOWAIT. A real error is left for the later, blocking read to
+     * report. */
     if (fetch->waits || n == (ssize_t)size)
         return n;
     fetch->refused = true;

@@ -19,7 +19,7 @@ static struct watched {
     char *head; /* the path of a file that shows that the directory has data */
     int fd;     /* keeps the inode number from being reused */
 } watched[WATCHED_MAX];
-static _Atomic size_t count; /* raised only when the new one is complete */
+static _Atomic size_t count; /* incremented only when the new entry is complete */
 static void (*on_replaced)(const char *reason);
 
 static void watch(const char *path, const char *head) {

@@ -70,7 +70,8 @@ static int remove_entry(void *directory, const char *name) {
     return store_remove_tree(path);
 }
 
-/* The old directory is emptied and then replaced, because a start requires that there is one. */
+/* The old directory is emptied and then replaced by a rename, because a start requires that the
+ * directory exists. */
 int initial_state_activate(const char *directory, const char *state_path) {
     _cleanup_free_ char *top = path_in(directory, ""), *state = path_in(directory, "/state");
     int r = exists(state);

@@ -14,7 +14,7 @@ struct frame {
     uint32_t previous, length, checksum;
 };
 
-/* All zeros at the end of the data. */
+/* Returns the frame at the start of `data`, or all zeros if the data is too short. */
 static struct frame frame_of(struct bytes data) {
     struct frame frame = {0};
 
@@ -65,8 +65,9 @@ static int read_records(const char *directory, struct position from, size_t size
     return store_read_uncached(path, from.offset, length, ret);
 }
 
-/* Zeros follow the last record of a file, so only the next file can tell whether more were there.
- * If that one is damaged, it is reported by itself. */
+/* Whether the file's records really end here. Zeros follow the last record of a file, so only the
+ * next file can show whether records were lost. If the next file is damaged, its own check reports
+ * that. */
 static bool ends_here(const char *directory, const struct log_check *check) {
     _cleanup_(buffer_deinit) struct buffer data = BUFFER_NULL;
     struct log_check next = {.position = {check->position.file + 1, FIRST_OFFSET}};
@@ -94,7 +95,7 @@ ssize_t log_check_continue(const char *directory, struct log_check *check, struc
          done = check->position.offset - start.offset)
         if (!pass_record(check, (struct bytes){data.data + done, data.size - done}))
             break;
-    /* After some progress, the next call decides about the record at which this one stopped. */
+    /* If this call has made progress, the next call judges the record at which it stopped. */
     if (check->position.offset == start.offset) {
         if (start.file == end.file || frame_of(buffer_bytes(&data)).length != 0 ||
             !ends_here(directory, check))

@@ -16,9 +16,9 @@ struct reading {
     uint64_t member_id, after_index, after_term;
     struct log_salvage found;
     size_t capacity;
-    uint64_t sequence; /* of the last record, ... */
-    uint32_t file;     /* ... and where it is */
-    bool has_debris;   /* after it */
+    uint64_t sequence; /* the sequence number of the last record */
+    uint32_t file;     /* the file that has the last record */
+    bool has_debris;   /* invalid bytes follow the last record */
     bool has_hole;     /* records were lost since the last entry was kept */
     bool contradicts;  /* the log has another entry at after_index */
 };
@@ -28,7 +28,8 @@ static void truncate_entries(struct log_salvage *salvage, size_t count) {
         free(without_const(salvage->entries[--salvage->count].data));
 }
 
-/* After a hole, only the same leader is known to have continued where the kept entries end. */
+/* Whether an entry of this term can follow the kept entries. After lost records, that is certain
+ * only if it has the same term, and so the same leader. */
 static bool follows(const struct reading *reading, uint64_t term) {
     const struct log_salvage *found = &reading->found;
 
@@ -97,7 +98,7 @@ static void read_sectors(const char *directory, uint32_t file, struct buffer *re
 /* A damaged record says nothing about where the next one starts, so every offset is tried. */
 static void read_file(struct reading *reading, const char *directory, uint32_t file) {
     _cleanup_(buffer_deinit) struct buffer data = BUFFER_NULL;
-    size_t end = FIRST_OFFSET; /* of the last record */
+    size_t end = FIRST_OFFSET; /* the end of the last record */
 
     read_sectors(directory, file, &data);
     for (size_t at = end; at < data.size;) {

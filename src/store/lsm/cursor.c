@@ -4,12 +4,12 @@ enum { SOURCES_AT_ONCE = 8 };
 
 struct lsm_source {
     struct row row;
-    struct table_cursor in_table; /* if its table is set; otherwise the following */
+    struct table_cursor in_table; /* used if its table is set; otherwise the files are */
     struct file_list files;       /* borrowed */
     const struct row_key *start;  /* see struct sorted_run; NULL: a history file */
     size_t file_index;
     struct file_cursor in_file;
-    bool block_is_in_range; /* so the rest of its rows need no comparison */
+    bool block_is_in_range; /* the rest of the block's rows need no range check */
 };
 
 static struct lsm_source *add_source(struct lsm_cursor *cursor) {
@@ -78,7 +78,8 @@ static int take_file_row(const struct lsm_cursor *cursor, struct lsm_source *sou
     return file_cursor_row(&source->in_file, &source->row);
 }
 
-/* Only going forwards, and not after a seek, which may be for a single row. */
+/* Notes whether the whole block is within the cursor's range. This is done only when stepping
+ * forwards, and not after a seek, which may be for a single row. */
 static void note_next_block(const struct lsm_cursor *cursor, struct lsm_source *source) {
     const struct block *block = source->in_file.blocks[LEVEL_DATA];
     const struct row_key last = block_key(block, block->address.count - 1);
@@ -86,7 +87,8 @@ static void note_next_block(const struct lsm_cursor *cursor, struct lsm_source *
     source->block_is_in_range = !cursor->backwards && !is_past_end(cursor, source, &last);
 }
 
-/* Seeks in the files from file_index on. Going backwards, that index ends by wrapping around. */
+/* Seeks in the files from file_index on. Going backwards, the loop ends when the index wraps
+ * around. */
 static int seek_files(const struct lsm_cursor *cursor, struct lsm_source *source,
                       const struct row_key *key) {
     source->block_is_in_range = false;
@@ -143,7 +145,7 @@ static bool precedes(const struct lsm_cursor *cursor, size_t a, size_t b) {
     return order != 0 ? (order < 0) != cursor->backwards : cursor->heap[a] < cursor->heap[b];
 }
 
-/* The child in the heap that comes first; 0: there is none. */
+/* Returns the index of the heap child that sorts first, or 0 if there is no child. */
 static size_t first_child(const struct lsm_cursor *cursor, size_t index) {
     size_t left = 2 * index + 1;
 
@@ -164,7 +166,7 @@ static void sift_down(struct lsm_cursor *cursor, size_t index) {
     }
 }
 
-/* Moves the root of the heap, or one of its children. */
+/* Steps the source at the root of the heap, or at one of its children, and restores the heap. */
 static int advance(struct lsm_cursor *cursor, size_t index) {
     int r = step_source(cursor, cursor->heap[index]);
 

@@ -66,14 +66,15 @@ static struct deleted_range *take(struct deleted_ranges *ranges, size_t index) {
     return range;
 }
 
-/* Pseudo-random, so that scans which visit too many ranges in turn still find some of them. */
+/* Evicts a pseudo-random range, so that scans that cycle through more ranges than fit still find
+ * some of them. */
 static void evict(struct deleted_ranges *ranges) {
     uint32_t fraction = ++ranges->evictions * 0x9e3779b9U;
 
     free_range(take(ranges, (uint64_t)fraction * ranges->count >> 32));
 }
 
-/* Takes the range over. It must overlap no other. */
+/* Takes ownership of the range, which must not overlap any other. */
 static void insert(struct deleted_ranges *ranges, struct deleted_range *range) {
     size_t index;
 
@@ -115,7 +116,8 @@ void deleted_ranges_add(struct deleted_ranges *ranges, const struct deleted_rang
 
     if (range->tombstones < ranges->tombstones_min && !starts_by(ranges, index, &range->high.key))
         return;
-    /* A range that is only confirmed keeps its time, so that it stays of use to views. */
+    /* If a known range already covers this one, it keeps its earlier time, so that older views can
+     * still use it. */
     if (starts_by(ranges, index, &range->low.key) &&
         row_key_compare(&range->high.key, &ranges->items[index]->high.key) <= 0)
         return;
@@ -135,7 +137,8 @@ void deleted_ranges_add(struct deleted_ranges *ranges, const struct deleted_rang
     pthread_mutex_unlock(&ranges->lock);
 }
 
-/* Each part gets half of the estimate, so a range that is filled again soon disappears. */
+/* Splits the range that contains the key. Each part gets half of the estimated tombstones, so a
+ * range that is filled again soon disappears. */
 void deleted_ranges_exclude(struct deleted_ranges *ranges, const struct row_key *key) {
     struct deleted_range *lower, *upper;
     size_t index = search(ranges, key);

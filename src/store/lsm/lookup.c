@@ -5,7 +5,8 @@ void found_row_deinit(struct found_row *found) {
     found->earlier = block_unref(found->earlier);
 }
 
-/* Takes the reference. Lookups of old versions alternate between a key file and a history file. */
+/* Takes over the reference to `block`. The previous block is kept too if it is from another file,
+ * because lookups of old versions alternate between a key file and a history file. */
 static void replace_block(struct found_row *found, struct block *block) {
     if (found->block && found->block->file_number != block->file_number) {
         block_unref(found->earlier);
@@ -15,8 +16,8 @@ static void replace_block(struct found_row *found, struct block *block) {
     found->block = block;
 }
 
-/* Seeks without the index if the key lies within this data block, which may be NULL or of another
- * file. The cursor can then give its row, but not step. */
+/* Seeks without the index if the key lies within `block`, which may be NULL or belong to another
+ * file. The cursor can then return its row, but cannot step. */
 static bool seek_within(struct file_cursor *cursor, struct block *block,
                         const struct row_key *key) {
     struct row_key first, last;
@@ -32,7 +33,7 @@ static bool seek_within(struct file_cursor *cursor, struct block *block,
     return true;
 }
 
-/* The first row with the key's space and bytes, and at least its number. */
+/* Finds the first row that has the key's space and bytes, and at least the key's number. */
 static int find_in_file(struct file_reader *reader, const struct file *file,
                         const struct row_key *key, uint32_t hash, struct found_row *found) {
     struct file_cursor cursor = {.reader = reader, .file = file};
@@ -81,7 +82,8 @@ int lookup_current(struct file_reader *reader, const struct layout *layout,
     return r;
 }
 
-/* A key's versions are in order across the files, so the first that ends later decides. */
+/* A key's versions are in order across the history files, so the first version that ends after
+ * `revision` decides the result. */
 int lookup_old(struct file_reader *reader, const struct layout *layout, struct bytes key,
                uint64_t revision, struct found_row *found) {
     const struct row_key wanted = {SPACE_KEYS, key, revision + 1};

@@ -15,7 +15,9 @@
 
 enum { MANIFEST_SIZE_MAX = 1024 * 1024 * 1024, CHECKSUM_SIZE = 4 };
 enum { VALUES_UNCOUNTED = 1, VALUES_BY_KEY = 2 };
-enum { SPACE_BITS = 3 }; /* of the number that starts a key; the others count the shared bytes */
+/* The low bits of a key's first varint hold its space. The other bits count the bytes shared with
+ * the previous key. */
+enum { SPACE_BITS = 3 };
 
 /* The uint64_t members that are stored, in their order on disk. */
 static const size_t layout_fields[] = {
@@ -94,8 +96,8 @@ static size_t shared_with(const struct row_key *key, const struct row_key *other
     return other && other->space == key->space ? key_common_prefix(key->bytes, other->bytes) : 0;
 }
 
-/* At most the file's first key. `before` is the last key of the previous file of its run, or NULL.
- * The result points into the file. */
+/* Returns a bound that is at most the file's first key, and points into `file`. `before` is the
+ * last key of the previous file in the run, or NULL. */
 static struct row_key file_lower_bound(const struct file *file, const struct row_key *before) {
     const struct row_key *first = &file->first.key;
     size_t size =
@@ -106,8 +108,8 @@ static struct row_key file_lower_bound(const struct file *file, const struct row
     return (struct row_key){first->space, {first->bytes.data, size}, 0};
 }
 
-/* At least the file's last key, and below `after`: NULL, or a key that no later row of its run
- * precedes. */
+/* Computes a bound that is at least the file's last key, and below `after`. `after` is NULL, or a
+ * key that no later row of the run precedes. */
 static void file_upper_bound(const struct file *file, const struct row_key *after,
                              struct saved_key *ret) {
     const struct row_key *last = &file->last.key;

@@ -4,7 +4,8 @@
 
 enum { ROW_SIZE_MAX = 1024, SIZE_STEP = 16 };
 
-/* A row is a block with one entry, at the offset of its hash in a file that does not exist. */
+/* The block cache holds each row as a block with one entry. Its file number is this unused one, and
+ * its offset is the row's hash. */
 #define FILE_OF_ROWS UINT64_MAX
 
 bool row_cache_find(struct row_cache *cache, const struct row_key *key, uint32_t hash,
@@ -33,7 +34,8 @@ void row_cache_prefetch(struct row_cache *cache, const uint32_t *hashes, size_t 
     futex_lock_release(&cache->blocks->lock);
 }
 
-/* Replaces `block`, which may be NULL. It is reused if it has the right size and no reader. */
+/* Caches the row in place of `block`, which may be NULL. The block is reused if it has the right
+ * size and no reader. */
 static void store(struct row_cache *cache, struct block *block, const struct row *row,
                   uint32_t hash) {
     struct bytes key = row->key.bytes, value = row_inline_value(row);

@@ -15,7 +15,8 @@ enum {
     PROBES_MAX = 8,
     /* New nodes join the skip list in batches, during which it stays in the CPU's cache. */
     UNSORTED_MAX = 2048,
-    /* A value file repeats the key, so a large value has at least this many times its size. */
+    /* A value file repeats the key, so a value counts as large only if it is at least this many
+     * times the size of its key. */
     LARGE_VALUE_KEYS = 8,
 };
 
@@ -29,7 +30,8 @@ struct version {
 
 typedef struct version *_Atomic version_pointer;
 
-/* A full array of versions is copied, and the old one stays valid for those who are reading it. */
+/* When the array of versions is full, it is copied. The old array stays valid for concurrent
+ * readers. */
 struct table_node {
     version_pointer *_Atomic versions; /* oldest first */
     _Atomic uint32_t count;
@@ -39,7 +41,8 @@ struct table_node {
     struct table_node *_Atomic next[]; /* on each of its levels; the key's bytes follow */
 };
 
-/* Makes what was written before it visible to other lanes. Cheaper than an assignment. */
+/* Stores with release ordering, so that other lanes see all earlier writes. This is cheaper than a
+ * plain assignment to an atomic. */
 #define PUBLISH(place, value) atomic_store_explicit(&(place), value, memory_order_release)
 
 /* gcc 12 does not load an atomic pointer atomically if it is subscripted directly. */
@@ -125,7 +128,8 @@ size_t table_inherited_bytes(const struct table *table) {
 
 /* ---- finding nodes ---- */
 
-/* The last node before the key, or the head; optionally that of each level. */
+/* Returns the last node before the key, or the head. If `ret_path` is set, it gets that node for
+ * each level. */
 static struct table_node *descend(const struct table *table, const struct row_key *key,
                                   struct table_node **ret_path) {
     struct table_node *node = table->head, *after = NULL;
@@ -142,7 +146,8 @@ static struct table_node *descend(const struct table *table, const struct row_ke
     return node;
 }
 
-/* The first node at or after the key. Others may have joined since descend() returned `before`. */
+/* Returns the first node at or after the key. Other nodes may have been inserted since descend()
+ * returned `before`. */
 static struct table_node *successor(const struct table_node *before, const struct row_key *key) {
     struct table_node *node = before->next[0];
 
@@ -157,7 +162,8 @@ static bool directly_follows(const struct table_node *node, const struct row_key
     return row_key_compare(&node->key, key) < 0 && (!next || row_key_compare(key, &next->key) < 0);
 }
 
-/* Adjacent keys, such as those of a deleted range, continue on the path of the previous one. */
+/* Inserts the unsorted nodes into the skip list. Adjacent keys, such as those of a deleted range,
+ * reuse the search path of the previous key. */
 void table_sort(struct table *table) {
     struct table_node **nodes = (struct table_node **)table->unsorted.data, *path[LEVELS_MAX];
 
@@ -175,7 +181,8 @@ void table_sort(struct table *table) {
     table->unsorted.size = 0;
 }
 
-/* The slot of the key, or the empty one that it would get. NULL: all are taken. */
+/* Returns the key's slot, or the empty slot that it would get, or NULL if all probed slots are
+ * taken. */
 static struct slot *probe(const struct table *table, const struct row_key *key, uint32_t hash) {
     for (size_t i = 0; i < PROBES_MAX; i++) {
         struct slot *slot = &table->slots[(hash + i) & (table->slot_count - 1)];
@@ -310,7 +317,7 @@ void table_inherit(struct table *table, struct table_node *node, const struct ro
 
     check(node->count == 0 && !row->deleted);
     if (node->key.space != SPACE_KEYS)
-        version.record.value_size = 0; /* it has no history */
+        version.record.value_size = 0; /* a shared record has no history */
     append(table, node, &version);
 }
 
@@ -417,7 +424,8 @@ static bool is_at_row(const struct table_cursor *cursor) {
                                  number_of(cursor->node, cursor->index, cursor->count) != 0);
 }
 
-/* Nodes and versions lie in the order of their writes, so a walk misses the CPU's cache at each. */
+/* Nodes and versions lie in memory in the order of their writes, so a walk in key order would miss
+ * the CPU's cache at each node. */
 __attribute__((always_inline)) static inline void prefetch(const struct table_node *node,
                                                            bool with_old) {
     enum { VERSION_BYTES = 384 };

@@ -5,8 +5,8 @@
 #include "store/lsm/value_file.h"
 
 enum {
-    READ_SIZE_MAX = 64 * 1024, /* of neighbouring blocks; they stay in the CPU's cache */
-    SMALL_BATCH_SHARE = 256,   /* of the block cache */
+    READ_SIZE_MAX = 64 * 1024, /* one read of adjacent blocks; it fits in the CPU's cache */
+    SMALL_BATCH_SHARE = 256,   /* a batch is small below 1/256 of the block cache */
 };
 
 struct request {
@@ -143,7 +143,8 @@ static int read_blocks(struct file_reader *reader, const struct request *request
     return 0;
 }
 
-/* If the cache cannot hold the state, a large batch would find little in it and displace much. */
+/* If the cache cannot hold the state, a large batch bypasses it: the batch would get few hits and
+ * evict many blocks. */
 int value_batch_read(struct value_batch *batch, struct file_reader *reader,
                      const struct layout *layout, bool descending) {
     struct request *requests = (struct request *)batch->requests.data;

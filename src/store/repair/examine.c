@@ -1,5 +1,5 @@
-/* Tells damage from other reasons why a data directory cannot be used. A start reports only the
- * first fault that it meets, so all parts are checked here. */
+/* Distinguishes damage from other reasons why a data directory cannot be used. A start reports only
+ * the first fault that it meets, so all parts are checked here. */
 #include <errno.h>
 #include <sys/stat.h>
 #include <unistd.h>

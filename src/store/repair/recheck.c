@@ -1,4 +1,4 @@
-/* Finds out whether the errors that keep a member from running have passed. */
+/* Checks whether the errors that keep a member from running have gone away. */
 #include "base/cleanup.h"
 #include "store/fs/directory_internal.h"
 #include "store/fs/files.h"
@@ -8,7 +8,8 @@
 
 enum {
     READ_BYTES = 512 * 1024,
-    /* After an outage, the scrub may list every file. It reads the rest once the member runs. */
+    /* Limits how much of the damaged files is read again. After an outage, the scrub may list every
+     * file; it reads the rest once the member runs. */
     FINDINGS_BYTES_MAX = 64 * 1024 * 1024,
 };
 

@@ -17,7 +17,7 @@
 
 struct move {
     const char *from, *to; /* directories */
-    bool must_keep;        /* even files on another file system */
+    bool must_keep;        /* keep even the files that are on another file system */
 };
 
 int repair_discard(const char *directory, const char *name) {
@@ -83,7 +83,8 @@ static int copy_atomically(const char *from, const char *to, const char *parent)
     return rename(temporary, to) < 0 ? -errno : store_sync_directory(parent);
 }
 
-/* A repair that starts over keeps the first set. */
+/* If a repair starts over, the files that it first set aside are kept, and the newer ones are
+ * removed. */
 static int move_entry(void *data, const char *name) {
     const struct move *move = data;
     _cleanup_free_ char *from = xasprintf("%s/%s", move->from, name);
@@ -105,7 +106,8 @@ static int sync_both(const struct move *move) {
     return store_sync_directory(move->to) ?: store_sync_directory(move->from);
 }
 
-/* Leaves an empty directory, because it may be a mount point or a link. */
+/* Moves the content of a directory. The directory itself stays, because it may be a mount point or
+ * a link. */
 static int move_content(struct move *parent, const char *name) {
     _cleanup_free_ char *from = xasprintf("%s/%s", parent->from, name);
     _cleanup_free_ char *to = xasprintf("%s/%s", parent->to, name);
@@ -138,7 +140,7 @@ static int replace_member(struct move *move, const char *name, uint64_t id) {
     return move_lost_files(move, DAMAGE_MEMBER) ?: directory_write_identity(&successor);
 }
 
-/* An earlier set goes, unless its repair is the one that continues. */
+/* Files that an earlier repair set aside are removed, unless this repair continues that one. */
 static int begin(const char *path, const struct last_repair *record) {
     const struct last_repair last = last_repair_read(path);
     const struct wanted_repair wanted = {.request = record->request,

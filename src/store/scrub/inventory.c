@@ -45,7 +45,7 @@ static int read_metadata(const struct inventory *inventory, const struct item *i
 
 /* ---- listing ---- */
 
-/* Frees `path`, which is below the data directory. */
+/* Adds an item, and frees `path`, which must be below the data directory. */
 static struct item *add(struct inventory *inventory, enum item_kind kind, uint64_t number,
                         char *path) {
     size_t count = inventory->count++;

@@ -23,7 +23,7 @@ enum {
 struct scrub {
     const struct directory *directory;
     struct inventory inventory;
-    uint64_t stamp; /* at the last look */
+    uint64_t stamp; /* the inventory's stamp at the last check */
     struct scrub_record record;
     bool unsaved;
     uint64_t last[ITEM_KINDS]; /* the numbers at which this pass ends */
@@ -118,8 +118,8 @@ static void find_absent(struct scrub *scrub, struct buffer *names) {
     }
 }
 
-/* The node removes a file only after it has stopped listing it, so one that fails is looked up in a
- * new inventory before it counts. */
+/* Checks that all files are present. The node removes a file only after it has stopped listing it,
+ * so a missing file counts only if a new inventory still lists it. */
 static void look(struct scrub *scrub) {
     _cleanup_(buffer_deinit) struct buffer names = BUFFER_NULL;
     uint64_t stamp = inventory_stamp(&scrub->inventory);
@@ -149,7 +149,8 @@ static void look(struct scrub *scrub) {
 /* ---- reading ---- */
 
 /* Reads the next part of a file. A failure counts if it repeats with a new inventory. Returns the
- * bytes read, or the negative errno of the failure; *check is finished unless that may pass. */
+ * bytes read, or the negative errno of the failure; *check is marked as finished unless the failure
+ * may be transient. */
 static ssize_t read_part(struct scrub *scrub, const char *name, struct item_check *check,
                          const struct scrub_options *options) {
     const struct item_check start = *check;
@@ -188,7 +189,8 @@ static const struct finding *first_doubtful(const struct scrub *scrub) {
     return NULL;
 }
 
-/* A round ends before the next begins, or the last files would never get their turn. */
+/* A new round of retries starts only when the previous one has ended, or the last files would never
+ * be retried. */
 static void begin_retries(struct scrub *scrub) {
     if (first_doubtful(scrub))
         return;
@@ -225,7 +227,8 @@ static void move_to(struct scrub_record *record, enum item_kind kind, uint64_t n
     record->number = number;
 }
 
-/* Files may be written faster than they are read, so a pass leaves later ones to the next. */
+/* Files may be written faster than they are read, so a pass covers only the files that exist at its
+ * start. */
 static void limit_pass(struct scrub *scrub) {
     for (size_t i = 0; i < scrub->inventory.count; i++)
         scrub->last[scrub->inventory.items[i].kind] = scrub->inventory.items[i].number;

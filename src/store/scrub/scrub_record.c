@@ -5,7 +5,7 @@
 
 #include "store/fs/sync.h"
 
-enum { STORED_FINDINGS_MAX = 32 }; /* they fit into a small file */
+enum { STORED_FINDINGS_MAX = 32 }; /* this many findings fit into a small file */
 
 static void read_findings(const char *text, struct scrub_record *record) {
     for (size_t i = 0; i < STORED_FINDINGS_MAX; i++) {
@@ -41,7 +41,8 @@ struct scrub_record scrub_record_read(const char *directory) {
 }
 
 int scrub_record_write(const char *directory, const struct scrub_record *record) {
-    /* The next start has to find again what does not fit. */
+    /* If not all findings fit, store the pass as unfinished, so that the next start finds them
+     * again. */
     uint64_t finished_at = record->finding_count > STORED_FINDINGS_MAX ? 0 : record->finished_at;
     _cleanup_free_ char *text =
         xasprintf("finished=%" PRIu64 "\nkind=%d\nnumber=%" PRIu64 "\noffset=%" PRIu64

@@ -25,8 +25,8 @@ enum {
     FORMAT_OF_BTREES = 1,
     FORMAT_OF_FILES = 5,
     FORMAT_OF_TIMES = 6,
-    /* Has the files of FORMAT_OF_TIMES. The new number keeps out 0.4.0 and 0.3.0, which do not look
-     * at a state's protocol. */
+    /* This format has the same files as FORMAT_OF_TIMES. The new number locks out 0.4.0 and 0.3.0,
+     * which do not check a state's protocol. */
     FORMAT_OF_PROTOCOL_8 = 7,
     FORMAT_MAX = FORMAT_OF_PROTOCOL_8,
 };

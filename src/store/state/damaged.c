@@ -117,7 +117,7 @@ static void survey_run(struct survey *survey, const struct sorted_run *run,
     }
 }
 
-/* 0: the row does not say when it was written. */
+/* Returns the revision at which the row was written, or 0 if the row does not record that. */
 static uint64_t revision_of(const struct row *row) {
     uint64_t revision;
 
@@ -139,7 +139,7 @@ static uint64_t newest_revision(struct damaged_state *damaged, size_t end) {
     uint64_t newest = 0;
 
     for (size_t i = end; i-- > 0;)
-        if (damaged->readable->runs[i].inputs == 0) /* or it has rows of the runs after it */
+        if (damaged->readable->runs[i].inputs == 0) /* a merge's output has rows of later runs */
             lsm_cursor_add_run(&cursor, &damaged->readable->runs[i]);
     for (int r = lsm_cursor_seek(&cursor, &cursor.low); r == 0; r = lsm_cursor_next(&cursor)) {
         if (row->key.space == SPACE_SHARED && row->key.bytes.data[0] == SHARED_DELETE)
@@ -223,10 +223,8 @@ uint64_t damaged_state_total(const struct damaged_state *damaged, bool shared) {
 
 /* ---- walking ---- */
 
-/*
- * A row is current if a lookup reaches it without meeting a gap. Failing that, it is current if the
- * history covers the revisions that the gaps may hold, and does not have it as an old version.
- */
+/* A row is current if a lookup reaches it without meeting a gap. Otherwise, it is current if the
+ * history covers the revisions that the gaps may hold, and does not have it as an old version. */
 static bool is_current(struct damaged_state *damaged, const struct row *row) {
     _cleanup_(found_row_deinit) struct found_row found = {0};
     struct file_reader *reader = &damaged->state->reader;

@@ -1,4 +1,4 @@
-/* Reading one key or shared record. */
+/* Reads one key or shared record. */
 #include "store/state/state_internal.h"
 
 #include "store/lsm/value_batch.h"

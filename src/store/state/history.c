@@ -1,4 +1,4 @@
-/* Retention of the history, and its pieces of changes. */
+/* Manages the retention of the history, and the pieces that hold its changes. */
 #include "store/state/state_internal.h"
 
 #include <sys/param.h>
@@ -85,7 +85,7 @@ static uint64_t window_end(const struct file_list *history, uint64_t revision) {
     return end;
 }
 
-/* ERROR_NOT_FOUND: all pieces up to the revision `end` were visited. */
+/* Returns ERROR_NOT_FOUND if all pieces up to the revision `end` were visited. */
 static int walk_window(struct state *state, struct change_place from, uint64_t end,
                        state_visit_changes visit, void *data) {
     const struct file_list *history = &state->layout->history;

@@ -22,8 +22,8 @@ enum { PERIODS = 32, SPOOL_BLOCKS_PER_FILE = 128 };
 
 struct period {
     struct spool spool;
-    /* Joins the layout when the period is released, because each key's versions must be in order
-     * across the history files. */
+    /* These files join the layout only when the period is released, because each key's versions
+     * must be in order across the history files. */
     struct file_list history;
 };
 
@@ -37,10 +37,10 @@ struct loader {
     struct table *table;
     struct period periods[PERIODS];
     uint64_t first_end, period_length; /* in revisions; length 0: nothing was announced */
-    size_t released;                   /* periods */
+    size_t released;                   /* the number of released periods */
     struct period *writing;            /* the unreleased period whose versions are in the table */
     bool finished;
-    bool current; /* `current` may name it */
+    bool current; /* the file `current` may name this state */
 };
 
 int loader_open(struct loader **ret, const struct state_options *options) {
@@ -78,7 +78,7 @@ struct loader *loader_free(struct loader *loader) {
         file_list_deinit(&loader->periods[i].history);
     }
     if (!loader->current)
-        (void)store_remove_directory(loader->path); /* or the next start does */
+        (void)store_remove_directory(loader->path); /* if this fails, the next start removes it */
     free(loader->directory);
     free(loader->name);
     free(loader->path);
@@ -185,7 +185,7 @@ static int write_period(struct loader *loader, struct period *period) {
     return r;
 }
 
-/* Up to the period that has this revision. */
+/* Releases all periods up to the one that contains `revision`. */
 static int release_periods(struct loader *loader, uint64_t revision) {
     int r = 0;
 
@@ -254,7 +254,8 @@ int loader_finish(struct loader *loader, const struct loader_summary *summary) {
     return r;
 }
 
-/* An error can follow the rename. If `current` cannot even be read, it may name this state. */
+/* Writing the file `current` can fail after its rename has taken effect. If the file cannot even be
+ * read, assume that it names this state. */
 static bool may_be_current(const struct loader *loader) {
     _cleanup_free_ char *name = NULL;
     int r = state_read_current(loader->directory, &name, NULL);

@@ -8,7 +8,8 @@
 #include "store/state/current.h"
 
 enum {
-    /* Writing a row costs about as much as skipping this many, and a step as writing this many. */
+    /* Writing a row costs about as much as skipping SKIPS_PER_ROW rows. A step costs about as much
+     * as writing ROWS_PER_STEP rows. */
     SKIPS_PER_ROW = 8,
     ROWS_PER_STEP = 4096,
     MERGE_STEPS_MIN = 2,
@@ -40,7 +41,8 @@ struct state_backlog state_get_backlog(const struct state *state) {
     };
 }
 
-/* A view only counts. The owner's next scan draws the conclusions. */
+/* A view only counts the skipped rows. The next scan of the state that owns the view decides
+ * whether to flush or merge. */
 void state_count_skipped(struct state *state, uint64_t in_tables, uint64_t in_files) {
     struct maintenance *maintenance = &state->owner->maintenance;
     uint64_t keys;
@@ -139,7 +141,7 @@ void state_prepare_step(struct state *state, const struct state_step_options *op
 
 /* ---- running ---- */
 
-/* The kinds take turns, so that a long merge of keys does not delay garbage collection. */
+/* The kinds of file take turns, so that a long merge of keys does not delay garbage collection. */
 static int merge_something(struct maintenance *maintenance) {
     static int (*const merges[FILE_KINDS])(struct merge_step * step) = {merge_keys, merge_history,
                                                                         merge_values};
@@ -150,7 +152,8 @@ static int merge_something(struct maintenance *maintenance) {
     return r;
 }
 
-/* Precedes the first manifest of a newer format, so that earlier releases refuse the state. */
+/* Updates `current` before the first manifest of a newer format is written, so that earlier
+ * releases refuse the state. */
 static int raise_format(const struct state *state, uint64_t protocol) {
     if (state_format_of(protocol) == state_format_of(state->layout->header.protocol))
         return 0;
@@ -264,7 +267,7 @@ int state_finish_step(struct state *state) {
     }
     layout_unref(layout);
     if (maintenance->result != 0 && maintenance->flushes)
-        maintenance->wants_merge = true; /* that may free the space */
+        maintenance->wants_merge = true; /* a merge may free the space */
     if (maintenance->result == 0 && maintenance->step.lacks_scratch)
         return ERROR_NO_SPACE;
     return maintenance->result;

@@ -1,4 +1,4 @@
-/* Reading keys, versions and shared records in order. */
+/* Reads keys, versions and shared records in order. */
 #include "store/state/state_internal.h"
 
 #include <sys/param.h>
@@ -23,7 +23,7 @@ struct scanner {
     uint64_t visited_rows, skipped_in_tables, skipped_in_files;
 
     struct deleted_ranges *deleted; /* NULL: the scan neither uses nor adds any */
-    uint64_t generation;            /* of those, when the scan started */
+    uint64_t generation;            /* the generation of `deleted` when the scan started */
     struct saved_key skip_to;
     bool in_stretch;
     struct deleted_range stretch; /* the tombstones since the last key that exists */
@@ -67,7 +67,8 @@ static void add_history(struct scanner *scanner, uint64_t first, uint64_t last) 
             lsm_cursor_add_file(&scanner->cursor, &history->items[i]);
 }
 
-/* The first seek is not charged. With many files it could use up each budget by itself. */
+/* The first seek does not count against the budget. With many files, it could use up every budget
+ * by itself. */
 static int scanner_start(struct scanner *scanner) {
     struct lsm_cursor *cursor = &scanner->cursor;
     int r;
@@ -83,7 +84,8 @@ static uint64_t time_of(const struct state *state) {
     return state->commits + state->in_transaction;
 }
 
-/* The cursor may have missed a key that a callback created ahead of it. */
+/* The stretch is recorded only if no key was created during the scan: the cursor may have missed a
+ * key that a callback created ahead of it. */
 static void end_stretch(struct scanner *scanner) {
     if (!scanner->in_stretch)
         return;

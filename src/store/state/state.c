@@ -1,4 +1,4 @@
-/* Opening and closing the state. */
+/* Opens and closes the state. */
 #include "store/state/state_internal.h"
 
 #include <stdio.h>
@@ -57,7 +57,7 @@ static int check_files(struct state *state, const struct layout *layout, struct 
     return 0;
 }
 
-/* Takes the path over. */
+/* Takes ownership of `path`. */
 static void set_path(struct state *state, char *path) {
     state->path = path;
     state->reader.pages =
@@ -206,7 +206,8 @@ struct state *state_abandon(struct state *state) {
     return NULL;
 }
 
-/* Nothing can be read without the manifest, and this is the last chance to replace a lost one. */
+/* Rewrites a lost or damaged manifest. Nothing can be read without it, and closing the state is the
+ * last chance to write it from memory. */
 static void restore_manifest(const struct state *state) {
     struct layout *stored = NULL;
     int r = manifest_read(state->path, &stored);

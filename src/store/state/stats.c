@@ -1,4 +1,4 @@
-/* Sizes and counters. None of them needs I/O. */
+/* Reports the state's sizes and counters, without any I/O. */
 #include "store/state/state_internal.h"
 
 #include <sys/param.h>

@@ -1,4 +1,4 @@
-/* Changing the state, one transaction at a time. Nothing here writes to the disk. */
+/* Changes the state, one transaction at a time. Nothing here writes to the disk. */
 #include "store/state/state_internal.h"
 
 #include "base/check.h"
@@ -10,7 +10,8 @@ static struct state_savepoint savepoint(const struct state *state) {
 static void undo(struct state *state, const struct state_savepoint *to) {
     struct table *table = state->tables[STATE_ACTIVE];
 
-    /* Only scans add ranges, and an attempted transaction has none. */
+    /* Only scans add deleted ranges, and a transaction that is attempted on the loop thread does
+     * not scan. */
     if (table_savepoint(table) != to->table && !state->reader.attempt.active)
         deleted_ranges_clear(&state->deleted);
     while (table_savepoint(table) > to->table)
@@ -47,7 +48,7 @@ void state_prefetch(struct state *state, const struct bytes *keys, size_t count)
 }
 
 /* Finds the key's node, and brings its current row into the table if it is not there yet. That row
- * is about to become an old version. ERROR_NOT_FOUND: the node has no current row. */
+ * is about to become an old version. Returns ERROR_NOT_FOUND if the node has no current row. */
 static int find_node(struct state *state, const struct row_key *key, uint32_t hash,
                      struct table_node **ret, struct row *ret_row) {
     _cleanup_(found_row_deinit) struct found_row found = {0};
@@ -67,7 +68,7 @@ static int find_node(struct state *state, const struct row_key *key, uint32_t ha
     return 0;
 }
 
-/* With record NULL, deletes. */
+/* Writes a row, or deletes it if `record` is NULL. */
 static int write_row(struct state *state, enum row_space space, struct bytes key,
                      const struct state_record *record, uint64_t revision) {
     const struct row_key row_key = {space, key, ROW_CURRENT};
@@ -139,7 +140,7 @@ void state_set_installed(struct state *state, uint64_t index) {
     state->header.installed_index = index;
 }
 
-/* Undoing a part does not lower it. */
+/* Undoing a part of the transaction does not lower the protocol again. */
 void state_set_protocol(struct state *state, uint32_t protocol) {
     check(state->in_transaction);
     if (protocol > state->header.protocol)

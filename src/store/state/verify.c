@@ -1,4 +1,4 @@
-/* Verifying a state that is not in use: every record, then every page. */
+/* Verifies a state that is not in use: every record, then every page. */
 #include "store/state/state_internal.h"
 
 #include <errno.h>
@@ -13,7 +13,7 @@
 
 enum {
     CACHE_SIZE = 4 * 1024 * 1024,
-    BYTES_BETWEEN = 4 * 1024 * 1024, /* calls of progress */
+    BYTES_BETWEEN = 4 * 1024 * 1024, /* bytes between two progress reports */
 };
 
 struct verification {
@@ -21,7 +21,7 @@ struct verification {
     state_progress progress;
     void *data;
     struct state_summary summary;
-    uint64_t told;    /* bytes */
+    uint64_t told;    /* the bytes reported so far */
     char reason[160]; /* what is wrong with a record */
 };
 
@@ -151,7 +151,7 @@ struct recount {
     uint64_t value_weight;
 };
 
-/* Counts one history file, or with NULL the runs. */
+/* Counts the rows of one history file, or of all runs if `history` is NULL. */
 static int count_rows(struct state *state, struct file_entry *history, struct recount *recount) {
     _cleanup_(lsm_cursor_deinit) struct lsm_cursor cursor = {
         &state->reader, .high.space = SPACE_CHANGES, .reads_once = true};

@@ -6,7 +6,8 @@
 #include "base/check.h"
 #include "tls/certificates/serial.h"
 
-/* Frees the serial number. Returns 0 if it has no entry. */
+/* Returns the revocation date of the serial number, or 0 if the CRL does not list it. Frees
+ * `serial`. */
 static int64_t date_of_entry(X509_CRL *crl, ASN1_INTEGER *serial) {
     X509_REVOKED *entry;
     bool found = X509_CRL_get0_by_serial(crl, &entry, serial) == 1;
@@ -122,9 +123,9 @@ static int compare_age(const X509_CRL *a, const X509_CRL *b) {
 
 static bool crl_supersedes(X509_CRL *crl, X509_CRL *other) {
     if (X509_CRL_cmp(crl, other) != 0 || !same_extension(crl, other, NID_authority_key_identifier))
-        return false; /* they are from different CAs */
+        return false; /* the CRLs are from different CAs */
     if (!same_extension(crl, other, NID_issuing_distribution_point))
-        return false; /* they cover different certificates */
+        return false; /* the CRLs cover different certificates */
     if (extension_of(crl, NID_delta_crl) && !extension_of(other, NID_delta_crl))
         return false; /* a delta CRL does not replace a complete one */
     return compare_age(crl, other) >= 0;

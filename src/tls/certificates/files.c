@@ -159,14 +159,14 @@ static int make_parent_for_user(const char *path) {
         return -errno;
     if (geteuid() != 0 || above.st_uid == 0)
         return 0;
-    /* Root in a container, or on NFS, may not be allowed to. */
+    /* Root may not be allowed to change the owner in a container, or on NFS. */
     if (fchown(fd, above.st_uid, above.st_gid) < 0 && errno != EPERM && errno != EINVAL)
         return -errno;
     return 0;
 }
 
-/* Also creates its parents. A node's directory is readable, since the key has its own mode; those
- * of CAs and users are private. */
+/* Creates the directory and its parents. A node's directory is readable by all, since the key has
+ * its own mode. The directories of CAs and users are private. */
 static int make_directory(const char *path, enum certificate_kind kind) {
     _cleanup_free_ char *part = xstrdup(path);
     int r = 0;
@@ -276,7 +276,8 @@ int crls_add(const char *directory, enum certificate_kind kind, STACK_OF(X509_CR
     return certificate_file_write(directory, FILE_CRLS, kind, &text, true, failure);
 }
 
-/* Returns whether it has left any out. `authority` may be NULL. */
+/* Appends the CRLs that `authority`, which may be NULL, has not signed. Returns whether any CRL was
+ * left out. */
 static bool append_other_crls(STACK_OF(X509_CRL) * crls, X509 *authority, struct buffer *text) {
     bool found = false;
 
@@ -384,7 +385,7 @@ static int refuse_other_authority(const char *directory, X509 *wanted, struct fa
                        "%s holds another CA. Move it away, and try again.", directory);
 }
 
-/* The certificate comes first, so that a repetition recognizes the directory. */
+/* The certificate is written first, so that a repeated attempt recognizes the directory. */
 int authority_install(const char *directory, struct bytes certificate, struct bytes crl,
                       struct bytes key, struct failure *failure) {
     _cleanup_(authority_deinit) struct authority authority = {0};

@@ -161,7 +161,8 @@ static bool set_serial(X509 *certificate, const struct terms *terms) {
     return set;
 }
 
-/* A short lifetime is backdated less, because renewals and warnings go by parts of the whole. */
+/* A short lifetime is backdated less, because renewals and warnings are due at fractions of the
+ * whole validity period. */
 static bool set_times(X509 *certificate, const X509 *issuer, int64_t lifetime) {
     const ASN1_TIME *last = X509_get0_notAfter(issuer);
     long early = lifetime / 10 < CLOCKS_DIFFER_S ? (long)(lifetime / 10) : CLOCKS_DIFFER_S;
@@ -240,7 +241,8 @@ int authority_extend(struct authority *authority, unsigned days, struct failure 
     return authority_check(authority, failure);
 }
 
-/* An extension keeps the start, and no CA lasts less than a day. */
+/* Returns when the CA's validity was extended, or 0. An extension keeps the start date, and no CA
+ * lasts less than a day, so a signature a day after the start reveals one. */
 int64_t authority_extended_at(const X509 *authority) {
     int64_t signed_at = certificate_terms(authority, 0).first_issued;
     int64_t start = certificate_seconds(X509_get0_notBefore(authority));
@@ -248,7 +250,7 @@ int64_t authority_extended_at(const X509 *authority) {
     return signed_at >= start + CERTIFICATE_DAY ? signed_at : 0;
 }
 
-/* A time that is after the last revocation of the name, even within the same second. */
+/* Returns `time`, raised if necessary to one second after the last revocation of the name. */
 static int64_t after_revocation(X509_CRL *crl, const struct identity *identity, int64_t time) {
     int64_t revoked = crl_name_revoked_at(crl, identity);
 
@@ -287,7 +289,8 @@ static bool add_entry(X509_CRL *crl, X509_REVOKED *entry) {
     return false;
 }
 
-/* Takes ownership of the serial number. The date of an entry that has it already is only raised. */
+/* Takes ownership of the serial number. If the CRL already has an entry for it, the entry's date
+ * can only be raised. */
 static bool set_entry(X509_CRL *crl, ASN1_INTEGER *serial, int64_t date, bool is_replicated) {
     X509_REVOKED *entry = NULL;
     int64_t local_date = 0;

@@ -160,7 +160,8 @@ int crls_parse_file(struct bytes text, STACK_OF(X509_CRL) * *list, struct failur
     if (sk_X509_CRL_num(*list) == before && count == 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The file contains no CRL in PEM or DER format.");
-    /* DER after PEM would pass as a comment. It always has the tag of an object identifier. */
+    /* DER data after PEM would pass as a comment. DER is recognized by the tag of an object
+     * identifier, which it always contains. */
     if (sk_X509_CRL_num(*list) == before || memchr(text.data, V_ASN1_OBJECT, text.size))
         return failure_set(
             failure, ERROR_INVALID_ARGUMENT,
@@ -195,7 +196,7 @@ int certificate_key_from_pem(struct bytes text, EVP_PKEY **ret, struct failure *
     return 0;
 }
 
-/* Moves what was written to memory. */
+/* Appends the content of a memory BIO to the buffer, and frees the BIO. */
 static void take_written(BIO *writer, struct buffer *buffer) {
     char *text;
     long size = BIO_get_mem_data(writer, &text);

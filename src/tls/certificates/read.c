@@ -223,7 +223,7 @@ bool authority_is_same(const X509 *a, const X509 *b) {
     return X509_PUBKEY_eq(X509_get_X509_PUBKEY(a), X509_get_X509_PUBKEY(b)) == 1;
 }
 
-/* A key identifier is a hash (RFC 5280, section 4.2.1.2). */
+/* A key identifier is a hash (RFC 5280, section 4.2.1.2), so its first 8 bytes serve as an id. */
 static uint64_t shorten(const ASN1_OCTET_STRING *identifier) {
     uint64_t id = 0;
 

@@ -23,7 +23,7 @@ struct loaded {
     struct certificate_text key_id;
     struct buffer trusted;
     struct loaded *successor; /* renews the certificates of users instead; may be NULL */
-    X509 *predecessor;        /* of a successor: it also accepts this CA, and has its CRLs */
+    X509 *predecessor;        /* in a successor: the old CA, which it accepts too, with its CRLs */
 };
 
 static const struct loaded *loaded_of(const struct signer *signer) {
@@ -164,7 +164,7 @@ int signer_reissue(const struct signer *signer, X509 *certificate, const char *h
                  certificate_terms(certificate, 0), ret, failure);
 }
 
-/* Whether a list of addresses is another one, possibly with more at its end. */
+/* Whether the list of addresses `list` starts with all addresses of `start`. */
 static bool extends(const char *list, const char *start) {
     size_t length = strlen(start);
 
@@ -249,7 +249,8 @@ static void add_crls(struct loaded *loaded, const struct trust *trust, X509 *aut
     }
 }
 
-/* Such a CA has the time in its name. Earlier releases may use all others, and know no such key. */
+/* Only a CA with a time in its name gets an invitation key. Any other CA may be in use by earlier
+ * releases, which know no such key. */
 static void derive_invitation_key(struct loaded *loaded) {
     static const unsigned char purpose[] = "raftkv invitations";
     const X509_NAME *name = X509_get_subject_name(loaded->authority.certificate);

@@ -20,7 +20,8 @@ void rotation_deinit(struct rotation *rotation) {
 
 /* ---- the endorsement ---- */
 
-/* The prefix keeps it apart from the certificates and CRLs that the same key signs. */
+/* The prefix distinguishes the signed text from the certificates and CRLs that the same key
+ * signs. */
 static char *endorsed_text(const Raftkv__V1__Rotation *message) {
     return xasprintf("raftkv: the next CA is\n%s", message->new_certificate);
 }
@@ -50,7 +51,8 @@ static bool is_endorsed(const Raftkv__V1__Rotation *message, const X509 *authori
     return is_valid;
 }
 
-/* A key's file also has its public part, which could be copied from the certificate. */
+/* Checks the private key itself. A key's file also has the public part, which anyone could copy
+ * from the certificate. */
 static bool has_private_key(const struct authority *authority) {
     EVP_PKEY_CTX *context = EVP_PKEY_CTX_new(authority->key, NULL);
     bool matches = context && EVP_PKEY_is_a(authority->key, "EC") &&
@@ -69,7 +71,8 @@ static char *as_string(struct buffer *buffer) {
     return (char *)buffer->data;
 }
 
-/* The time in the name tells it from the old CA in CRLs, and gives signers an invitation key. */
+/* The time in the new CA's name distinguishes it from the old CA in CRLs, and makes signers derive
+ * an invitation key. */
 int rotation_create(struct rotation *rotation, const struct authority *current, bool stolen,
                     uint64_t lifetime_ms, struct failure *failure) {
     _cleanup_(identity_deinit) struct identity identity = {

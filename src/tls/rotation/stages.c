@@ -66,7 +66,8 @@ int rotation_recertify(const struct rotation *rotation, const char *directory,
                             rotation->message->lifetime_ms, failure);
 }
 
-/* After a crash between the two files, the node signs nothing until the stage is repeated. */
+/* After a crash between writing the certificate and writing the key, the node signs nothing until
+ * the stage is repeated. */
 static int replace_authority(const struct authority *new, const char *directory,
                              struct failure *failure) {
     _cleanup_(secret_buffer_deinit) struct buffer key = BUFFER_NULL;
@@ -82,7 +83,8 @@ static int replace_authority(const struct authority *new, const char *directory,
     return r != 0 ? r : authority_share(directory, failure);
 }
 
-/* Another node of this machine may drop the old CA, and with it the shared CRL, before this one. */
+/* Copies the CA's CRLs to the node's directory. Another node of this machine may drop the old CA,
+ * and with it the shared CRL, before this node does. */
 static int copy_crls(const char *authority, const char *node, struct failure *failure) {
     _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
 

@@ -17,7 +17,7 @@ static struct actions actions_of_write(bool reads) {
     return (struct actions){{WRITE_KEYS, reads ? READ_KEYS : NULL}};
 }
 
-/* Comparisons of ranges can reveal the names of keys in the same way. */
+/* Comparisons of ranges count as reads too, because they can reveal the names of keys. */
 static bool compares_read(const Raftkv__V1__TransactionRequest *transaction) {
     for (size_t i = 0; i < transaction->n_compares; i++)
         if (compares_a_value(transaction->compares[i]) || transaction->compares[i]->range)

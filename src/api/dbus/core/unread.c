@@ -9,7 +9,7 @@
 
 enum {
     ASK_SIZE = 64 * 1024,        /* unread bytes that trigger a query */
-    SURVEY_SIZE = 1024 * 1024,   /* the same for a survey, or a refusal that is logged */
+    SURVEY_SIZE = 1024 * 1024,   /* unread bytes that trigger a survey, or a logged refusal */
     REFUSALS_SIZE = 1024 * 1024, /* allowed for refusals, above a user's limit */
     SMALL_SIZE = 32 * 1024,      /* allowed for each connection, regardless of its user's total */
     BACKLOG_ASK_SIZE = 1024 * 1024,  /* sent bytes that trigger a query of the backlog */
@@ -36,7 +36,8 @@ bool unread_has_capacity(const struct unread *unread, size_t size) {
 
     if (unread->bytes <= SMALL_SIZE && size <= SMALL_SIZE)
         return true;
-    /* No query would ever lower a small count, so that must not hold back a large reply. */
+    /* A small count of unread bytes is never lowered by a query, so it must not hold back a large
+     * reply. */
     if (!unread_is_little(unread) && unread->bytes + size > BUS_SENDER_UNREAD_MAX)
         return false;
     return of_user == 0 ||
@@ -140,7 +141,7 @@ static int on_answer(sd_bus_message *reply, void *userdata, sd_bus_error *error)
     (void)error;
     unread->question = sd_bus_slot_unref(unread->question);
     if (unread->survey->question)
-        return 1; /* its result is newer */
+        return 1; /* the survey's result will be newer */
     if (bus_stats_read(reply, "OutgoingBytes", &queued)) {
         unread->survey->is_refused = false;
         update(unread, queued);

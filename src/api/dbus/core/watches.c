@@ -14,7 +14,7 @@ enum {
     EVENT_SIZE = 256,    /* upper bound for what D-Bus adds to the size of an event */
 };
 
-/* Added to the number of a watch, it is the ID of its progress request. */
+/* A watch's number plus this constant is the ID of its progress request. */
 #define PROGRESS_ID (UINT64_C(1) << 63)
 
 struct bus_watch {
@@ -89,7 +89,7 @@ static void send_leader(struct bus_watches *watches, struct bus_watch *watch, bo
         send(watches, signal, MESSAGE_SIZE);
 }
 
-/* Takes over the call. */
+/* Replies to the call with a revision. Takes ownership of `call`. */
 static void reply_revision(struct bus_watches *watches, sd_bus_message *call, uint64_t revision) {
     _cleanup_message_ sd_bus_message *answer = NULL;
 
@@ -248,7 +248,7 @@ uint64_t bus_watch_stop(struct bus_watches *watches, struct bus_watch *watch) {
 
     if (!watch->request)
         unwatch(watches, watch);
-    /* on_response() may have freed it meanwhile. */
+    /* on_response() may have freed the watch meanwhile. */
     watch = bus_watches_find(watches, number);
     if (watch)
         watch_free(watches, watch);

@@ -80,7 +80,7 @@ static Raftkv__V1__EditAccessRequest edit_of(Raftkv__V1__AccessEdit kind, char *
     "raftkv: an administrator needs a password and a role that administers; see " \
     "\"raftkvctl user list\" and \"raftkvctl role list\""
 
-/* etcdctl reacts to the second text by granting the role itself. */
+/* etcdctl reacts to "root user does not have root role" by granting the role itself. */
 static const char *why_no_administrator(const Raftkv__V1__User *root) {
     if (!root)
         return "etcdserver: root user does not exist";
@@ -95,7 +95,8 @@ static void submit_enable(struct etcd_call *call, const char *refusal) {
     submit_edit(call, &edit, (struct texts){.compare_failed = refusal});
 }
 
-/* A leader before 0.10.0 has left the user without a password, and refuses. */
+/* A leader older than 0.10.0 has left root without a password, and refuses to enable access
+ * control. */
 static void enable_after_locking(struct etcd_call *call, const Raftkv__V1__Response *response) {
     (void)response;
     submit_enable(call, NO_ADMINISTRATOR);
@@ -225,7 +226,8 @@ static void add_role(struct etcd_call *call, bool may_exist) {
         (struct texts){.exists = "etcdserver: role name already exists", .may_exist = may_exist});
 }
 
-/* Granting the role has created it, whereas in etcd it can still be added after that. */
+/* Granting the role root has already created it here. In etcd it can still be added after that, so
+ * that must not be an error. */
 static void add_root_role(struct etcd_call *call, const Raftkv__V1__Response *response) {
     bool is_granted = false;
 

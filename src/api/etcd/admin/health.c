@@ -30,7 +30,7 @@ static void respond_health(struct http_stream *stream, const char *reason) {
     respond_json(stream, *reason ? 503 : 200, text);
 }
 
-/* etcd reports a failed read like this. */
+/* Responds in the form in which etcd reports a failed read. `failure` is NULL on success. */
 static void respond_check(struct http_stream *stream, const char *failure) {
     char reason[96] = "";
 

@@ -49,8 +49,8 @@ static void reply_status(struct etcd_call *call, const Raftkv__V1__Response *res
     reply.storageversion = without_const(ETCD_CLUSTER_VERSION);
     etcd__downgrade_info__init(&downgrade);
     reply.downgradeinfo = &downgrade;
-    /* Tools compare the size with the quota, so it must be what the quota counts. etcdctl divides
-     * by it. */
+    /* Tools compare the size with the quota, so it must be what the quota counts. It must not be 0,
+     * because etcdctl divides by it. */
     reply.dbsize = reply.dbsizeinuse =
         (int64_t)(quota > 0 ? self->data_bytes : self->state_bytes) ?: 1;
     reply.dbsizequota = (int64_t)quota ?: reply.dbsize + (int64_t)self->free_bytes;
@@ -264,7 +264,7 @@ static void reply_defragmented(struct etcd_call *call, const Raftkv__V1__Respons
     etcd_reply_header(call, 0);
 }
 
-/* Space returns by itself, so this only checks that the caller is an administrator. */
+/* raftkv frees space by itself, so this only checks that the caller is an administrator. */
 static void handle_defragment(struct etcd_call *call) {
     etcd_read_user(call, "", reply_defragmented);
 }

@@ -42,7 +42,7 @@ static void fail_change(struct etcd_call *call, const Raftkv__V1__Error *error) 
 
     if (status)
         etcd_fail(call, status->code, status->text);
-    else if ((enum error_code)error->code == ERROR_TOO_LARGE) /* the cluster, not the request */
+    else if ((enum error_code)error->code == ERROR_TOO_LARGE) /* the cluster is too large */
         etcd_fail(call, RPC_FAILED_PRECONDITION, error->message);
     else
         etcd_fail_native(call, error);
@@ -91,8 +91,8 @@ static void change_member(struct etcd_call *call, Raftkv__V1__MemberAction actio
     etcd_try(call, REQUEST_OF(CHANGE_MEMBER, change_member, change), on_changed);
 }
 
-/* The address that raftkv-etcd takes from the same URLs in --initial-cluster, or NULL if one is
- * invalid. */
+/* Returns the address that raftkv-etcd would choose from these URLs in --initial-cluster, or NULL
+ * if a URL is invalid. */
 static char *choose_address(char *const *urls, size_t count) {
     char *chosen = NULL;
 

@@ -148,7 +148,7 @@ static void read_chunk(struct etcd_call *call) {
     etcd_try(call, REQUEST_OF(BACKUP, backup, &backup, .timeout_ms = BACKUP_IDLE_MS), chunk_read);
 }
 
-/* Only its revision matters. */
+/* Returns a minimal list request, for callers that need only the revision in its response. */
 static Raftkv__V1__ListRequest cheap_read(void) {
     Raftkv__V1__ListRequest list = RAFTKV__V1__LIST_REQUEST__INIT;
 
@@ -171,7 +171,7 @@ static void revision_read(struct etcd_call *call, const Raftkv__V1__Response *re
     Raftkv__V1__ListRequest list = cheap_read();
 
     if (response->error) {
-        read_chunk(call); /* refused in turn, unless the cause was the leader */
+        read_chunk(call); /* fails too, unless only a leader was missing */
         return;
     }
     list.stale = true;

@@ -104,7 +104,7 @@ static void handle_leader(struct etcd_call *call) {
 struct observer {
     struct etcd_call *call;
     Raftkv__V1__ListRequest *head;
-    struct buffer leader; /* its key; empty: there is none */
+    struct buffer leader; /* the leader's key; empty: there is none */
     struct watcher *watcher;
     Raftkv__V1__Error *watch_error;
     struct etcd_task task; /* scheduled while `leader` is out of date */

@@ -11,17 +11,17 @@
 
 /* ---- a member that has had no leader since its start ---- */
 
-/*
- * Such a member of etcd accepts no connection, so clients use the others. This one answers, so that
- * it can be inspected. It sends the calls of etcd's Go client that need a leader on to the next
- * endpoint instead. A snapshot keeps waiting, because it would otherwise be out of date.
- */
+/* An etcd member that has never had a leader accepts no connection, so clients use the other
+ * members. This node answers, so that it can be inspected. Instead, it makes etcd's Go client
+ * repeat calls that need a leader on the next endpoint. A snapshot keeps waiting, because it would
+ * otherwise be out of date. */
 static bool should_go_elsewhere(const struct etcd_call *call) {
     return !call->etcd->has_had_leader && rpc_method(call->rpc)->kind != RPC_SERVER_STREAM &&
            rpc_metadata(call->rpc, "client-api-version");
 }
 
-/* That client repeats a Range after any text, but a write only after this one. */
+/* etcd's Go client repeats a Range after any error text, but repeats a write only after "there is
+ * no connection available". */
 static const char *no_leader_text(const struct etcd_call *call) {
     const struct rpc_method *method = rpc_method(call->rpc);
 
@@ -125,7 +125,8 @@ void etcd_call_cancelled(struct rpc_call *rpc) {
 
 /* ---- time ---- */
 
-/* The second limit is for requests with a long timeout; the others have expired by then. */
+/* A call that does not require a leader gives up a little after ETCD_TIMEOUT_MS. That affects only
+ * requests with a long timeout; the others have expired by then. */
 static bool has_waited_too_long(const struct etcd_call *call) {
     if (call->requires_leader)
         return call->leaderless_ms >= WATCH_NO_LEADER_MS;
@@ -188,7 +189,8 @@ static const char *identify(struct rpc_call *rpc) {
 static struct port_claimant claimant(struct rpc_call *rpc) {
     const struct etcd_call *call = rpc_data(rpc);
 
-    /* The user of the login counts, not that of the certificate. It comes with the next call. */
+    /* For Authenticate, the user who logs in counts, not the certificate's user. That user is known
+     * from the next call on. */
     if (call->asker.user[0] && rpc_method(rpc)->request == &etcd__authenticate_request__descriptor)
         return (struct port_claimant){0};
     return (struct port_claimant){callers_claimant(call->etcd->service, &call->asker),
@@ -294,7 +296,7 @@ static bool on_page(void *data, const Raftkv__V1__ListResponse *page,
     return call->page(call, page, extent);
 }
 
-/* The service takes the request over, unless it is on loan. */
+/* The service takes ownership of the request, unless `loan` says that it is only borrowed. */
 static void submit(struct etcd_call *call, Raftkv__V1__Request *request, struct service_loan loan,
                    const struct service_stream *stream, etcd_done done) {
     const struct service_caller caller = {

@@ -33,7 +33,8 @@ static const struct etcd_status by_code[ERROR_CODE_COUNT] = {
     [ERROR_NOT_LEADER] = {RPC_UNAVAILABLE, "etcdserver: leader changed"},
     [ERROR_TIMEOUT] = {RPC_UNAVAILABLE, TIMED_OUT},
     [ERROR_TOO_LARGE] = {RPC_INVALID_ARGUMENT, ETCD_TOO_LARGE},
-    /* Clients do not retry etcd's "too many requests"; Go's knows that text under any code. */
+    /* Clients do not retry after etcd's text "too many requests", which the Go client recognizes
+     * under any code, so that text is not used. */
     [ERROR_BUSY] = {RPC_UNAVAILABLE, NULL},
     [ERROR_NO_SPACE] = {RPC_RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded"},
     [ERROR_COMPACTED] = {RPC_OUT_OF_RANGE, ETCD_COMPACTED},

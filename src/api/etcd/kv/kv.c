@@ -28,7 +28,8 @@ static bool refuses_write(struct etcd_call *call, const char *error) {
     return refuses(call, !error && exceeds_write_limit(call) ? ETCD_TOO_LARGE : error);
 }
 
-/* A leader of an older release gives no reason. Its writes can only miss a lease. */
+/* A leader of an older release gives no reason for NotFound. On such a leader, a write can only
+ * fail that way because its lease is missing. */
 static void fail_write(struct etcd_call *call, const Raftkv__V1__Response *response) {
     if (etcd_error_is(response, ERROR_NOT_FOUND) && response->error->reason == REASON(NONE))
         etcd_fail(call, RPC_NOT_FOUND, ETCD_LEASE_NOT_FOUND);
@@ -188,7 +189,7 @@ static Raftkv__V1__TransactionRequest *native_txn(struct arena *arena,
 
     native->always_respond =
         !has_operations || (txn->n_failure == 0 && etcd_is_upgraded(call->etcd));
-    /* Only if it is needed, because older members do not know the option. */
+    /* Set this option only if it is needed, because older members do not know it. */
     native->long_lists = call->etcd->settings.max_txn_operations > OPERATIONS_OF_TRANSACTION_MAX &&
                          etcd_validate_txn(txn, OPERATIONS_OF_TRANSACTION_MAX);
     native->stale = has_operations && are_serializable(txn->success, txn->n_success) &&

@@ -1,5 +1,5 @@
-/* Each page of a streamed list becomes a piece of the message. gRPC puts the message's length
- * before it, which the extent of the list gives. */
+/* Each page of a streamed list becomes a piece of the message. gRPC sends the message's length
+ * first, so that length is computed from the measured extent of the list. */
 #include "api/etcd/kv/ranges.h"
 
 #include "api/etcd/kv/requests.h"
@@ -110,7 +110,8 @@ void etcd_count_deleted(struct etcd_call *call, const Etcd__DeleteRangeRequest *
 
 /* ---- RangeStream: each page is a message of its own ---- */
 
-/* Of keys and values. It is well below the 4 MiB that gRPC libraries accept by default. */
+/* The limit on the keys and values in a page. It is well below the 4 MiB that gRPC libraries accept
+ * by default. */
 enum { PAGE_BYTES = 1024 * 1024 };
 
 struct range_stream {

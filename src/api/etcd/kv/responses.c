@@ -32,7 +32,8 @@ Etcd__RangeResponse *etcd_list_response(struct arena *arena, const Raftkv__V1__L
     return response;
 }
 
-/* The items of both responses have a tag of one byte. Measuring does not read the value. */
+/* Returns the encoded size of an item in a Range or DeleteRange response; both use a tag of one
+ * byte. The value itself is not read. */
 size_t etcd_item_size(const Raftkv__V1__KeyValue *item) {
     ARENA_ON_STACK(arena, 256);
     Etcd__RangeResponse response = ETCD__RANGE_RESPONSE__INIT;

@@ -17,7 +17,8 @@ struct splitter {
     const struct txn_piece **end;
 };
 
-/* The functions that return a number return the encoded size of what they add. */
+/* Appends a piece. The functions below that return a number return the encoded size of what they
+ * add. */
 
 static struct txn_piece *add(struct splitter *splitter, struct txn_piece piece) {
     struct txn_piece *added = arena_take(splitter->arena, sizeof piece);
@@ -41,7 +42,8 @@ static struct txn_piece *enter(struct splitter *splitter, const ProtobufCMessage
     return add(splitter, (struct txn_piece){.kind = PIECE_ENTER, .field = field});
 }
 
-/* Each of these fields has a tag of one byte. */
+/* Ends the nested message that `entered` began, and returns its encoded size. The tags of all such
+ * fields have one byte. */
 static uint64_t leave(struct splitter *splitter, struct txn_piece *entered, uint64_t size) {
     uint8_t length[VARINT_SIZE_MAX];
 

@@ -30,7 +30,7 @@ struct operation {
     const Etcd__RequestOp *request;
     Raftkv__V1__TransactionResult *result;
     Etcd__ResponseOp *response;
-    uint64_t revision;   /* at which its remainder is read; 0: it has none */
+    uint64_t revision;   /* the revision to read its remainder at; 0: no remainder */
     struct txn_gap *gap; /* of a range that has a remainder */
 };
 

@@ -54,7 +54,8 @@ static const char *validate_operation(const Etcd__RequestOp *operation, size_t b
     }
 }
 
-/* The longest list of each level counts against the levels below it. */
+/* The longest list of comparisons or operations on each level is subtracted from the budget of the
+ * nested transactions. */
 static const char *validate_level(const Etcd__TxnRequest *txn, size_t budget) {
     size_t longest = MAX(txn->n_compare, MAX(txn->n_success, txn->n_failure));
     const char *error = NULL;

@@ -37,7 +37,8 @@ static void submit_grant(struct etcd_call *call, etcd_done done) {
     etcd_try(call, REQUEST_OF(GRANT_LEASE, grant_lease, &grant), done);
 }
 
-/* The error of the second attempt says nothing about the first. */
+/* Any error of the second attempt is reported as an unknown outcome, because the first attempt may
+ * have succeeded. */
 static void on_second_attempt(struct etcd_call *call, const Raftkv__V1__Response *native) {
     if (native->error)
         etcd_fail(call, etcd_outcome_unknown.code, etcd_outcome_unknown.text);
@@ -105,7 +106,7 @@ static void reply_time_to_live(struct etcd_call *call, const Raftkv__V1__Lease *
     response.id = request->id;
     response.ttl = -1;
     if (lease) {
-        /* etcd rounds down, and always finds that some time has passed. */
+        /* etcd rounds down, and so never reports the full TTL. */
         response.ttl = (int64_t)(MIN(lease->remaining_ms, lease->ttl_ms - 1) / 1000);
         response.grantedttl = (int64_t)(lease->ttl_ms / 1000);
         response.keys = (ProtobufCBinaryData *)keys->data;

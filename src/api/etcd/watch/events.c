@@ -65,7 +65,7 @@ void etcd_stream_drop_collected(struct etcd_stream *stream) {
     etcd_unreserve(stream->call);
 }
 
-/* Sets the events of a response to the collected ones, followed by these. */
+/* Sets the events of a response to the collected ones, followed by those of `native`. */
 static void add_events(Etcd__WatchResponse *response, struct arena *arena, struct bytes collected,
                        const Raftkv__V1__WatchResponse *native) {
     response->n_events = collected.size / sizeof(void *);

@@ -3,7 +3,7 @@
 
 enum {
     REQUESTS_MAX = 1024,        /* further unanswered requests share the answers to these */
-    POLLS = 100,                /* a millisecond apart; after that, one at each tick */
+    POLLS = 100,                /* polls a millisecond apart; later polls happen at each tick */
     REPEAT_MS = 10 * 60 * 1000, /* until an unchanged revision is notified again */
 };
 

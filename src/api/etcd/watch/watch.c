@@ -68,7 +68,8 @@ static void send_denied(struct etcd_watch *watch, struct etcd_status status) {
     send_canceled(watch->stream, watch, reason);
 }
 
-/* Returns false if that has ended the whole stream, which makes clients resume on another node. */
+/* Reports the watch's error. Returns false if that has ended the whole stream, which makes clients
+ * resume on another node. */
 static bool report_error(struct etcd_watch *watch) {
     struct etcd_stream *stream = watch->stream;
     struct etcd_call *call = stream->call;
@@ -148,7 +149,7 @@ static struct etcd_watch *new_watch(struct etcd_stream *stream,
 }
 
 /* "Now" is after every write that this node has acknowledged. A node that has not caught up since
- * its restart does not know when that is, and the service refuses the 0. */
+ * its restart does not know when that is, so this returns 0, which the service refuses. */
 static uint64_t start_revision(const struct etcd *etcd, int64_t requested) {
     if (requested != 0)
         return (uint64_t)MAX(requested, 1);

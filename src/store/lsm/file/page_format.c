@@ -21,7 +21,8 @@ bool page_content_is_intact(const struct file *file, uint32_t number, struct byt
     return memcmp(content.data + content.size, &checksum, PAGE_CHECKSUM_SIZE) == 0;
 }
 
-/* A checksum is computed while its own place is zero. */
+/* Returns the stored checksum and zeroes it, because a checksum is computed with its own field set
+ * to zero. */
 static uint32_t take_checksum(uint8_t *at) {
     uint32_t stored;
 

@@ -1,4 +1,4 @@
-/* The Berkeley DB environment, and writing a file. */
+/* Manages the Berkeley DB environment, and writes files through it. */
 #include "store/lsm/file/pages_internal.h"
 
 #include <errno.h>
@@ -17,7 +17,8 @@
 #include "store/fs/sync.h"
 
 enum {
-    /* Pages that are read only pass through the pool, which is fastest within the CPU's cache. */
+    /* When reading, pages only pass through the pool, which is fastest if the pool fits in the
+     * CPU's cache. */
     READ_POOL_SIZE = 64 * 1024,
     POOL_SIZE_PER_FILE = 512,
     WRITE_POOL_SIZE = 1024 * 1024,
@@ -75,8 +76,8 @@ static int write_dirty_pages(struct pages *pages) {
 int pages_read_failed(struct pages *pages, const struct file *file, int result) {
     if (result < 0 || result == EINVAL)
         return pages_damaged(pages, file, "a page is invalid or has a wrong checksum");
-    /* To read a page, the pool may have to evict one of the file that is being written. If it
-     * can't, the write has failed, and nothing is wrong with the file that is read. */
+    /* To read a page, the pool may have to evict one of the file that is being written. If that
+     * fails, the error belongs to the write, not to the file that is being read. */
     if (pages->output.database) {
         int r = write_dirty_pages(pages);
 
@@ -95,7 +96,8 @@ static void ignore_message(const DB_ENV *environment, const char *prefix, const 
     (void)message;
 }
 
-/* Berkeley DB panics at a wrong checksum. Immutable files need no recovery, so that is ignored. */
+/* Berkeley DB panics at a wrong checksum. Immutable files need no recovery, so the environment
+ * ignores panics. */
 static int open_environment(struct pages *pages) {
     size_t pool_size =
         pages->writes ? WRITE_POOL_SIZE : READ_POOL_SIZE + pages->open_max * POOL_SIZE_PER_FILE;
@@ -203,7 +205,7 @@ int pages_create(struct pages *pages, struct file *file, struct page_format form
 
     check(!output->file);
     if (!pages->writes)
-        pages_close_all(pages); /* its pool is too small */
+        pages_close_all(pages); /* a pool for reading is too small */
     pages->writes = true;
     *output = (struct page_output){
         .file = file,
@@ -220,7 +222,8 @@ int pages_create(struct pages *pages, struct file *file, struct page_format form
     return r == 0 ? 0 : write_failed(pages, r);
 }
 
-/* With ENOMEM, writing the pages shows why none could be evicted. */
+/* ENOMEM means that no page could be evicted. Writing the dirty pages then reveals the real
+ * error. */
 static int pool_failed(struct pages *pages, int result) {
     return result == ENOMEM ? write_dirty_pages(pages) ?: -ENOSPC : write_failed(pages, result);
 }
@@ -234,7 +237,8 @@ static int put_record(struct pages *pages, DBT value) {
     return r == 0 ? 0 : pool_failed(pages, r);
 }
 
-/* The rest of the content goes directly into the record's page, which saves a copy. */
+/* Starts a record with `start`. The rest of the content is then written directly into the record's
+ * page, which saves a copy. */
 static int begin_record(struct pages *pages, struct bytes start) {
     struct page_output *output = &pages->output;
     DB_MPOOLFILE *pool = output->database->get_mpf(output->database);
@@ -314,7 +318,8 @@ static void close_output(struct page_output *output) {
     *output = (struct page_output){0};
 }
 
-/* Written directly, because the pool ignores a request to mark a page as dirty. */
+/* The header is written directly to the file, because the pool ignores a request to mark a page as
+ * dirty. */
 static int seal_header(struct pages *pages) {
     DB_MPOOLFILE *pool = pages->output.database->get_mpf(pages->output.database);
     uint8_t header[PAGE_SIZE_MIN];

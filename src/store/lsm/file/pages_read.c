@@ -1,4 +1,4 @@
-/* Reading pages, from several lanes, through one set of open files. */
+/* Reads pages for several lanes, which share one set of open files. */
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
@@ -13,7 +13,7 @@
 #include "store/fs/sync.h"
 #include "store/lsm/file/pages_internal.h"
 
-enum { FETCH_SIZE_MAX = 256 * 1024 }; /* of one read from the disk */
+enum { FETCH_SIZE_MAX = 256 * 1024 }; /* the largest single read from the disk */
 
 /* One call of pages_read(). */
 struct page_read {
@@ -52,8 +52,9 @@ int pages_check_size(struct pages *pages, const struct file *file) {
     return 0;
 }
 
-/* Pseudo-random: a scan of the history visits its files in turn, so the least recently used one
- * would always be the next that is needed. There are more files than lanes that could wait. */
+/* Chooses a pseudo-random file to close. A scan of the history visits its files in turn, so the
+ * least recently used file would always be the next one needed. The loop ends because there are
+ * more files than lanes that could be waiting. */
 static struct open_file *choose_victim(struct pages *pages) {
     for (;;) {
         uint32_t fraction = ++pages->evictions * 0x9e3779b9U;
@@ -64,9 +65,9 @@ static struct open_file *choose_victim(struct pages *pages) {
     }
 }
 
-/* Berkeley DB trusts a header that lacks its checksum: it divides by one field, and copies as many
- * bytes as another says. This also fetches what the library needs to open the file. Returns what
- * the library would: 0 or an errno. */
+/* Verifies the file's header. Berkeley DB trusts a header that has no checksum: it divides by one
+ * field, and uses another as a length to copy. This also fetches what the library needs to open the
+ * file. Returns what the library would: 0 or an errno. */
 static int check_header(struct page_read *read, struct page_format *ret) {
     _cleanup_free_ char *path = file_path(read->file, read->pages->directory);
     _cleanup_close_ int fd = store_open(path, O_RDONLY, 0);
@@ -136,8 +137,8 @@ static DB_MPOOLFILE *pool_of(const struct page_read *read) {
     return read->open->database->get_mpf(read->open->database);
 }
 
-/* A record has the number of its page. DB->get() would also need a cursor and the file's first
- * page, which takes longer than reading the record. */
+/* Gets a record's page from the pool; a record has the number of its page. DB->get() would also
+ * need a cursor and the file's first page, which takes longer than reading the record. */
 static int pin_page(struct page_read *read, db_pgno_t number, bool waits, size_t fetch_size,
                     uint8_t **ret) {
     DB_MPOOLFILE *pool = pool_of(read);
@@ -221,7 +222,8 @@ int pages_read(struct pages *pages, const struct file *file, uint64_t offset, ui
         return raw_pages_read(pages->raw, pages->directory, file, offset, data, size) < size
                    ? pages_damaged(pages, file, "a page is unreadable")
                    : 0;
-    /* The lane that has the lock may be opening a file, or waiting for a CPU. */
+    /* A read that must not wait only tries the lock, because its holder may be opening a file, or
+     * waiting for a CPU. */
     if (read.may_wait)
         pthread_mutex_lock(&pages->lock);
     else if (pthread_mutex_trylock(&pages->lock) != 0)

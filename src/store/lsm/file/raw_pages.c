@@ -8,7 +8,8 @@
 
 #define MEMORY_OFFSET (UINT64_MAX / 4) /* beyond the end of every file */
 
-/* Copies from the page that holds `offset`. 0: it is not intact, or pages have another format. */
+/* Copies data from the page that holds `offset`, and returns its size. Returns 0 if the page is
+ * damaged, or if the file has another page format. */
 static size_t read_page(int fd, const struct file *file, struct page_format format, uint64_t offset,
                         uint8_t *data, size_t size) {
     uint8_t page[PAGE_SIZE_MAX];
@@ -24,7 +25,7 @@ static size_t read_page(int fd, const struct file *file, struct page_format form
     return size;
 }
 
-/* The checksum tells the right format of pages from the others. */
+/* Tries each page format. Only the right one gives a valid checksum. */
 static size_t read_any_page(struct raw_pages *raw, int fd, const struct file *file, uint64_t offset,
                             uint8_t *data, size_t size) {
     size_t n = raw->format.page_size > 0 ? read_page(fd, file, raw->format, offset, data, size) : 0;

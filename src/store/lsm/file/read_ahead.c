@@ -22,7 +22,8 @@ struct read_ahead {
 struct read_ahead *read_ahead_new(struct pages *pages, size_t files) {
     struct read_ahead *ahead;
 
-    if (files <= pages->open_max - pages->open_max / 8) /* key files need some too */
+    /* Key files need some of the open files too. */
+    if (files <= pages->open_max - pages->open_max / 8)
         return NULL;
     ahead = xcalloc(1, sizeof *ahead + 2 * files * sizeof *ahead->windows);
     ahead->pages = pages;

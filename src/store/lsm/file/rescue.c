@@ -14,7 +14,7 @@ struct rescue {
     bool has_gap, lacks_index;
 };
 
-/* NULL: it is damaged. */
+/* Returns NULL if the block is damaged. */
 static struct block *read_block(const struct rescue *rescue, const struct block_address *address) {
     struct block *block = block_new(rescue->file->number, address);
     size_t size = raw_pages_read(rescue->raw, rescue->directory, rescue->file, address->offset,
@@ -71,7 +71,7 @@ struct parser {
     struct bytes rest;
     struct buffer bytes; /* of `key` */
     struct row_key key;
-    bool starts_block; /* the key shares nothing with the one before */
+    bool starts_block; /* the key shares no prefix with the previous key */
 };
 
 static bool parse_entry(struct parser *parser) {
@@ -127,7 +127,7 @@ static void parse_stretch(struct rescue *rescue, uint64_t offset, uint64_t end,
     buffer_deinit(&parser.bytes);
 }
 
-/* ---- with one ---- */
+/* ---- with an index ---- */
 
 /* Returns where the block ends. The blocks that it lists start at `start`. */
 static uint64_t walk_block(struct rescue *rescue, size_t level, const struct block_address *address,
@@ -157,7 +157,7 @@ static uint64_t walk_block(struct rescue *rescue, size_t level, const struct blo
     return end;
 }
 
-/* One that excludes no key takes the place of a damaged filter. */
+/* Replaces a damaged filter with one that excludes no key. */
 static void rescue_filter(const struct rescue *rescue, struct file *file) {
     size_t size = file->filter_lines * FILTER_LINE_SIZE;
     _cleanup_free_ uint8_t *filter = xmalloc(size);

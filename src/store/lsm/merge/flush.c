@@ -1,4 +1,4 @@
-/* Writing a frozen table to files. */
+/* Writes a frozen table to files. */
 #include "store/lsm/merge/merge.h"
 
 static int flush_values(struct merge_step *step, const struct table *table) {

@@ -5,7 +5,7 @@
 #include "store/lsm/lookup.h"
 #include "store/lsm/merge/merge.h"
 
-enum { READ_FILES_MAX = 4 }; /* worth of expired files in one step */
+enum { READ_FILES_MAX = 4 }; /* one step reads at most this many files' worth of expired data */
 
 static int copy_rows(struct merge_step *step, size_t first, size_t count) {
     _cleanup_(lsm_cursor_deinit) struct lsm_cursor cursor = {
@@ -76,7 +76,7 @@ int drop_expired_history(struct merge_step *step) {
     return 0;
 }
 
-/* The expired bytes of a file and of its large values. Changes are taken to be spread evenly. */
+/* The expired bytes of a file and of its large values. Changes are assumed to be spread evenly. */
 static int measure_expired(struct merge_step *step, const struct file *file, uint64_t *ret) {
     uint64_t retained;
     int r = history_bytes_after(step->reader, file, step->floor, &retained);

@@ -1,18 +1,16 @@
-/*
- * Merging runs. The newest runs are merged when they fill a tier, and all runs when they hold too
- * much garbage. A merge proceeds in key order, in steps, and drops each input file
- * that it has passed. So it needs little space, survives a restart, and lets flushes and merges of
- * newer runs go first.
- */
+/* Merges runs. The newest runs are merged when they fill a tier, and all runs when they hold too
+ * much garbage. A merge proceeds in key order, in steps, and drops each input file that it has
+ * passed. So it needs little space, survives a restart, and lets flushes and merges of newer runs
+ * go first. */
 #include <sys/param.h>
 
 #include "store/lsm/cursor.h"
 #include "store/lsm/merge/merge.h"
 
 enum {
-    READ_FILES_MAX = 4,   /* worth of input in one step */
-    REUSED_FILES_MAX = 8, /* in one step */
-    FILES_WANTED = 128,   /* for all keys, until files have their full size */
+    READ_FILES_MAX = 4,   /* one step reads at most this many files' worth of input */
+    REUSED_FILES_MAX = 8, /* one step reuses at most this many files */
+    FILES_WANTED = 128,   /* the target number of key files, until they reach full size */
     FILE_PAGES_MIN = 16,  /* each file has two pages of overhead */
 };
 
@@ -44,7 +42,7 @@ static struct sorted_run *find_output(const struct layout *layout) {
     return NULL;
 }
 
-/* How many of the newest runs to start merging; 0: none. */
+/* Returns how many of the newest runs to start merging, or 0. */
 static size_t choose_inputs(const struct merge_step *step) {
     const struct layout *layout = step->layout;
     const struct sorted_run *output = find_output(layout);
@@ -86,7 +84,7 @@ static int reuse_file(struct merge_step *step, struct lsm_cursor *cursor, struct
     return lsm_cursor_seek(cursor, &next.key);
 }
 
-/* Stops at the first row of the next step. ERROR_NOT_FOUND: the merge is complete. */
+/* Stops at the first row of the next step. Returns ERROR_NOT_FOUND if the merge is complete. */
 static int copy_rows(struct merge_step *step, struct lsm_cursor *cursor, struct file_list *output) {
     int r = lsm_cursor_seek(cursor, &cursor->low);
     uint64_t read_max = step->reader->bytes_read + READ_FILES_MAX * step->sizes.file;
@@ -175,7 +173,8 @@ int merge_keys(struct merge_step *step) {
     struct sorted_run *output = find_output(layout);
 
     step->merges_all = false;
-    /* Merging fewer runs first lowers the space that all of them need. */
+    /* If space is short, merge fewer runs first. That lowers the space that a merge of all runs
+     * needs. */
     while (inputs > 1 && !step_has_scratch(step, scratch_for(step, inputs)))
         inputs--;
     if (inputs > 1) {

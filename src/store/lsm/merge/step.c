@@ -109,7 +109,7 @@ static void sort_by_end(struct ended_version *ended, size_t count, const struct 
     }
 }
 
-/* For history_bytes_after(). */
+/* Writes the rows of sizes that history_bytes_after() reads. */
 static int add_sizes(struct merge_step *step) {
     struct ended_version *ended = (struct ended_version *)step->buffer.data;
     size_t count = step->buffer.size / sizeof *ended;
@@ -209,7 +209,8 @@ bool step_has_scratch(struct merge_step *step, uint64_t weight) {
     return enough;
 }
 
-/* The oldest input at least triples, so a row is rewritten a logarithmic number of times. */
+/* A merge at least triples the size of its oldest input, so a row is rewritten a logarithmic number
+ * of times. */
 bool is_full_tier(size_t count, uint64_t oldest, uint64_t others) {
     return count >= TIER_WIDTH && 2 * oldest <= others;
 }

@@ -7,8 +7,8 @@
 #include "store/lsm/merge/merge.h"
 #include "store/lsm/value_file.h"
 
-enum { READ_FILES_MAX = 4, INPUTS_MAX = 32 }; /* in one step */
-enum { FILES_TOLERATED = 192 };               /* three quarters of those that can stay open */
+enum { READ_FILES_MAX = 4, INPUTS_MAX = 32 }; /* limits of one step */
+enum { FILES_TOLERATED = 192 };               /* 3/4 of the files that can stay open */
 
 static uint64_t live_weight(const struct file_entry *entry) {
     return entry->file->weight - entry->dead;
@@ -28,7 +28,7 @@ void drop_dead_values(struct merge_step *step) {
         }
 }
 
-/* ERROR_NOT_FOUND: no row refers to the value. */
+/* Returns ERROR_NOT_FOUND if no row refers to the value. */
 static int find_owner(struct merge_step *step, const struct row *value) {
     _cleanup_(found_row_deinit) struct found_row found = {0};
     int r =
@@ -140,10 +140,11 @@ static int rewrite(struct merge_step *step, size_t first, size_t count) {
 struct selection {
     size_t first, count;
     uint64_t live, total;
-    double dead_share; /* of the file that it started with */
+    double dead_share; /* the share of garbage in the first selected file */
 };
 
-/* Adds a neighbour that is nearly as dead or not much larger, so that files do not dwindle. */
+/* Adds a neighbouring file if it has nearly as much garbage, or is not much larger, so that files
+ * do not keep getting smaller. */
 static bool extend(const struct merge_step *step, struct selection *selection, size_t index) {
     const struct file_entry *entry = &step->layout->values.items[index];
     uint64_t live = selection->live + live_weight(entry);
@@ -179,7 +180,8 @@ static int collect(struct merge_step *step, const struct file_entry *best) {
     return rewrite(step, selection.first, selection.count);
 }
 
-/* Opening a file reads a few pages, which matters only beside values that are not much larger. */
+/* Opening a file reads a few pages. That cost matters only if the file's values are not much larger
+ * than that. */
 static bool is_worth_combining(const struct lsm_sizes *sizes, const struct file *file) {
     return !file->damaged && file->weight / file->rows < 4 * sizes->page;
 }
@@ -204,7 +206,8 @@ static int combine(struct merge_step *step) {
     return best.count > 1 ? rewrite(step, best.first, best.count) : 0;
 }
 
-/* Files of old versions expire by themselves, and writes come before lists. */
+/* Files are combined only on a quiet node, because writes matter more than lists. Files that hold
+ * mostly old versions are left to expire. */
 static bool wants_fewer_files(const struct merge_step *step, uint64_t weight) {
     const struct layout *layout = step->layout;
 
@@ -227,7 +230,7 @@ int merge_values(struct merge_step *step) {
     uint64_t dead = 0, weight = 0;
     size_t small;
 
-    /* Until that file expires, it is unknown which values are in use. */
+    /* Until the damaged history file expires, it is unknown which values are in use. */
     if (file_list_count_damaged(&step->layout->history) > 0)
         return 0;
     for (size_t i = 0; i < values->count; i++) {
