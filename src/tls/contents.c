@@ -87,8 +87,8 @@ static int read_found_crls(const char *path, STACK_OF(X509_CRL) * *crls, struct 
 /* The key of the CA is discarded, so it can sign nothing else. */
 static int generate(struct tls_contents *contents, struct failure *failure) {
     char name[] = "raftkv", authority_name[] = "raftkv CA", addresses[] = "localhost";
-    const struct identity of_authority = {CERTIFICATE_AUTHORITY, authority_name, NULL};
-    const struct identity of_node = {CERTIFICATE_NODE, name, addresses};
+    const struct subject of_authority = {CERTIFICATE_AUTHORITY, authority_name, NULL};
+    const struct subject of_node = {CERTIFICATE_NODE, name, addresses};
     _cleanup_(authority_deinit) struct authority authority = {0};
     X509 *certificate = NULL;
 

@@ -56,8 +56,8 @@ static void take_token_fields(struct input input) {
 /* ---- certificate requests ---- */
 
 static struct signer *make_signer(void) {
-    _cleanup_(identity_deinit) struct identity identity = {.kind = CERTIFICATE_AUTHORITY,
-                                                           .name = xstrdup("ours")};
+    _cleanup_(subject_deinit) struct subject identity = {.kind = CERTIFICATE_AUTHORITY,
+                                                         .name = xstrdup("ours")};
     _cleanup_(buffer_deinit) struct buffer certificate = BUFFER_NULL, key = BUFFER_NULL;
     _cleanup_(trust_deinit) struct trust trust = {.authorities = sk_X509_new_null()};
     _cleanup_(authority_deinit) struct authority authority = {0};

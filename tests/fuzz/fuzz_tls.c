@@ -16,14 +16,14 @@ enum { MEMORY_MAX = 512 * 1024 }; /* with what OpenSSL makes once, for all sessi
 
 static void write_files(const char *directory) {
     struct buffer certificate = BUFFER_NULL, key = BUFFER_NULL, authority = BUFFER_NULL;
-    struct identity top = {.kind = CERTIFICATE_AUTHORITY, .name = xstrdup("ours")};
-    struct identity node = {.kind = CERTIFICATE_NODE, .name = xstrdup("nodeA")};
+    struct subject top = {.kind = CERTIFICATE_AUTHORITY, .name = xstrdup("ours")};
+    struct subject node = {.kind = CERTIFICATE_NODE, .name = xstrdup("nodeA")};
     struct authority signer;
     struct failure failure;
     EVP_PKEY *own;
     X509 *signed_one;
 
-    check(identity_check(&top, &failure) == 0 && identity_check(&node, &failure) == 0);
+    check(subject_check(&top, &failure) == 0 && subject_check(&node, &failure) == 0);
     check(certificate_key_new(&signer.key, &failure) == 0);
     check(certificate_new(&top, signer.key, NULL, 1, &signer.certificate, &failure) == 0);
     check(certificate_key_new(&own, &failure) == 0);
@@ -40,8 +40,8 @@ static void write_files(const char *directory) {
     certificate_free(&signed_one);
     certificate_key_free(&own);
     authority_deinit(&signer);
-    identity_deinit(&top);
-    identity_deinit(&node);
+    subject_deinit(&top);
+    subject_deinit(&node);
 }
 
 static struct tls_credentials *make_credentials(void) {

@@ -26,15 +26,15 @@ static void tokens(void) {
 /* It asks for another name and kind than it gets. */
 static void certificate_requests(void) {
     static const char head[] = "\3\016host,192.0.2.1"; /* PART_DER_REQUEST, and the addresses */
-    _cleanup_(identity_deinit) struct identity identity = {.kind = CERTIFICATE_NODE,
-                                                           .name = xstrdup("admin")};
+    _cleanup_(subject_deinit) struct subject identity = {.kind = CERTIFICATE_NODE,
+                                                         .name = xstrdup("admin")};
     _cleanup_(certificate_request_free) X509_REQ *request = NULL;
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
     unsigned char *der = NULL;
     int size;
 
-    check(identity_check(&identity, NULL) == 0 && certificate_key_new(&key, NULL) == 0);
+    check(subject_check(&identity, NULL) == 0 && certificate_key_new(&key, NULL) == 0);
     check(certificate_request_new(&identity, key, &request, NULL) == 0);
     certificate_request_to_pem(request, &text);
     write_part(PART_REQUEST, text.data, text.size);

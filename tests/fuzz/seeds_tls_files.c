@@ -12,10 +12,10 @@ enum { FILES = 4, VERBATIM = 4 };
 
 static X509 *issue(enum certificate_kind kind, const char *name, EVP_PKEY *key,
                    const struct authority *authority) {
-    _cleanup_(identity_deinit) struct identity identity = {.kind = kind, .name = xstrdup(name)};
+    _cleanup_(subject_deinit) struct subject identity = {.kind = kind, .name = xstrdup(name)};
     X509 *certificate;
 
-    check(identity_check(&identity, NULL) == 0);
+    check(subject_check(&identity, NULL) == 0);
     check(certificate_new(&identity, key, authority, CERTIFICATE_DAYS_MAX, &certificate, NULL) ==
           0);
     return certificate;

@@ -17,7 +17,7 @@ int64_t certificate_lifetime(const struct arguments *arguments) {
                                : CERTIFICATE_LIFETIME_DEFAULT;
 }
 
-int certificate_task_directory(struct certificate_task *task, const struct identity *identity,
+int certificate_task_directory(struct certificate_task *task, const struct subject *identity,
                                char **ret) {
     const struct tls_choice *tls = &task->invocation->route->login.tls;
     bool names_files = task->arguments->cacert || task->arguments->cert;
@@ -28,12 +28,12 @@ int certificate_task_directory(struct certificate_task *task, const struct ident
 }
 
 int certificate_identity(struct certificate_task *task, enum certificate_kind kind,
-                         const char *name, struct identity *ret) {
+                         const char *name, struct subject *ret) {
     const char *addresses = task->arguments->addresses;
 
-    *ret = (struct identity){
+    *ret = (struct subject){
         .kind = kind, .name = xstrdup(name), .addresses = addresses ? xstrdup(addresses) : NULL};
-    return identity_check(ret, &task->failure);
+    return subject_check(ret, &task->failure);
 }
 
 int certificate_key_save(struct certificate_task *task, const char *directory,
@@ -84,7 +84,7 @@ int certificate_save(struct certificate_task *task, const char *directory, X509 
 static int make_authority(struct certificate_task *task) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
     _cleanup_free_ char *directory = NULL, *path = NULL;
-    const struct identity owner = {.kind = CERTIFICATE_AUTHORITY};
+    const struct subject owner = {.kind = CERTIFICATE_AUTHORITY};
     const struct arguments *arguments = task->arguments;
     int r = certificate_task_directory(task, &owner, &directory);
 
@@ -111,7 +111,7 @@ static bool load_options(const char *directory, struct setup_options *ret) {
 
 /* A node of this machine gets its CertificateLifetimeSec=. An invalid configuration must not
  * prevent a new certificate, which may be what it lacks. */
-static int64_t lifetime_for(const struct arguments *arguments, const struct identity *identity,
+static int64_t lifetime_for(const struct arguments *arguments, const struct subject *identity,
                             const char *directory) {
     struct setup_options options;
 
@@ -124,7 +124,7 @@ static int64_t lifetime_for(const struct arguments *arguments, const struct iden
 /* `old` is the certificate to renew. If it is NULL, the key is new. A new key makes the previous
  * certificate useless, so it is saved as late as possible. */
 static int sign_and_save(struct certificate_task *task, struct issuer *issuer,
-                         const struct identity *identity, const char *directory, EVP_PKEY *key,
+                         const struct subject *identity, const char *directory, EVP_PKEY *key,
                          const X509 *old) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
     int64_t lifetime = lifetime_for(task->arguments, identity, directory);
@@ -142,7 +142,7 @@ static int sign_and_save(struct certificate_task *task, struct issuer *issuer,
 
 static int make_for(struct certificate_task *task, enum certificate_kind kind) {
     _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
-    _cleanup_(identity_deinit) struct identity identity = {0};
+    _cleanup_(subject_deinit) struct subject identity = {0};
     _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
     _cleanup_free_ char *directory = NULL;
     const struct arguments *arguments = task->arguments;
@@ -174,7 +174,7 @@ static int make_user(struct certificate_task *task) {
 static int renew(struct certificate_task *task) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary old = {0};
     _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
-    _cleanup_(identity_deinit) struct identity owner = {0};
+    _cleanup_(subject_deinit) struct subject owner = {0};
     _cleanup_(certificate_free) X509 *certificate = NULL;
     _cleanup_free_ char *directory = NULL, *path = NULL;
     const char *node = task->count > 0 ? task->words[0] : NULL;
@@ -196,10 +196,10 @@ static int renew(struct certificate_task *task) {
     if (r != 0)
         return r;
     certificate_summarize(certificate, &old);
-    if (node && !identity_same_name(&old.identity, &owner))
+    if (node && !subject_same_name(&old.identity, &owner))
         return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
                            "The certificate in %s does not belong to %s.", path, node);
-    r = identity_check(&old.identity, &task->failure);
+    r = subject_check(&old.identity, &task->failure);
     if (r != 0)
         return in_file(path, r, &task->failure);
     r = issuer_open(&issuer, authority_directory(task->arguments), &task->failure);
@@ -336,7 +336,7 @@ int run_certificate_install(struct invocation *invocation, const struct argument
 
 int run_certificate_renew(struct invocation *invocation, const struct arguments *arguments) {
     struct certificate_task task = {.invocation = invocation, .arguments = arguments};
-    const struct identity user = {.kind = CERTIFICATE_USER};
+    const struct subject user = {.kind = CERTIFICATE_USER};
     _cleanup_free_ char *directory = NULL;
 
     if (arguments->positional_count > 0)

@@ -54,11 +54,11 @@ struct certificate_task {
 
 /* Sets *ret to the directory for the TLS files of a node, user or CA. Unlike
  * certificate_directory(), it also considers the directory that client.conf sets for a user. */
-int certificate_task_directory(struct certificate_task *task, const struct identity *identity,
+int certificate_task_directory(struct certificate_task *task, const struct subject *identity,
                                char **ret);
 /* Builds and validates an identity from the name and, for a node, --address=. */
 int certificate_identity(struct certificate_task *task, enum certificate_kind kind,
-                         const char *name, struct identity *ret);
+                         const char *name, struct subject *ret);
 /* The value of --days= in seconds, or the default. */
 int64_t certificate_lifetime(const struct arguments *arguments);
 /* Writes tls.crt in `directory`: first `certificate`, then its intermediate CAs, which are given in

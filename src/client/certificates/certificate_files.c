@@ -57,7 +57,7 @@ bool certificate_name_is_reserved(const char *name) {
     return strcmp(name, AUTHORITY) == 0 || strcmp(name, "client") == 0;
 }
 
-int certificate_directory(const struct arguments *arguments, const struct identity *identity,
+int certificate_directory(const struct arguments *arguments, const struct subject *identity,
                           char **ret, struct failure *failure) {
     struct member_identifier identifier;
     char member[MEMBER_NAME_MAX + 1];
@@ -79,7 +79,7 @@ int certificate_directory(const struct arguments *arguments, const struct identi
                            CONFIG_DIRECTORY
                            "/%s is reserved; choose another name or use --directory=.",
                            identity->name);
-    check(member_name_of_certificate(identity->name, member)); /* identity_check() has passed */
+    check(member_name_of_certificate(identity->name, member)); /* subject_check() has passed */
     identifier = member_name_identifier(member);
     *ret = xasprintf(CONFIG_DIRECTORY "/%s",
                      !has_files(member) && has_files(identifier.text) ? identifier.text : member);

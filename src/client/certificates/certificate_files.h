@@ -15,7 +15,7 @@
  * The default for a node named db-1 is /etc/raftkv/db-1. If this machine has files only under the
  * spelling db_1, the default is /etc/raftkv/db_1 instead.
  */
-int certificate_directory(const struct arguments *arguments, const struct identity *identity,
+int certificate_directory(const struct arguments *arguments, const struct subject *identity,
                           char **ret, struct failure *failure);
 /* Sets *ret to the directory of the user's TLS files (malloc'd). `given` is a value as in
  * $RAFTKV_TLS, or NULL for the default directory. */

@@ -99,7 +99,7 @@ static void add_delivery(struct tls_contents *contents, const struct delivery *d
 
 /* Validates the directory as it will be after the installation. */
 static int validate(struct certificate_task *task, struct delivery *delivery,
-                    const struct identity *identity, const char *directory) {
+                    const struct subject *identity, const char *directory) {
     _cleanup_(tls_credentials_freep) struct tls_credentials *credentials = NULL;
     _cleanup_(tls_contents_deinit) struct tls_contents contents = {0};
     _cleanup_free_ char *authority = certificate_path(directory, FILE_AUTHORITIES);
@@ -138,7 +138,7 @@ int certificate_install(struct certificate_task *task) {
     free(TAKE(summary.identity.addresses)); /* other CAs allow more forms, such as wildcards */
     if (certificate_is_of_node(delivery.certificate))
         summary.identity.kind = CERTIFICATE_NODE;
-    r = identity_check(&summary.identity, &task->failure);
+    r = subject_check(&summary.identity, &task->failure);
     if (r == 0)
         r = certificate_task_directory(task, &summary.identity, &directory);
     if (r == 0 && !arguments->force)

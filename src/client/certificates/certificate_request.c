@@ -6,7 +6,7 @@
 
 /* An existing key is kept, so that a new request renews its certificate. */
 int certificate_request(struct certificate_task *task) {
-    _cleanup_(identity_deinit) struct identity identity = {0};
+    _cleanup_(subject_deinit) struct subject identity = {0};
     _cleanup_(certificate_request_free) X509_REQ *request = NULL;
     _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
@@ -64,7 +64,7 @@ int certificate_sign(struct certificate_task *task) {
     if (r != 0)
         return r;
     certificate_summarize_request(request, &summary);
-    r = identity_check(&summary.identity, &task->failure);
+    r = subject_check(&summary.identity, &task->failure);
     if (r == 0)
         r = issuer_open(&issuer, authority_directory(task->arguments), &task->failure);
     if (r == 0)

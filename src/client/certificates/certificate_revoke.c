@@ -20,7 +20,7 @@
 struct revocation {
     struct certificate_task *task;
     /* One of these three says what to revoke. */
-    struct identity holder;
+    struct subject holder;
     uint64_t invitation;
     struct buffer text;
 
@@ -31,7 +31,7 @@ struct revocation {
 };
 
 static void revocation_deinit(struct revocation *revocation) {
-    identity_deinit(&revocation->holder);
+    subject_deinit(&revocation->holder);
     secret_buffer_deinit(&revocation->text);
     local_cluster_close(&revocation->cluster);
     issuer_close(&revocation->issuer);
@@ -40,7 +40,7 @@ static void revocation_deinit(struct revocation *revocation) {
 
 /* ---- what to revoke ---- */
 
-static int read_holder(struct certificate_task *task, struct identity *ret) {
+static int read_holder(struct certificate_task *task, struct subject *ret) {
     bool is_node = strcmp(task->words[0], "node") == 0;
 
     if (!is_node && strcmp(task->words[0], "user") != 0)
@@ -69,14 +69,14 @@ static int read_subject(struct revocation *revocation) {
 }
 
 static int select_by_name(struct certificate_task *task, const struct issuer *issuer,
-                          const struct identity *wanted, STACK_OF(X509) * selected) {
+                          const struct subject *wanted, STACK_OF(X509) * selected) {
     for (int i = 0; i < sk_X509_num(issuer->issued); i++) {
         _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
         X509 *certificate = sk_X509_value(issuer->issued, i);
 
         certificate_summarize(certificate, &summary);
-        if (summary.identity.kind == wanted->kind &&
-            identity_same_name(&summary.identity, wanted) && issuer_has_signed(issuer, certificate))
+        if (summary.identity.kind == wanted->kind && subject_same_name(&summary.identity, wanted) &&
+            issuer_has_signed(issuer, certificate))
             check(X509_add_cert(selected, certificate, X509_ADD_FLAG_UP_REF));
     }
     /* Nodes keep no record of what they issue. */
@@ -145,7 +145,7 @@ static void report_cutoff(const char *name, int64_t until) {
 /* ---- only in the CRL ---- */
 
 /* The name is revoked anyway: it may be that of a user or member that was removed long ago. */
-static void report_holder(const struct issuer *issuer, const struct identity *holder,
+static void report_holder(const struct issuer *issuer, const struct subject *holder,
                           struct holder_record record, bool is_recorded) {
     enum holder_state state = record.state;
     int64_t until = crl_name_revoked_at(issuer_crl(issuer), holder);

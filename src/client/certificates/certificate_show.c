@@ -58,7 +58,7 @@ static struct json_object *json_certificate(const char *path,
 
 static void add_row(struct table *table, const char *path,
                     const struct certificate_summary *summary) {
-    const struct identity *identity = &summary->identity;
+    const struct subject *identity = &summary->identity;
     struct certificate_text until = certificate_time(summary->until);
 
     table_add(table, text_cell(path ? path : ""));

@@ -18,7 +18,7 @@ static void add_entry(struct crl_change *change, ASN1_INTEGER *serial, uint64_t 
 }
 
 static void add_user(struct crl_change *change, const Raftkv__V1__User *user) {
-    const struct identity holder = {CERTIFICATE_USER, .name = user->name};
+    const struct subject holder = {CERTIFICATE_USER, .name = user->name};
 
     if (user->revoked_until > 0)
         add_entry(change, serial_of_name(&holder), user->revoked_until);

@@ -13,7 +13,7 @@
 
 int authority_create(const char *directory, const char *name, unsigned days, bool replace,
                      X509 **ret, struct failure *failure) {
-    _cleanup_(identity_deinit) struct identity identity = {.kind = CERTIFICATE_AUTHORITY};
+    _cleanup_(subject_deinit) struct subject identity = {.kind = CERTIFICATE_AUTHORITY};
     _cleanup_(authority_deinit) struct authority authority = {0};
     _cleanup_(secret_buffer_deinit) struct buffer secret = BUFFER_NULL;
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
@@ -22,7 +22,7 @@ int authority_create(const char *directory, const char *name, unsigned days, boo
     identity.name =
         name ? xstrdup(name)
              : xasprintf(AUTHORITY_NAME_PREFIX "%.10s", certificate_time(time(NULL)).text);
-    r = identity_check(&identity, failure);
+    r = subject_check(&identity, failure);
     if (r == 0 && !replace && certificate_file_refuse(directory, FILE_AUTHORITY_KEY, NULL) != 0)
         r = failure_set(failure, ERROR_ALREADY_EXISTS,
                         "%.300s/ca.key already exists, and may be the last copy of that CA's key. "
@@ -185,7 +185,7 @@ static void save_issued(const struct issuer *issuer) {
                failure.message);
 }
 
-int issuer_sign(struct issuer *issuer, const struct identity *identity, EVP_PKEY *key,
+int issuer_sign(struct issuer *issuer, const struct subject *identity, EVP_PKEY *key,
                 const struct terms *terms, X509 **ret, struct failure *failure) {
     int r;
 

@@ -45,7 +45,7 @@ bool issuer_has_signed(const struct issuer *issuer, X509 *certificate);
 int issuer_count(const struct issuer *issuer, const EVP_PKEY *key, bool revoked);
 
 /* Issues and records a certificate. Refuses a key whose certificates have all been revoked. */
-int issuer_sign(struct issuer *issuer, const struct identity *identity, EVP_PKEY *key,
+int issuer_sign(struct issuer *issuer, const struct subject *identity, EVP_PKEY *key,
                 const struct terms *terms, X509 **ret, struct failure *failure);
 /* Revokes the certificates in `change`, by adding them to the CA's ca.crl. If this CA is being
  * replaced, they are also added to the CRL of the new CA. */

@@ -126,11 +126,11 @@ void local_cluster_close(struct local_cluster *cluster) {
 
 /* ---- requests ---- */
 
-static bool is_named(const struct identity *holder, char *name) {
-    return identity_same_name(holder, &(struct identity){holder->kind, .name = name});
+static bool is_named(const struct subject *holder, char *name) {
+    return subject_same_name(holder, &(struct subject){holder->kind, .name = name});
 }
 
-static enum holder_state find_member(struct local_cluster *cluster, const struct identity *holder) {
+static enum holder_state find_member(struct local_cluster *cluster, const struct subject *holder) {
     Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
 
@@ -143,7 +143,7 @@ static enum holder_state find_member(struct local_cluster *cluster, const struct
 }
 
 struct holder_record local_cluster_look_up(struct local_cluster *cluster,
-                                           const struct identity *holder) {
+                                           const struct subject *holder) {
     bool is_node = holder->kind == CERTIFICATE_NODE;
     struct holder_record record = {0};
 

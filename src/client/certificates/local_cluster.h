@@ -34,7 +34,7 @@ struct holder_record {
 };
 
 struct holder_record local_cluster_look_up(struct local_cluster *cluster,
-                                           const struct identity *holder);
+                                           const struct subject *holder);
 
 /* Sends an UpdateCertificates request to the cluster, and then refreshes cluster->access. An error
  * is described in cluster->failure. */

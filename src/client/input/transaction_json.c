@@ -13,7 +13,7 @@ static int fail_type(struct place place, const char *name, const char *wanted,
     return fail_at(failure, place, "%s must be %s.", name, wanted);
 }
 
-static int set_bytes(const struct member *member, struct place place, const char *name,
+static int set_bytes(const struct part_field *member, struct place place, const char *name,
                      struct json_object *value, struct failure *failure) {
     bool is_base64 = name[json_name_length(name)] != 0;
     size_t size;
@@ -25,11 +25,11 @@ static int set_bytes(const struct member *member, struct place place, const char
                                    : "a string in UTF-8 without \\u0000; for other bytes, use "
                                      "base64 and append _base64 to the member name",
                          failure);
-    member_set_bytes(member, bytes, size);
+    field_set_bytes(member, bytes, size);
     return 0;
 }
 
-static int set_member(const struct member *member, struct place place, const char *name,
+static int set_member(const struct part_field *member, struct place place, const char *name,
                       struct json_object *value, struct failure *failure) {
     switch (member->field->type) {
     case PROTOBUF_C_TYPE_BYTES:
@@ -37,11 +37,11 @@ static int set_member(const struct member *member, struct place place, const cha
     case PROTOBUF_C_TYPE_BOOL:
         if (!json_object_is_type(value, json_type_boolean))
             return fail_type(place, name, "true or false", failure);
-        member_set_flag(member, json_object_get_boolean(value));
+        field_set_flag(member, json_object_get_boolean(value));
         return 0;
     case PROTOBUF_C_TYPE_ENUM:
         if (!json_object_is_type(value, json_type_string) ||
-            !member_set_relation(member, json_object_get_string(value)))
+            !field_set_relation(member, json_object_get_string(value)))
             return fail_type(place, name, "\"=\", \"!=\", \"<\" or \">\"", failure);
         return 0;
     default:
@@ -51,11 +51,11 @@ static int set_member(const struct member *member, struct place place, const cha
 
             if (reason)
                 return fail_at(failure, place, "%s", reason);
-            if (member_set_time(member, text))
+            if (field_set_time(member, text))
                 return 0;
         }
         if (!json_object_is_type(value, json_type_int) || (json_object_get_int64(value) < 0) ||
-            !member_set_number(member, json_object_get_uint64(value)))
+            !field_set_number(member, json_object_get_uint64(value)))
             return fail_type(place, name, member_describe_number(member), failure);
         return 0;
     }
@@ -64,7 +64,7 @@ static int set_member(const struct member *member, struct place place, const cha
 static int fill_member(const struct part *part, const char *name, struct json_object *value,
                        struct failure *failure) {
     char plain[64]; /* longer than any valid name */
-    struct member member;
+    struct part_field member;
     int r;
 
     snprintf(plain, sizeof plain, "%.*s", (int)json_name_length(name), name);

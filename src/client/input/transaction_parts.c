@@ -99,17 +99,17 @@ int transaction_add_operation(Transaction *transaction, bool otherwise, struct p
 
 /* ---- members ---- */
 
-static void *place_of(const struct member *member) {
+static void *place_of(const struct part_field *member) {
     return (char *)member->message + member->field->offset;
 }
 
-static uint32_t *case_of(const struct member *member) {
+static uint32_t *case_of(const struct part_field *member) {
     if (!(member->field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF))
         return NULL;
     return (uint32_t *)((char *)member->message + member->field->quantifier_offset);
 }
 
-static bool is_set(const struct member *member) {
+static bool is_set(const struct part_field *member) {
     const uint32_t *chosen = case_of(member);
 
     if (chosen)
@@ -143,10 +143,10 @@ static int fail_unknown(const struct part *part, struct place place, struct fail
                    part->kind == &compare_kind ? "A comparison" : part->kind->name, allowed);
 }
 
-int part_find(const struct part *part, struct place place, const char *name, struct member *ret,
+int part_find(const struct part *part, struct place place, const char *name, struct part_field *ret,
               struct failure *failure) {
     const char *const *known = part->kind->members;
-    struct member member = {.message = part->message};
+    struct part_field member = {.message = part->message};
 
     while (*known && strcmp(*known, name) != 0)
         known++;
@@ -166,14 +166,14 @@ int part_find(const struct part *part, struct place place, const char *name, str
     return 0;
 }
 
-static void choose(const struct member *member) {
+static void choose(const struct part_field *member) {
     uint32_t *chosen = case_of(member);
 
     if (chosen)
         *chosen = member->field->id;
 }
 
-void member_set_bytes(const struct member *member, const uint8_t *data, size_t size) {
+void field_set_bytes(const struct part_field *member, const uint8_t *data, size_t size) {
     ProtobufCBinaryData *bytes = place_of(member);
 
     choose(member);
@@ -182,20 +182,20 @@ void member_set_bytes(const struct member *member, const uint8_t *data, size_t s
         memcpy(bytes->data, data, size);
 }
 
-void member_set_flag(const struct member *member, bool value) {
+void field_set_flag(const struct part_field *member, bool value) {
     choose(member);
     *(protobuf_c_boolean *)place_of(member) = value;
 }
 
-static bool is_revision(const struct member *member) {
+static bool is_revision(const struct part_field *member) {
     return strcmp(member->field->name, "revision") == 0;
 }
 
-const char *member_describe_number(const struct member *member) {
+const char *member_describe_number(const struct part_field *member) {
     return is_revision(member) ? POINT_RULE : "a non-negative integer";
 }
 
-bool member_set_time(const struct member *member, const char *text) {
+bool field_set_time(const struct part_field *member, const char *text) {
     struct point point;
 
     if (!is_revision(member) || !point_parse(text, time(NULL), &point) || point.time == 0)
@@ -204,11 +204,11 @@ bool member_set_time(const struct member *member, const char *text) {
     return true;
 }
 
-char *member_explain_time(const struct member *member, const char *text) {
+char *member_explain_time(const struct part_field *member, const char *text) {
     return is_revision(member) ? point_explain(text, time(NULL)) : NULL;
 }
 
-bool member_set_number(const struct member *member, uint64_t number) {
+bool field_set_number(const struct part_field *member, uint64_t number) {
     if (is_revision(member) && number >= REVISION_IS_TIME)
         number = REVISION_IS_TIME - 1; /* just as far in the future */
     choose(member);
@@ -221,7 +221,7 @@ bool member_set_number(const struct member *member, uint64_t number) {
     return true;
 }
 
-bool member_set_relation(const struct member *member, const char *text) {
+bool field_set_relation(const struct part_field *member, const char *text) {
     static const char *const relations[] = {
         [RAFTKV__V1__RELATION__RELATION_EQUAL] = "=",
         [RAFTKV__V1__RELATION__RELATION_NOT_EQUAL] = "!=",
@@ -270,7 +270,7 @@ int part_finish(const struct part *part, struct failure *failure) {
 
     for (size_t i = 0; i < part->kind->required; i++) {
         const char *name = part->kind->arguments[i];
-        const struct member member = {
+        const struct part_field member = {
             part->message,
             protobuf_c_message_descriptor_get_field_by_name(part->kind->descriptor, name)};
 

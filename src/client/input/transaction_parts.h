@@ -29,8 +29,8 @@ struct part {
     ProtobufCMessage *message; /* owned by the transaction */
 };
 
-/* A field of a comparison or operation, which one of the member_set_...() functions will set. */
-struct member {
+/* A field of a comparison or operation, which one of the field_set_...() functions will set. */
+struct part_field {
     ProtobufCMessage *message;
     const ProtobufCFieldDescriptor *field;
 };
@@ -46,24 +46,24 @@ int transaction_add_operation(Raftkv__V1__TransactionRequest *transaction, bool 
 
 /* Looks up a field of a comparison or operation by its name. Fails if there is no such field, or if
  * it is already set. */
-int part_find(const struct part *part, struct place place, const char *name, struct member *ret,
+int part_find(const struct part *part, struct place place, const char *name, struct part_field *ret,
               struct failure *failure);
 /* Sets a member to a copy of the bytes. */
-void member_set_bytes(const struct member *member, const uint8_t *data, size_t size);
-void member_set_flag(const struct member *member, bool value);
+void field_set_bytes(const struct part_field *member, const uint8_t *data, size_t size);
+void field_set_flag(const struct part_field *member, bool value);
 /* Sets a member to a number. Returns false if the number is too large for that member. */
-bool member_set_number(const struct member *member, uint64_t number);
+bool field_set_number(const struct part_field *member, uint64_t number);
 /* Sets the revision of a get or list to a time. Returns false if the member is not such a revision,
  * or the text is not a time. */
-bool member_set_time(const struct member *member, const char *text);
-/* Explains why member_set_time() has refused a text. Returns a malloc'd sentence if the text is an
+bool field_set_time(const struct part_field *member, const char *text);
+/* Explains why field_set_time() has refused a text. Returns a malloc'd sentence if the text is an
  * ambiguous or future time. Returns NULL otherwise, or if the member takes no time. */
-char *member_explain_time(const struct member *member, const char *text);
+char *member_explain_time(const struct part_field *member, const char *text);
 /* Returns a phrase for an error message that says which values a numeric field accepts, such as "a
  * non-negative integer". */
-const char *member_describe_number(const struct member *member);
+const char *member_describe_number(const struct part_field *member);
 /* Sets the relation of a comparison. Returns false unless the text is "=", "!=", "<" or ">". */
-bool member_set_relation(const struct member *member, const char *text);
+bool field_set_relation(const struct part_field *member, const char *text);
 
 /* Checks that a comparison or operation has all its required fields. Call this after setting the
  * last field. */

@@ -181,24 +181,24 @@ static int fail_usage(struct place place, const struct part *part, struct failur
     return fail_at(failure, place, "Expected: %s.", part->kind->usage);
 }
 
-static int set_member(const struct member *member, const struct word *word,
+static int set_member(const struct part_field *member, const struct word *word,
                       struct failure *failure) {
     const char *text = (const char *)word->text.data;
     char *end;
     unsigned long long number;
 
     if (member->field->type == PROTOBUF_C_TYPE_BYTES && word->has_text) {
-        member_set_bytes(member, word->text.data, word->text.size);
+        field_set_bytes(member, word->text.data, word->text.size);
         return 0;
     }
     if (member->field->type == PROTOBUF_C_TYPE_BOOL && !word->has_text) {
-        member_set_flag(member, true);
+        field_set_flag(member, true);
         return 0;
     }
     if (member->field->type == PROTOBUF_C_TYPE_BOOL || !text)
         return fail_at(failure, word->place, "--%s takes %s value.", word->option,
                        text ? "no" : "a");
-    if (member_set_time(member, text))
+    if (field_set_time(member, text))
         return 0;
 
     _cleanup_free_ char *reason = member_explain_time(member, text);
@@ -207,7 +207,7 @@ static int set_member(const struct member *member, const struct word *word,
         return fail_at(failure, word->place, "%s", reason);
     errno = 0;
     number = strtoull(text, &end, 10);
-    if (*text < '0' || *text > '9' || *end || errno || !member_set_number(member, number))
+    if (*text < '0' || *text > '9' || *end || errno || !field_set_number(member, number))
         return fail_at(failure, word->place, "%s must be %s.", member->field->name,
                        member_describe_number(member));
     return 0;
@@ -215,7 +215,7 @@ static int set_member(const struct member *member, const struct word *word,
 
 static int set_named(const struct part *part, const char *name, const struct word *word,
                      struct failure *failure) {
-    struct member member;
+    struct part_field member;
     int r = part_find(part, word->place, name, &member, failure);
 
     return r != 0 ? r : set_member(&member, word, failure);
@@ -225,7 +225,7 @@ static int set_named(const struct part *part, const char *name, const struct wor
 static int read_comparison(struct line *line, struct word *word, const struct part *part,
                            struct failure *failure) {
     _cleanup_free_ char *name = NULL;
-    struct member member;
+    struct part_field member;
     int r = read_word(line, word, failure);
 
     if (r != 0)
@@ -233,7 +233,7 @@ static int read_comparison(struct line *line, struct word *word, const struct pa
     if (strcmp(text_of(word), "exists") == 0 || strcmp(text_of(word), "absent") == 0) {
         r = part_find(part, word->place, "exists", &member, failure);
         if (r == 0)
-            member_set_flag(&member, strcmp(text_of(word), "exists") == 0);
+            field_set_flag(&member, strcmp(text_of(word), "exists") == 0);
         return r;
     }
     name = xstrdup(text_of(word));
@@ -243,7 +243,7 @@ static int read_comparison(struct line *line, struct word *word, const struct pa
     r = read_word(line, word, failure);
     if (r == 0)
         r = part_find(part, word->place, "relation", &member, failure);
-    if (r == 0 && !member_set_relation(&member, text_of(word)))
+    if (r == 0 && !field_set_relation(&member, text_of(word)))
         return fail_usage(word->place, part, failure);
     if (r == 0)
         r = read_word(line, word, failure);

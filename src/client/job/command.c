@@ -56,7 +56,7 @@ static void take_output(const struct execution *execution) {
 }
 
 /* A daemon that the command has started would get SIGPIPE if the pipe lost its reader. */
-static void keep_copying(const struct job *job, int from, int to) {
+static void keep_copying(const struct command_job *job, int from, int to) {
     if (from < 0 || to < 0 || fork() != 0)
         return;
     sigprocmask(SIG_SETMASK, &job->mask, NULL);
@@ -66,7 +66,7 @@ static void keep_copying(const struct job *job, int from, int to) {
     _exit(EXIT_FAILURE);
 }
 
-static int start_command(struct job *job, struct execution *execution) {
+static int start_command(struct command_job *job, struct execution *execution) {
     const struct job_command *command = execution->command;
     int r;
 
@@ -83,7 +83,7 @@ static int start_command(struct job *job, struct execution *execution) {
     return job_start(job, command->words, command->input);
 }
 
-static void wait_for_descendants(struct job *job) {
+static void wait_for_descendants(struct command_job *job) {
     uint64_t until = loop_now() + JOB_GRACE_MS;
 
     while (job->has_children && loop_now() < until)
@@ -91,7 +91,7 @@ static void wait_for_descendants(struct job *job) {
 }
 
 /* The command cannot notice that its last data was lost in the relay, but has not succeeded. */
-static void note_exit(struct job *job, struct execution *execution) {
+static void note_exit(struct command_job *job, struct execution *execution) {
     struct job_outcome *outcome = execution->outcome;
 
     if (execution->command->shares_output)
@@ -102,7 +102,7 @@ static void note_exit(struct job *job, struct execution *execution) {
 }
 
 /* Returns 0, or the errno with which the command could not be started. */
-static int supervise(struct job *job, void *data) {
+static int supervise(struct command_job *job, void *data) {
     struct execution *execution = data;
     const struct job_command *command = execution->command;
     uint64_t deadline = command->timeout_ms > 0 ? loop_now() + command->timeout_ms : LOOP_NEVER;
@@ -138,7 +138,7 @@ static int supervise(struct job *job, void *data) {
 int job_command_run(const struct job_command *command, struct job_outcome *ret) {
     struct execution execution = {
         .command = command, .pipe = -1, .echo = -1, .shared = SHARED_OUTPUT_NULL};
-    struct job job = {.background = command->background, .mask = command->mask};
+    struct command_job job = {.background = command->background, .mask = command->mask};
     int r;
 
     execution.outcome =

@@ -26,7 +26,7 @@ static void fill_signals(sigset_t *ret) {
 }
 
 /* Takes the signal's usual action, and returns when the process is continued. */
-static void suspend(const struct job *job, int number) {
+static void suspend(const struct command_job *job, int number) {
     sigset_t one;
 
     sigemptyset(&one);
@@ -38,7 +38,7 @@ static void suspend(const struct job *job, int number) {
     job->shared->suspended = false;
 }
 
-static void relay(struct job *job, pid_t supervisor, int number, bool from_terminal) {
+static void relay(struct command_job *job, pid_t supervisor, int number, bool from_terminal) {
     /* A terminal signals the whole process group, but reports a hangup only to the session leader.
      */
     bool to_group = from_terminal && (number != SIGHUP || getsid(0) != getpid());
@@ -60,7 +60,7 @@ static void relay(struct job *job, pid_t supervisor, int number, bool from_termi
              (union sigval){.sival_int = number | (to_group ? JOB_SENT_TO_GROUP : 0)});
 }
 
-static void take_signals(struct job *job, pid_t supervisor) {
+static void take_signals(struct command_job *job, pid_t supervisor) {
     struct signalfd_siginfo info;
 
     while (read(job->signals, &info, sizeof info) == sizeof info) {
@@ -74,7 +74,7 @@ static void take_signals(struct job *job, pid_t supervisor) {
 }
 
 /* Returns the supervisor's wait status. */
-static int wait_for_supervisor(struct job *job, pid_t supervisor) {
+static int wait_for_supervisor(struct command_job *job, pid_t supervisor) {
     struct pollfd entries[] = {{.fd = job->signals, .events = POLLIN},
                                {.fd = -1, .events = POLLIN}};
 
@@ -108,8 +108,8 @@ static void reclaim_terminal(void) {
         tcsetpgrp(STDIN_FILENO, getpgrp());
 }
 
-static int fork_and_wait(struct job *job, int (*supervise)(struct job *job, void *data),
-                         void *data) {
+static int fork_and_wait(struct command_job *job,
+                         int (*supervise)(struct command_job *job, void *data), void *data) {
     bool in_foreground = tcgetpgrp(STDIN_FILENO) == job->group;
     uint64_t started = loop_now();
     pid_t supervisor = fork();
@@ -142,7 +142,8 @@ static bool has_terminal(void) {
     return terminal >= 0 && tcgetpgrp(terminal) == getpgrp();
 }
 
-int job_run(struct job *job, int (*supervise)(struct job *job, void *data), void *data) {
+int job_run(struct command_job *job, int (*supervise)(struct command_job *job, void *data),
+            void *data) {
     sigset_t signals, before;
     int r;
 

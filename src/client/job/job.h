@@ -58,7 +58,7 @@ struct job_background {
     void *data;
 };
 
-struct job {
+struct command_job {
     /* The caller sets the next three fields. */
     struct job_background background;
     sigset_t mask; /* the command's signal mask */
@@ -92,15 +92,16 @@ int job_exit_status(int wait_status);
 
 /* Runs `supervise` in a new supervisor process, and returns its result, an exit status. Returns a
  * negative errno if the supervisor cannot be started. */
-int job_run(struct job *job, int (*supervise)(struct job *job, void *data), void *data);
+int job_run(struct command_job *job, int (*supervise)(struct command_job *job, void *data),
+            void *data);
 
 /* ---- in the supervisor ---- */
 
 /* Sets up the newly forked process as the supervisor. Only job_run() calls this. */
-void job_become_supervisor(struct job *job);
+void job_become_supervisor(struct command_job *job);
 /* Starts the job's command; only one call may succeed. `input` is the command's standard input, or
  * -1 for that of the caller. Returns 0 or a negative errno. */
-int job_start(struct job *job, char **words, int input);
+int job_start(struct command_job *job, char **words, int input);
 
 /* If a command cannot be started because of is_shortage(r), its caller warns once, and tries again
  * after each such pause. */
@@ -109,20 +110,20 @@ void job_warn_of_shortage(char *const *words, int r);
 /* Waits for the job's next event: `fd` is readable, the time `until` has come, a signal arrives, or
  * a child or the parent of the supervisor exits. Then forwards relayed signals to the command, and
  * reaps the children that have exited. `fd` may be -1, and `until` may be LOOP_NEVER. */
-void job_wait(struct job *job, int fd, uint64_t until);
-bool job_front_is_gone(const struct job *job);
+void job_wait(struct command_job *job, int fd, uint64_t until);
+bool job_front_is_gone(const struct command_job *job);
 /* Sets the time at which the command and all its descendants are killed. The supervisor's parent
  * (the front process) kills them, so the deadline holds even if the supervisor is stopped or
  * blocked. */
-void job_set_deadline(struct job *job, uint64_t deadline);
+void job_set_deadline(struct command_job *job, uint64_t deadline);
 /* Sends SIGTERM to all descendants. */
-void job_terminate(const struct job *job);
+void job_terminate(const struct command_job *job);
 /* Kills all descendants and waits for them. Warns if some cannot be killed. */
-void job_kill(struct job *job);
+void job_kill(struct command_job *job);
 /* Returns whether the command was interrupted: raftkvctl has relayed a signal that ends the job, or
  * the command died of a signal other than SIGTERM. Dying of SIGTERM is not enough, because a script
  * with "trap 'kill 0' EXIT" normally ends that way. Call this after the command has exited. */
-bool job_was_interrupted(const struct job *job);
+bool job_was_interrupted(const struct command_job *job);
 /*
  * Kills the processes that the exited command has left behind, but lets its daemons run on outside
  * the job. A process counts as a daemon if it has left the command's process group. If a signal
@@ -131,4 +132,4 @@ bool job_was_interrupted(const struct job *job);
  * A new daemon needs a moment to detach. The function therefore first waits for the remaining
  * processes to become idle, at most until the time `until`.
  */
-void job_release_daemons(struct job *job, uint64_t until);
+void job_release_daemons(struct command_job *job, uint64_t until);

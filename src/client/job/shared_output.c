@@ -98,7 +98,7 @@ static bool was_written(const struct shared_output *output) {
            now.st_mtim.tv_nsec != before->st_mtim.tv_nsec;
 }
 
-bool shared_output_end(struct shared_output *output, struct job *job) {
+bool shared_output_end(struct shared_output *output, struct command_job *job) {
     uint64_t until = loop_now() + JOB_GRACE_MS;
 
     while (job->has_children && !was_written(output) && loop_now() < until)

@@ -54,4 +54,4 @@ ssize_t shared_output_relay(struct shared_output *output);
 /* Call this after the command has exited. Relays the remaining data, and returns whether the
  * command has written to standard output. If nothing was written yet but some of its processes
  * still run, the function first waits up to JOB_GRACE_MS for their output. */
-bool shared_output_end(struct shared_output *output, struct job *job);
+bool shared_output_end(struct shared_output *output, struct command_job *job);

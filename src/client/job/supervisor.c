@@ -20,7 +20,7 @@ int job_exit_status(int wait_status) {
 
 /* ---- the front ---- */
 
-void job_become_supervisor(struct job *job) {
+void job_become_supervisor(struct command_job *job) {
     sigset_t all;
 
     sigfillset(&all);
@@ -32,16 +32,16 @@ void job_become_supervisor(struct job *job) {
         _exit(EXIT_FAILURE);
 }
 
-bool job_front_is_gone(const struct job *job) {
+bool job_front_is_gone(const struct command_job *job) {
     return getppid() != job->front;
 }
 
-static void signal_front(const struct job *job, int number) {
+static void signal_front(const struct command_job *job, int number) {
     if (!job_front_is_gone(job))
         kill(job->front, number);
 }
 
-void job_set_deadline(struct job *job, uint64_t deadline) {
+void job_set_deadline(struct command_job *job, uint64_t deadline) {
     if (atomic_exchange(&job->shared->deadline, deadline) != deadline)
         signal_front(job, SIGCHLD);
 }
@@ -49,7 +49,7 @@ void job_set_deadline(struct job *job, uint64_t deadline) {
 /* ---- starting the command ---- */
 
 /* Returns an errno. */
-static int execute(const struct job *job, char **words, int input, int channel) {
+static int execute(const struct command_job *job, char **words, int input, int channel) {
     char go;
 
     prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -83,7 +83,7 @@ static pid_t move_to_new_group(pid_t child) {
 }
 
 /* Lets the child execute the command. Returns 0 or an errno. */
-static int launch(struct job *job, pid_t child, int channel) {
+static int launch(struct command_job *job, pid_t child, int channel) {
     int error = 0;
 
     job->command_group = job->has_terminal ? job->group : move_to_new_group(child);
@@ -96,7 +96,7 @@ static int launch(struct job *job, pid_t child, int channel) {
     return read(channel, &error, sizeof error) > 0 ? error : 0;
 }
 
-int job_start(struct job *job, char **words, int input) {
+int job_start(struct command_job *job, char **words, int input) {
     int ends[2], error = 0;
     pid_t child;
 
@@ -131,7 +131,7 @@ void job_warn_of_shortage(char *const *words, int r) {
 /* ---- signals ---- */
 
 /* The command itself is signalled even where /proc does not show it. */
-static void deliver(const struct job *job, struct descendants which, int number) {
+static void deliver(const struct command_job *job, struct descendants which, int number) {
     which.root = getpid();
     which.except_process = job->command;
     if (job->command > 0 &&
@@ -141,7 +141,7 @@ static void deliver(const struct job *job, struct descendants which, int number)
         descendants_signal(which, number);
 }
 
-static void pass_on(const struct job *job, int number, bool sent_to_group) {
+static void pass_on(const struct command_job *job, int number, bool sent_to_group) {
     const struct descendants which = {.except_group = sent_to_group ? job->group : 0};
 
     /* SIGUSR1 and SIGUSR2 would kill helpers that do not expect them. */
@@ -153,11 +153,11 @@ static void pass_on(const struct job *job, int number, bool sent_to_group) {
     deliver(job, which, SIGCONT);
 }
 
-void job_terminate(const struct job *job) {
+void job_terminate(const struct command_job *job) {
     pass_on(job, SIGTERM, false);
 }
 
-static void take_signal(struct job *job, const struct signalfd_siginfo *info) {
+static void take_signal(struct command_job *job, const struct signalfd_siginfo *info) {
     int number = info->ssi_int & ~(JOB_SENT_TO_GROUP | JOB_RELOAD);
 
     if ((int)info->ssi_signo == JOB_RELAY_SIGNAL && (info->ssi_int & JOB_RELOAD)) {
@@ -173,7 +173,7 @@ static void take_signal(struct job *job, const struct signalfd_siginfo *info) {
     }
 }
 
-static void take_signals(struct job *job) {
+static void take_signals(struct command_job *job) {
     struct signalfd_siginfo info;
 
     while (read(job->signals, &info, sizeof info) == sizeof info)
@@ -183,7 +183,7 @@ static void take_signals(struct job *job) {
 /* ---- waiting ---- */
 
 /* Returns whether a child has exited. */
-static bool reap(struct job *job) {
+static bool reap(struct command_job *job) {
     bool any = false;
     pid_t child;
     int status;
@@ -200,7 +200,7 @@ static bool reap(struct job *job) {
     return any;
 }
 
-void job_wait(struct job *job, int fd, uint64_t until) {
+void job_wait(struct command_job *job, int fd, uint64_t until) {
     struct pollfd entries[] = {{.fd = job->signals, .events = POLLIN},
                                {.fd = fd, .events = POLLIN}};
 
@@ -209,7 +209,7 @@ void job_wait(struct job *job, int fd, uint64_t until) {
     reap(job);
 }
 
-void job_kill(struct job *job) {
+void job_kill(struct command_job *job) {
     if (!job->has_children)
         return;
     if (job->command > 0)
@@ -224,7 +224,7 @@ void job_kill(struct job *job) {
 
 /* ---- after the command has exited ---- */
 
-bool job_was_interrupted(const struct job *job) {
+bool job_was_interrupted(const struct command_job *job) {
     /* Ctrl-C can end the command before the front has relayed it. */
     return job_signal_is_ending(job->received) ||
            (WIFSIGNALED(job->wait_status) && WTERMSIG(job->wait_status) != SIGTERM);
@@ -240,7 +240,7 @@ static void wait_until_idle(struct descendants which, uint64_t until) {
     }
 }
 
-void job_release_daemons(struct job *job, uint64_t until) {
+void job_release_daemons(struct command_job *job, uint64_t until) {
     struct descendants rest = {.root = getpid()};
 
     if (!job->has_children || !descendants_are_visible()) {

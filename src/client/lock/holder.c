@@ -26,7 +26,7 @@ enum {
 struct holder {
     struct invocation *invocation;
     struct contender contender;
-    struct job *job;
+    struct command_job *job;
     uint64_t connected_at; /* when the client last had a working connection */
     uint64_t attended_at;  /* when the front was last seen running, or suspended by job control */
 };
@@ -218,7 +218,7 @@ static int acquire(struct holder *holder) {
 /* Why the lock can no longer be relied on; NULL: it can. */
 static const char *find_loss(struct holder *holder) {
     const char *loss = contender_find_loss(&holder->contender);
-    const struct job *job = holder->job;
+    const struct command_job *job = holder->job;
     uint64_t now = loop_now();
 
     if (job_front_is_gone(job))
@@ -260,7 +260,7 @@ static int lose(struct holder *holder, const char *why) {
 
 /* After the command has exited. */
 static int finish(struct holder *holder) {
-    struct job *job = holder->job;
+    struct command_job *job = holder->job;
 
     if (job_was_interrupted(job))
         end_processes(holder, loop_now() + JOB_GRACE_MS);
@@ -335,7 +335,7 @@ static int print_token(const struct holder *holder) {
     return fail_local(holder->invocation, "standard output: %s", strerror(errno));
 }
 
-static int supervise(struct job *job, void *data) {
+static int supervise(struct command_job *job, void *data) {
     struct holder *holder = data;
     int status = contender_open(&holder->contender);
 
@@ -353,7 +353,7 @@ static int supervise(struct job *job, void *data) {
 }
 
 int holder_run(struct invocation *invocation, struct claim claim) {
-    struct job job = {.forwards_reload = invocation->arguments->forward_reload};
+    struct command_job job = {.forwards_reload = invocation->arguments->forward_reload};
     struct holder holder = {.invocation = invocation,
                             .contender = {.invocation = invocation,
                                           .claim = claim,

@@ -21,7 +21,7 @@
 enum { INTERVAL_MS = 10000 };
 
 static bool sign(const char *directory, struct buffer *text) {
-    const struct identity identity = {CERTIFICATE_USER, .name = without_const(ADMINISTRATOR)};
+    const struct subject identity = {CERTIFICATE_USER, .name = without_const(ADMINISTRATOR)};
     /* Revoking the certificates of admin must not lock out root, who has the CA's key anyway. */
     const struct terms terms = {.lifetime = CERTIFICATE_LIFETIME_DEFAULT,
                                 .first_issued = SERIAL_TIME_MAX};

@@ -33,7 +33,7 @@ bool contacts_add(struct contacts *contacts, const char *name, const char *addre
 
 static int add_certificate(struct tls_contents *contents, const struct authority *authority,
                            struct failure *failure) {
-    const struct identity identity = {CERTIFICATE_USER, .name = without_const("raftkvctl")};
+    const struct subject identity = {CERTIFICATE_USER, .name = without_const("raftkvctl")};
     _cleanup_(certificate_free) X509 *certificate = NULL;
     int r = certificate_key_new(&contents->key, failure);
 

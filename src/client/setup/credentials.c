@@ -94,7 +94,7 @@ static int save(struct task *task, const char *directory, enum certificate_kind 
 
 /* ---- from this machine's CA ---- */
 
-int credentials_issue(struct task *task, const char *directory, const struct identity *identity,
+int credentials_issue(struct task *task, const char *directory, const struct subject *identity,
                       EVP_PKEY *key, int64_t lifetime) {
     _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
     _cleanup_(certificate_free) X509 *certificate = NULL;
@@ -107,7 +107,7 @@ int credentials_issue(struct task *task, const char *directory, const struct ide
 }
 
 int credentials_issue_administrator(struct task *task, const char *directory, int64_t lifetime) {
-    const struct identity identity = {CERTIFICATE_USER, .name = without_const(ADMINISTRATOR)};
+    const struct subject identity = {CERTIFICATE_USER, .name = without_const(ADMINISTRATOR)};
     _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
     int r = certificate_key_load(directory, &key, &task->failure);
     bool is_new = r == ERROR_NOT_FOUND;
@@ -122,7 +122,7 @@ int credentials_issue_administrator(struct task *task, const char *directory, in
 /* ---- from the cluster ---- */
 
 static int use_invitation(struct task *task, const struct invitation_token *token, EVP_PKEY *key,
-                          const struct identity *identity, const char *peer_address,
+                          const struct subject *identity, const char *peer_address,
                           Response **ret) {
     Raftkv__V1__UseInvitationRequest body;
     _cleanup_(certificate_request_free) X509_REQ *signing_request = NULL;
@@ -152,7 +152,7 @@ static int use_invitation(struct task *task, const struct invitation_token *toke
 }
 
 int credentials_request(struct task *task, const struct invitation_token *token,
-                        struct marker *marker, const struct identity *identity,
+                        struct marker *marker, const struct subject *identity,
                         const char *peer_address, Response **ret) {
     int r = marker_create(task, marker, identity->kind);
 

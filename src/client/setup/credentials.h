@@ -26,7 +26,7 @@ bool credentials_are_leftover(struct task *task, const char *directory);
 
 /* Issues a renewable certificate for the key with this machine's CA, and writes the key and the
  * certificate to the directory. `lifetime` is in seconds. */
-int credentials_issue(struct task *task, const char *directory, const struct identity *identity,
+int credentials_issue(struct task *task, const char *directory, const struct subject *identity,
                       EVP_PKEY *key, int64_t lifetime);
 
 /*
@@ -35,7 +35,7 @@ int credentials_issue(struct task *task, const char *directory, const struct ide
  * the marker is removed again. `peer_address` is the new node's, or NULL for a user.
  */
 int credentials_request(struct task *task, const struct invitation_token *token,
-                        struct marker *marker, const struct identity *identity,
+                        struct marker *marker, const struct subject *identity,
                         const char *peer_address, Response **ret);
 /* Validates the result of credentials_request(), and writes it to the marker's directory. */
 int credentials_install(struct task *task, const struct marker *marker, enum certificate_kind kind,

@@ -315,7 +315,7 @@ static int set_up(struct new_node *node, const char *own_directory) {
 
 int run_init(struct invocation *invocation, const struct arguments *arguments) {
     _cleanup_(new_node_deinit) struct new_node node = {0};
-    const struct identity administrator = {.kind = CERTIFICATE_USER};
+    const struct subject administrator = {.kind = CERTIFICATE_USER};
     _cleanup_free_ char *own_directory = NULL;
     struct task task;
     int r;

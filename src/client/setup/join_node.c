@@ -265,7 +265,7 @@ static int set_up(struct new_node *node, const struct invitation_token *token,
 
 int join_as_node(struct task *task, const struct invitation_token *token) {
     _cleanup_(new_node_deinit) struct new_node node = {0};
-    const struct identity administrator = {.kind = CERTIFICATE_USER};
+    const struct subject administrator = {.kind = CERTIFICATE_USER};
     _cleanup_free_ char *own_directory = NULL;
     int r = task_lock(task, CONFIG_DIRECTORY, CERTIFICATE_NODE);
 

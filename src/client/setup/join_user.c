@@ -93,7 +93,7 @@ static int replace_credentials(struct task *task, const struct invitation_token 
 /* The marker has no key afterwards if there was nothing to do. */
 static int write_files(struct task *task, const struct invitation_token *token,
                        struct marker *marker) {
-    const struct identity identity = {CERTIFICATE_USER, .name = task->name};
+    const struct subject identity = {CERTIFICATE_USER, .name = task->name};
     _cleanup_(response_free) Response *response = NULL;
     _cleanup_free_ char *endpoints = NULL;
     _cleanup_free_ char *directory = TAKE(marker->directory);
@@ -208,7 +208,7 @@ static int run_as_owner(directory_step *step, struct task *task,
 }
 
 int join_as_user(struct task *task, const struct invitation_token *token) {
-    const struct identity identity = {CERTIFICATE_USER, .name = task->name};
+    const struct subject identity = {CERTIFICATE_USER, .name = task->name};
     _cleanup_(marker_deinit) struct marker marker = {0};
     _cleanup_free_ char *given = NULL, *directory = NULL;
     int r = certificate_directory(task->arguments, &identity, &given, &task->failure);

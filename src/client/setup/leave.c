@@ -432,7 +432,7 @@ static bool is_about_user(const struct arguments *arguments) {
 }
 
 int run_leave(struct invocation *invocation, const struct arguments *arguments) {
-    const struct identity user = {.kind = CERTIFICATE_USER};
+    const struct subject user = {.kind = CERTIFICATE_USER};
     _cleanup_free_ char *own_directory = NULL;
     struct leaving leaving = {0};
     struct task task;

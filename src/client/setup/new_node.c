@@ -22,7 +22,7 @@
 void new_node_deinit(struct new_node *node) {
     marker_deinit(&node->marker);
     node_addresses_deinit(&node->addresses);
-    identity_deinit(&node->identity);
+    subject_deinit(&node->identity);
     free(node->rehearsal);
     free(node->file);
 }
@@ -247,11 +247,11 @@ static int check_file_agrees(struct new_node *node, const char *member) {
                        node->file);
 }
 
-static void add_if_host(struct identity *identity, const char *host) {
-    _cleanup_(identity_deinit) struct identity trial = {CERTIFICATE_NODE, xstrdup(identity->name),
-                                                        xstrdup(host)};
+static void add_if_host(struct subject *identity, const char *host) {
+    _cleanup_(subject_deinit) struct subject trial = {CERTIFICATE_NODE, xstrdup(identity->name),
+                                                      xstrdup(host)};
 
-    if (identity_check(&trial, NULL) == 0)
+    if (subject_check(&trial, NULL) == 0)
         text_join(&identity->addresses, ",", host);
 }
 
@@ -265,8 +265,8 @@ static int choose_identity(struct new_node *node) {
     struct failure ignored;
     unsigned port;
 
-    identity_deinit(&node->identity);
-    node->identity = (struct identity){CERTIFICATE_NODE, .name = xstrdup(task->name)};
+    subject_deinit(&node->identity);
+    node->identity = (struct subject){CERTIFICATE_NODE, .name = xstrdup(task->name)};
     list = xasprintf("%s %s", node->addresses.peer_address,
                      node->addresses.listeners ? node->addresses.listeners : "");
     for (rest = list; (address = endpoint_next(&rest));)
@@ -284,7 +284,7 @@ static int choose_identity(struct new_node *node) {
         certificate_summarize(certificate, &earlier);
     if (earlier.identity.addresses)
         text_join(&node->identity.addresses, ",", earlier.identity.addresses);
-    return identity_check(&node->identity, &task->failure);
+    return subject_check(&node->identity, &task->failure);
 }
 
 int new_node_choose_addresses(struct new_node *node, const char *member) {

@@ -37,7 +37,7 @@ struct new_node {
     /* The addresses chosen for the node. If NAME.conf already exists, only addresses.peer_address
      * is set. */
     struct node_addresses addresses;
-    struct identity identity; /* the identity in the node's certificate */
+    struct subject identity; /* the identity in the node's certificate */
 };
 
 /* Returns 0, or ERROR_INVALID_ARGUMENT if init and join cannot use this name. */

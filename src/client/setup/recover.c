@@ -293,7 +293,7 @@ int run_recover(struct invocation *invocation, const struct arguments *arguments
     if (task_require_terminal(invocation, "recover") != 0)
         return EXIT_STATUS_USAGE;
     task_init(&task, invocation, SETUP_RECOVER);
-    certificate_directory(arguments, &(struct identity){.kind = CERTIFICATE_USER}, &own_directory,
+    certificate_directory(arguments, &(struct subject){.kind = CERTIFICATE_USER}, &own_directory,
                           NULL);
     recovery.own_directory = own_directory;
     r = new_node_open_local(&recovery.node, &task) ?: recover(&recovery);

@@ -65,7 +65,7 @@ static bool administers(const Raftkv__V1__AccessResponse *access, const Raftkv__
 static void add_user(struct rotate_users *users, const Raftkv__V1__User *record,
                      const struct rotation *rotation, X509_CRL *crl) {
     char *name = record->name;
-    const struct identity identity = {CERTIFICATE_USER, .name = name};
+    const struct subject identity = {CERTIFICATE_USER, .name = name};
     int64_t revoked_at = crl ? crl_name_revoked_at(crl, &identity) : 0;
     int64_t signed_at = certificate_terms(rotation->old, 0).first_issued;
 

@@ -38,25 +38,25 @@ enum {
 #define AUTHORITY_NAME_PREFIX "raftkv "
 
 /* The subject of a certificate. */
-struct identity {
+struct subject {
     enum certificate_kind kind;
     char *name;      /* the common name */
     char *addresses; /* of a node: host names and IP addresses, separated by commas; may be NULL */
 };
 
-void identity_deinit(struct identity *identity);
+void subject_deinit(struct subject *identity);
 /* Whether both have the same name. A node may go by its host name or its member name. */
-bool identity_same_name(const struct identity *a, const struct identity *b);
+bool subject_same_name(const struct subject *a, const struct subject *b);
 
 /*
  * Validates the name and a node's addresses, and adds localhost, 127.0.0.1 and ::1 if they are
  * missing. An identity must pass this before it is put into a request or certificate.
  */
-int identity_check(struct identity *identity, struct failure *failure);
+int subject_check(struct subject *identity, struct failure *failure);
 
 /* The contents of a certificate or request. */
 struct certificate_summary {
-    struct identity identity;
+    struct subject identity;
     char *issuer;        /* its common name; NULL for a request */
     int64_t from, until; /* seconds since 1970 */
     char key_id[33];     /* as certificate_key_id(); empty for a request */
@@ -98,7 +98,7 @@ struct certificate_text certificate_key_id(const X509 *certificate);
 
 /* Generates an ECDSA key on P-256, which every TLS library supports. */
 int certificate_key_new(EVP_PKEY **ret, struct failure *failure);
-int certificate_request_new(const struct identity *identity, EVP_PKEY *key, X509_REQ **ret,
+int certificate_request_new(const struct subject *identity, EVP_PKEY *key, X509_REQ **ret,
                             struct failure *failure);
 /* Verifies the request's signature, and that its key is strong enough. */
 int certificate_request_check(X509_REQ *request, struct failure *failure);
@@ -106,7 +106,7 @@ int certificate_request_check(X509_REQ *request, struct failure *failure);
  * Creates a certificate for a key, of which only the public part is needed. It expires no later
  * than the CA. If `authority` is NULL, it is a self-signed CA certificate.
  */
-int certificate_new(const struct identity *identity, EVP_PKEY *key,
+int certificate_new(const struct subject *identity, EVP_PKEY *key,
                     const struct authority *authority, unsigned days, X509 **ret,
                     struct failure *failure);
 
@@ -124,7 +124,7 @@ struct terms {
 
 /* Like certificate_new(), for a node or user. `crls` are those of the CA, and may be NULL.
  * InvalidArgument: the CRLs would reject the new certificate. */
-int certificate_issue(const struct identity *identity, EVP_PKEY *key,
+int certificate_issue(const struct subject *identity, EVP_PKEY *key,
                       const struct authority *authority, STACK_OF(X509_CRL) * crls,
                       const struct terms *terms, X509 **ret, struct failure *failure);
 /* Returns the terms for renewing a certificate. If the certificate does not record its terms, only
@@ -141,7 +141,7 @@ struct crl_change {
     STACK_OF(X509) * certificates; /* with the renewals of renewable ones */
     /* Revokes all certificates first issued to this holder up to now or `issued_until`, whichever
      * is later. */
-    const struct identity *holder;
+    const struct subject *holder;
     int64_t issued_until;
     struct crl_entry *entries;
     size_t entry_count;

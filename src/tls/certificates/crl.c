@@ -16,7 +16,7 @@ static int64_t date_of_entry(X509_CRL *crl, ASN1_INTEGER *serial) {
     return found ? certificate_seconds(X509_REVOKED_get0_revocationDate(entry)) : 0;
 }
 
-int64_t crl_name_revoked_at(X509_CRL *crl, const struct identity *identity) {
+int64_t crl_name_revoked_at(X509_CRL *crl, const struct subject *identity) {
     return date_of_entry(crl, serial_of_name(identity));
 }
 

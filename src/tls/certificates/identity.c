@@ -7,13 +7,13 @@
 #include "base/limits.h"
 #include "tls/certificates/certificates.h"
 
-void identity_deinit(struct identity *identity) {
+void subject_deinit(struct subject *identity) {
     free(identity->name);
     free(identity->addresses);
-    *identity = (struct identity){0};
+    *identity = (struct subject){0};
 }
 
-bool identity_same_name(const struct identity *a, const struct identity *b) {
+bool subject_same_name(const struct subject *a, const struct subject *b) {
     if (a->kind != CERTIFICATE_NODE || b->kind != CERTIFICATE_NODE)
         return strcmp(a->name, b->name) == 0;
     return member_names_conflict(a->name, b->name);
@@ -40,7 +40,7 @@ static bool authority_name_valid(const char *name) {
     return length > 0 && length <= CERTIFICATE_NAME_MAX;
 }
 
-static int check_name(const struct identity *identity, struct failure *failure) {
+static int check_name(const struct subject *identity, struct failure *failure) {
     const char *name = identity->name;
     char member[MEMBER_NAME_MAX + 1];
 
@@ -109,7 +109,7 @@ static void add_address(char **addresses, const char *address) {
     *addresses = longer;
 }
 
-int identity_check(struct identity *identity, struct failure *failure) {
+int subject_check(struct subject *identity, struct failure *failure) {
     _cleanup_free_ char *given = identity->addresses ? xstrdup(identity->addresses) : xstrdup("");
     _cleanup_free_ char *addresses = xstrdup("");
     char *rest = given, *address;

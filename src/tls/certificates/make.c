@@ -69,7 +69,7 @@ static char *alternative_names(const char *addresses) {
 }
 
 /* Adds the extensions that requests and certificates of nodes and users have in common. */
-static bool add_purpose(STACK_OF(X509_EXTENSION) * *extensions, const struct identity *identity) {
+static bool add_purpose(STACK_OF(X509_EXTENSION) * *extensions, const struct subject *identity) {
     _cleanup_free_ char *names = NULL;
 
     if (identity->kind == CERTIFICATE_USER)
@@ -101,7 +101,7 @@ static void extensions_free(STACK_OF(X509_EXTENSION) * *extensions) {
 
 /* ---- requests ---- */
 
-int certificate_request_new(const struct identity *identity, EVP_PKEY *key, X509_REQ **ret,
+int certificate_request_new(const struct subject *identity, EVP_PKEY *key, X509_REQ **ret,
                             struct failure *failure) {
     _cleanup_(certificate_request_free) X509_REQ *request = X509_REQ_new();
     _cleanup_(name_free) X509_NAME *subject = X509_NAME_new();
@@ -176,7 +176,7 @@ static bool set_times(X509 *certificate, const X509 *issuer, int64_t lifetime) {
            X509_set1_notAfter(certificate, last);
 }
 
-static bool set_extensions(X509 *certificate, X509 *issuer, const struct identity *identity) {
+static bool set_extensions(X509 *certificate, X509 *issuer, const struct subject *identity) {
     _cleanup_(extensions_free) STACK_OF(X509_EXTENSION) *extensions = NULL;
     bool is_authority = issuer == certificate;
     X509V3_CTX context;
@@ -199,7 +199,7 @@ static bool set_extensions(X509 *certificate, X509 *issuer, const struct identit
     return true;
 }
 
-static int create(const struct identity *identity, EVP_PKEY *key, const struct authority *authority,
+static int create(const struct subject *identity, EVP_PKEY *key, const struct authority *authority,
                   const struct terms *terms, X509 **ret, struct failure *failure) {
     _cleanup_(certificate_free) X509 *certificate = X509_new();
     _cleanup_(name_free) X509_NAME *subject = X509_NAME_new();
@@ -219,7 +219,7 @@ static int create(const struct identity *identity, EVP_PKEY *key, const struct a
     return 0;
 }
 
-int certificate_new(const struct identity *identity, EVP_PKEY *key,
+int certificate_new(const struct subject *identity, EVP_PKEY *key,
                     const struct authority *authority, unsigned days, X509 **ret,
                     struct failure *failure) {
     const struct terms terms = {.lifetime = (int64_t)days * CERTIFICATE_DAY,
@@ -251,13 +251,13 @@ int64_t authority_extended_at(const X509 *authority) {
 }
 
 /* Returns `time`, raised if necessary to one second after the last revocation of the name. */
-static int64_t after_revocation(X509_CRL *crl, const struct identity *identity, int64_t time) {
+static int64_t after_revocation(X509_CRL *crl, const struct subject *identity, int64_t time) {
     int64_t revoked = crl_name_revoked_at(crl, identity);
 
     return time > revoked ? time : revoked + 1;
 }
 
-int certificate_issue(const struct identity *identity, EVP_PKEY *key,
+int certificate_issue(const struct subject *identity, EVP_PKEY *key,
                       const struct authority *authority, STACK_OF(X509_CRL) * crls,
                       const struct terms *terms, X509 **ret, struct failure *failure) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
@@ -308,7 +308,7 @@ static bool set_entry(X509_CRL *crl, ASN1_INTEGER *serial, int64_t date, bool is
 }
 
 static bool set_entries(X509_CRL *crl, X509_CRL *previous, const struct crl_change *change) {
-    const struct identity *holder = change->holder;
+    const struct subject *holder = change->holder;
     STACK_OF(X509_REVOKED) *entries = previous ? X509_CRL_get_REVOKED(previous) : NULL;
     int64_t now = time(NULL);
 

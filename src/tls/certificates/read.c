@@ -121,7 +121,7 @@ int64_t certificate_seconds(const ASN1_TIME *time) {
 }
 
 void certificate_summary_deinit(struct certificate_summary *summary) {
-    identity_deinit(&summary->identity);
+    subject_deinit(&summary->identity);
     free(TAKE(summary->issuer));
 }
 

@@ -74,7 +74,7 @@ struct terms certificate_terms(const X509 *certificate, int64_t lifetime) {
     return terms;
 }
 
-ASN1_INTEGER *serial_of_name(const struct identity *identity) {
+ASN1_INTEGER *serial_of_name(const struct subject *identity) {
     _cleanup_free_ char *name = xstrdup(identity->name);
     bool is_node = identity->kind == CERTIFICATE_NODE;
     uint8_t hash[SHA256_DIGEST_LENGTH];

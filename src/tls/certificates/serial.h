@@ -20,7 +20,7 @@
 
 /* Creates the serial number of a new certificate. Returns NULL if there is no randomness. */
 ASN1_INTEGER *serial_new(const struct terms *terms);
-ASN1_INTEGER *serial_of_name(const struct identity *identity);
+ASN1_INTEGER *serial_of_name(const struct subject *identity);
 ASN1_INTEGER *serial_of_key(const X509 *certificate);
 ASN1_INTEGER *serial_from_bytes(const uint8_t bytes[static CERTIFICATE_SERIAL_SIZE]);
 bool serial_is_ours(const ASN1_INTEGER *serial);

@@ -30,11 +30,11 @@ static const struct loaded *loaded_of(const struct signer *signer) {
     return (const struct loaded *)signer;
 }
 
-static int issue(const struct signer *signer, struct identity *identity, EVP_PKEY *key,
+static int issue(const struct signer *signer, struct subject *identity, EVP_PKEY *key,
                  struct terms terms, X509 **ret, struct failure *failure) {
     const struct loaded *loaded = loaded_of(signer);
     const X509 *own = loaded->authority.certificate;
-    int r = identity_check(identity, failure);
+    int r = subject_check(identity, failure);
 
     if (r != 0)
         return r;
@@ -77,8 +77,8 @@ static int inspect(const struct signer *signer, struct bytes text,
 }
 
 static int64_t revoked_at(const struct signer *signer, bool of_node, const char *name) {
-    const struct identity identity = {of_node ? CERTIFICATE_NODE : CERTIFICATE_USER,
-                                      .name = without_const(name)};
+    const struct subject identity = {of_node ? CERTIFICATE_NODE : CERTIFICATE_USER,
+                                     .name = without_const(name)};
     const struct loaded *loaded = loaded_of(signer);
     int64_t latest = 0;
 
@@ -109,7 +109,7 @@ static struct certificate_id identify(struct bytes text) {
 
 static int sign(const struct signer *signer, const struct signing_order *order, struct buffer *ret,
                 struct failure *failure) {
-    _cleanup_(identity_deinit) struct identity identity = {
+    _cleanup_(subject_deinit) struct subject identity = {
         .kind = order->for_node ? CERTIFICATE_NODE : CERTIFICATE_USER,
         .name = xstrdup(order->name),
         .addresses = order->addresses ? xstrdup(order->addresses) : NULL,

@@ -75,7 +75,7 @@ static char *as_string(struct buffer *buffer) {
  * an invitation key. */
 int rotation_create(struct rotation *rotation, const struct authority *current, bool stolen,
                     uint64_t lifetime_ms, struct failure *failure) {
-    _cleanup_(identity_deinit) struct identity identity = {
+    _cleanup_(subject_deinit) struct subject identity = {
         CERTIFICATE_AUTHORITY,
         .name = xasprintf(AUTHORITY_NAME_PREFIX "%s", certificate_time(time(NULL)).text)};
     _cleanup_(secret_buffer_deinit) struct buffer key = BUFFER_NULL, packed = BUFFER_NULL;

@@ -48,7 +48,7 @@ int certificate_move(const char *directory, enum certificate_kind kind, const X5
         return r;
     certificate_summarize(old, &summary);
     terms = certificate_terms(old, (int64_t)(lifetime_ms / 1000));
-    r = identity_check(&summary.identity, failure);
+    r = subject_check(&summary.identity, failure);
     if (r == 0)
         r = certificate_issue(&summary.identity, X509_get0_pubkey(old), to, NULL, &terms, &new,
                               failure);

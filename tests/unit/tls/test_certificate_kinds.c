@@ -12,17 +12,17 @@
 
 #include "tls/certificates/trust.h"
 
-static struct identity make_identity(enum certificate_kind kind, const char *name,
-                                     const char *addresses) {
-    return (struct identity){kind, xstrdup(name), addresses ? xstrdup(addresses) : NULL};
+static struct subject make_identity(enum certificate_kind kind, const char *name,
+                                    const char *addresses) {
+    return (struct subject){kind, xstrdup(name), addresses ? xstrdup(addresses) : NULL};
 }
 
 static void assert_identity(enum certificate_kind kind, const char *name, const char *addresses,
                             bool allowed) {
-    _cleanup_(identity_deinit) struct identity identity = make_identity(kind, name, addresses);
+    _cleanup_(subject_deinit) struct subject identity = make_identity(kind, name, addresses);
     struct failure failure = {0};
 
-    assert_int_equal(identity_check(&identity, &failure), allowed ? 0 : ERROR_INVALID_ARGUMENT);
+    assert_int_equal(subject_check(&identity, &failure), allowed ? 0 : ERROR_INVALID_ARGUMENT);
     assert_int_equal(failure.message[0] == 0, allowed);
 }
 
@@ -61,23 +61,23 @@ static void addresses_are_checked(void **state) {
 }
 
 static void a_node_is_always_reached_at_localhost(void **state) {
-    _cleanup_(identity_deinit) struct identity identity =
+    _cleanup_(subject_deinit) struct subject identity =
         make_identity(CERTIFICATE_NODE, "nodeA", "::1,db1.localhost,,db1.localhost");
 
     (void)state;
-    assert_int_equal(identity_check(&identity, NULL), 0);
+    assert_int_equal(subject_check(&identity, NULL), 0);
     assert_string_equal(identity.addresses, "::1,db1.localhost,localhost,127.0.0.1");
 }
 
 /* Asserts that each step succeeds. */
-static X509 *make(struct identity identity, const struct authority *authority, EVP_PKEY *key,
+static X509 *make(struct subject identity, const struct authority *authority, EVP_PKEY *key,
                   unsigned days) {
     struct failure failure;
     X509 *certificate;
 
-    assert_int_equal(identity_check(&identity, &failure), 0);
+    assert_int_equal(subject_check(&identity, &failure), 0);
     assert_int_equal(certificate_new(&identity, key, authority, days, &certificate, &failure), 0);
-    identity_deinit(&identity);
+    subject_deinit(&identity);
     return certificate;
 }
 
@@ -183,7 +183,7 @@ static void an_authority_needs_its_own_key_and_time(void **state) {
 }
 
 static void a_request_says_the_same_as_its_certificate(void **state) {
-    _cleanup_(identity_deinit) struct identity identity =
+    _cleanup_(subject_deinit) struct subject identity =
         make_identity(CERTIFICATE_NODE, "nodeA", "db1,10.0.0.1");
     _cleanup_(certificate_summary_deinit) struct certificate_summary said;
     _cleanup_(certificate_request_free) X509_REQ *request = NULL, *read = NULL;
@@ -192,7 +192,7 @@ static void a_request_says_the_same_as_its_certificate(void **state) {
     struct failure failure;
 
     (void)state;
-    assert_int_equal(identity_check(&identity, &failure), 0);
+    assert_int_equal(subject_check(&identity, &failure), 0);
     assert_int_equal(certificate_request_new(&identity, key, &request, &failure), 0);
     certificate_request_to_pem(request, &text);
     assert_int_equal(
@@ -206,7 +206,7 @@ static void a_request_says_the_same_as_its_certificate(void **state) {
 }
 
 static void a_request_with_a_weak_or_a_foreign_key_is_refused(void **state) {
-    _cleanup_(identity_deinit) struct identity identity =
+    _cleanup_(subject_deinit) struct subject identity =
         make_identity(CERTIFICATE_USER, "alice", NULL);
     _cleanup_(certificate_key_free) EVP_PKEY *weak = EVP_RSA_gen(1024), *key = make_key();
     _cleanup_(certificate_request_free) X509_REQ *request = NULL;
