@@ -52,7 +52,7 @@ static int save_trust(struct certificate_task *task, const char *directory,
 }
 
 static int save_chain(struct certificate_task *task, const char *directory,
-                      const struct identity *identity, X509 *certificate, STACK_OF(X509) * between,
+                      const struct subject *identity, X509 *certificate, STACK_OF(X509) * between,
                       bool replace) {
     _cleanup_free_ char *path = certificate_path(directory, FILE_CERTIFICATE);
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
