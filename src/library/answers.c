@@ -149,7 +149,6 @@ static void fill_leases(struct raftkv_answer *answer, const Raftkv__V1__LeasesRe
             .ttl_ms = leases->leases[i]->ttl_ms,
             .remaining_ms = leases->leases[i]->remaining_ms,
             .key_count = leases->leases[i]->key_count,
-            .of_other_user = leases->leases[i]->of_other_user,
         };
     /* Keys are returned only when a single lease was requested. */
     if (leases->n_leases != 1)
@@ -356,6 +355,14 @@ const struct raftkv_event *raftkv_answer_event(const struct raftkv_answer *answe
 
 const struct raftkv_lease *raftkv_answer_lease(const struct raftkv_answer *answer, size_t number) {
     return number < answer->leases_count ? &answer->leases[number] : NULL;
+}
+
+int raftkv_answer_lease_is_of_other_user(const struct raftkv_answer *answer, size_t number) {
+    const Raftkv__V1__Response *response = answer->response;
+
+    if (!response || response->body_case != RAFTKV__V1__RESPONSE__BODY_LEASES)
+        return 0;
+    return number < answer->leases_count && response->leases->leases[number]->of_other_user;
 }
 
 const struct raftkv_member *raftkv_answer_member(const struct raftkv_answer *answer,
