@@ -125,13 +125,26 @@ static int find_lease_of_key(struct invocation *invocation, const char *key, uin
     return 0;
 }
 
-static bool may_revoke(struct invocation *invocation, uint64_t id) {
+static bool is_administrator(struct invocation *invocation) {
+    Raftkv__V1__WhoAmIRequest body = RAFTKV__V1__WHO_AM_IREQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    struct failure failure = {0};
+    int r = transport_call_checked(invocation->transport, REQUEST_OF(WHO_AM_I, who_am_i, &body),
+                                   &response, &failure);
+
+    return r == 0 && response->who_am_i->administers;
+}
+
+/* Administrators own their leases jointly, as owner 0. */
+static bool is_own_lease(struct invocation *invocation, uint64_t id) {
     _cleanup_(response_free) Response *shown = NULL;
     struct failure failure = {0};
 
     if (show_lease(invocation, id, &shown, &failure) != 0 || shown->error)
         return false;
-    return shown->leases->n_leases > 0 && !shown->leases->leases[0]->of_other_user;
+    if (shown->leases->n_leases == 0 || shown->leases->leases[0]->of_other_user)
+        return false;
+    return shown->leases->leases[0]->owner == 0 || !is_administrator(invocation);
 }
 
 /* Leaves lease->id at 0 if the key has another lease of this user. The key's TTL may then vary, and
@@ -145,7 +158,7 @@ static int obtain_reusable(struct invocation *invocation, const char *key,
     if (status != 0)
         return status;
     if (lease->replaced != 0 && lease->replaced - first >= REUSABLE_IDS &&
-        may_revoke(invocation, lease->replaced))
+        is_own_lease(invocation, lease->replaced))
         return 0;
     for (uint64_t id = first; id < first + REUSABLE_IDS; id++) {
         status = renew_lease(invocation, id, &lease->id);

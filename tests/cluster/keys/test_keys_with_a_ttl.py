@@ -132,6 +132,16 @@ def test_two_users_reuse_their_leases_whatever_lease_the_key_had(site, put_as, d
     assert len(site.leases().keys() - earlier) == 2
 
 
+@pytest.mark.parametrize("route", ["port", "bus"])
+def test_raftkvctl_reuses_the_lease_of_an_administrator_who_takes_turns_with_a_user(site, route):
+    bus = f"--bus={site.node.bus.address}", f"--node={site.node.name}"
+    ctl, shop = Ctl(*(bus if route == "bus" else site.login("admin"))), put_by_raftkvctl(site, "shop")
+    for _ in range(3):
+        shop("app/seen", HOUR)
+        ctl("put", "app/seen", "up", f"--ttl={2 * HOUR}")
+    assert len(site.leases()) == 2
+
+
 def test_a_put_ends_no_lease_that_something_else_may_need(site, put_as):
     put = put_as("admin")
     granted = site.admin.call("grant_lease", ttl_ms=HOUR * 1000).lease
