@@ -437,6 +437,9 @@ static void run_leases(char **words) {
     request = raftkv_put(raftkv_text("leased"), raftkv_text(""));
     raftkv_request_set_lease(request, lease);
     must(raftkv_call(client, request, NULL) == 0);
+    request = raftkv_put(raftkv_text("leased"), raftkv_text("again"));
+    raftkv_request_keep_lease(request);
+    must(raftkv_call(client, request, NULL) == 0);
     must(raftkv_call(client, raftkv_renew_lease(lease), NULL) == 0);
     must(raftkv_call(client, raftkv_show_leases(lease), &answer) == 0);
     must(raftkv_answer_lease(answer, 0)->ttl_ms == 60000);
