@@ -12,7 +12,7 @@ from documents import blocks, commands, document
 from lib.certificates import client_context
 from lib.client import Refused
 from lib.cluster import RAFTKVD, environment, run
-from lib.machines import add_user, form_cluster, purge, refusal, set_up, stop, write
+from lib.machines import add_user, form_cluster, killed_at, purge, refusal, set_up, stop, write
 from lib.processes import start_process
 from lib.releases import build_release
 from lib.small_disks import needs_mounts
@@ -198,6 +198,16 @@ def test_copies_stay_valid_if_the_certificate_is_deleted_first(network):
     user.ok("join", "--force", member.ok("invite", "--user=shop")["token"])
     user.ok("put", "app/x", "1")
     assert use(member, copy, "get", "app/x").returncode == 0
+
+
+def test_a_repeated_join_warns_of_the_certificate_that_it_can_no_longer_revoke(network):
+    [member] = form_cluster(network, 1, with_bus=False)
+    user = add_user(network, member, "shop")
+    join = ["join", "--force", member.ok("invite", "--user=shop")["token"]]
+    # The files are replaced in this order: the marker, ca.crt, tls.key and tls.crt.
+    assert killed_at(user, "renameat", 4, *join)
+    assert "may not have revoked the old certificate of shop" in refusal(user.ctl(*join), 0)
+    user.ok("put", "app/x", "1")
 
 
 def test_a_clone_does_not_lock_out_the_original(network):
