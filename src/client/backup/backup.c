@@ -157,7 +157,7 @@ static int say_no_room(struct transfer *transfer) {
     return fail_local(transfer->invocation,
                       "%s seems to be on the node's file system, and another backup would take "
                       "space that the node needs. Delete old backups and keep fewer, or use "
-                      "another file system. A backup without --keep= is not checked.",
+                      "another file system. To skip this check, add --force.",
                       transfer->target.path);
 }
 
@@ -382,7 +382,7 @@ static int save(struct transfer *transfer, const char *path) {
     if (!invocation->route->bus)
         skip_differing_nodes(transfer, invocation->route->endpoints);
     status = arguments->stale ? 0 : catch_up(transfer, require_leader);
-    if (status == 0 && transfer->rotation)
+    if (status == 0 && transfer->rotation && !arguments->force)
         measure_room(transfer);
     if (status == 0)
         status = receive_all(transfer);

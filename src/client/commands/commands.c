@@ -580,11 +580,12 @@ const struct command commands[] = {
      "Without a leader it holds what the node has, and a warning is printed. FILE is replaced only "
      "by a complete backup, and only its owner can read it. --timeout= applies to each step, not "
      "to the whole backup. To restore it, use \"init --restore\". With --keep, a leader is "
-     "required, and the oldest backups are removed after the new one has been verified.\n\n"
+     "required, and the oldest backups are removed after the new one has been verified. Such a "
+     "backup fails rather than take disk space that the node needs, unless --force is given.\n\n"
      "COMMAND gets the verified backup on standard input, to send it elsewhere. \"status\" counts "
      "the backup only if COMMAND succeeds, which is safer than a pipe.",
-     OPTIONS(OPTION_KEEP, OPTION_REQUIRE_LEADER, OPTION_STALE), 1, INT_MAX, run_backup,
-     GROUP_BACKUP,
+     OPTIONS(OPTION_KEEP, OPTION_REQUIRE_LEADER, OPTION_STALE, OPTION_FORCE), 1, INT_MAX,
+     run_backup, GROUP_BACKUP,
      .examples = "raftkvctl backup saved.raftkv\n"
                  "raftkvctl backup --keep=7 /var/backups/shop"},
     {"archive", "DIRECTORY", "Keep every change in a directory",

@@ -104,9 +104,9 @@ def test_a_scheduled_backup_leaves_its_node_the_space_that_it_needs(make_cluster
             disk.fill(leave=free)  # again, because the node may be building its ballast
             return free - 8 * MIB < node.status().free_bytes <= free
 
-        def back_up(place, leave):
+        def back_up(place, leave, *options, keep=7):
             wait_until("the node has measured", lambda: is_measured(leave * MIB))
-            return run_unit(node, place, 7, wrapper=disk.inside)
+            return run_unit(node, place, keep, *options, wrapper=disk.inside)
 
         assert back_up(node.data / "backups", 150).returncode == 0
         before = contents(disk.path / "backups")
@@ -114,3 +114,7 @@ def test_a_scheduled_backup_leaves_its_node_the_space_that_it_needs(make_cluster
         assert refused.returncode == 1 and "space that the node needs" in refused.stderr
         assert contents(disk.path / "backups") == before
         assert back_up(directory / "elsewhere", 130).returncode == 0
+        assert "--force" in refused.stderr
+        assert back_up(node.data / "backups", 130, "--force", keep=1).returncode == 0
+        after = contents(disk.path / "backups")
+        assert len(after) == 1 and after != before
