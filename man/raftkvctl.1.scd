@@ -44,7 +44,8 @@ The error names the files to delete if you want to go back. *libraftkv*(3) says 
 
 If no endpoint is set, *raftkvctl* connects to 127.0.0.1:4711. If nothing listens there and _/etc/raftkv_ configures exactly one
 node, it connects to that node's address instead. It never chooses among several nodes, except for the one at 127.0.0.1:4711.
-If several are configured for that address, it takes the one that is on the system bus.
+If several are configured for that address and something listens there, it takes the one that is on the system bus.
+A node from *init* or *join* whose _NAME.conf_ is gone still counts while it is on that bus.
 It skips invalid lines in a node's files, and names the first one if it cannot connect. Beside a node that is in use, a file counts as
 another node only if that node has data, a certificate or a client port of its own.
 
@@ -1178,6 +1179,9 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		_TIME_-_CLUSTER_.backup. Only then are the oldest backups of the same cluster removed, so that _NUMBER_ remain.
 		On the node's own file system, the backup fails if it would take the space that the node needs.
 		Implies *--require-leader*.
+
+	*--force*
+		With *--keep*=, do not check whether the backup takes the space that the node needs.
 
 	*--require-leader*
 		Wait for a leader until the timeout, then fail with _NoLeader_. Use this for scheduled backups.

@@ -148,6 +148,18 @@ size_t local_nodes_list(struct local_node **ret) {
     return drop_strays(*ret, count);
 }
 
+size_t local_nodes_list_with(const char *without_file, struct local_node **ret) {
+    size_t count = local_nodes_list_all(ret);
+    struct local_node *added;
+
+    *ret = xrealloc(*ret, (count + 1) * sizeof **ret);
+    added = memset(&(*ret)[count], 0, sizeof *added);
+    failure_set(&added->error, ERROR_NOT_FOUND, CONFIG_DIRECTORY "/%s.conf does not exist",
+                without_file);
+    read_node(without_file, added);
+    return drop_strays(*ret, count + 1);
+}
+
 bool local_node_is_removed(const struct local_node *node) {
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     char word[32];

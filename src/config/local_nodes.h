@@ -34,6 +34,9 @@ struct local_node {
 size_t local_nodes_list(struct local_node **ret);
 /* As local_nodes_list(), but every file counts. */
 size_t local_nodes_list_all(struct local_node **ret);
+/* As local_nodes_list(), followed by a node from local_node_without_file(). That node has the
+ * settings of its drop-ins, and an error that names the missing file. */
+size_t local_nodes_list_with(const char *without_file, struct local_node **ret);
 /* Where a client on this machine connects to the node (malloc'd). */
 char *local_node_endpoint(const struct local_node *node);
 /* Whether it listens for clients at the port of one of these addresses. */

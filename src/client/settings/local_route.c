@@ -18,6 +18,7 @@
 #include "library/internal.h"
 #include "tls/certificates/files.h"
 #include "tls/certificates/signer.h"
+#include "tls/renewal.h"
 #include "tls/user.h"
 
 #define BUS "system"
@@ -64,37 +65,6 @@ static int rank(const struct local_node *node) {
     if (!listens_at_default(node))
         return 0;
     return node->error.code == ERROR_OK ? 2 : 1;
-}
-
-/* Of several nodes that are configured for the default endpoint, only one can be running there. */
-static const struct local_node *find_running(const struct local_node *nodes, size_t count,
-                                             int best_rank) {
-    const struct local_node *running = NULL;
-
-    for (size_t i = 0; i < count; i++) {
-        if (rank(&nodes[i]) != best_rank || nodes[i].is_rehearsal)
-            continue;
-        if (bus_probe(BUS, nodes[i].name, BUS_PROBE_MS) == BUS_ABSENT)
-            continue;
-        if (running)
-            return NULL;
-        running = &nodes[i];
-    }
-    return running;
-}
-
-/* The node of the default endpoint, or else the only one. NULL if there is no such node. */
-static const struct local_node *choose_node(const struct local_node *nodes, size_t count) {
-    const struct local_node *chosen = NULL;
-    int best = -1;
-
-    for (size_t i = 0; i < count; i++) {
-        if (rank(&nodes[i]) < best)
-            continue;
-        chosen = rank(&nodes[i]) > best ? &nodes[i] : NULL;
-        best = rank(&nodes[i]);
-    }
-    return chosen || best <= 0 ? chosen : find_running(nodes, count, best);
 }
 
 static bool can_access(const char *directory, const char *name, int mode) {
@@ -247,6 +217,44 @@ static bool default_is_taken(struct route *route, const struct local_node *node)
 
 /* ---- the choice ---- */
 
+/* Of several nodes that are configured for the default endpoint, only one can be running there. */
+static const struct local_node *find_running(const struct local_node *nodes, size_t count,
+                                             int best_rank) {
+    const struct local_node *running = NULL;
+
+    for (size_t i = 0; i < count; i++) {
+        if (rank(&nodes[i]) != best_rank || nodes[i].is_rehearsal)
+            continue;
+        if (bus_probe(BUS, nodes[i].name, BUS_PROBE_MS) == BUS_ABSENT)
+            continue;
+        if (running)
+            return NULL;
+        running = &nodes[i];
+    }
+    return running;
+}
+
+/* The node of the default endpoint, or else the only one. NULL if there is no such node. */
+static const struct local_node *choose_node(const struct local_node *nodes, size_t count) {
+    const struct local_node *chosen = NULL;
+    int best = -1;
+
+    for (size_t i = 0; i < count; i++) {
+        if (rank(&nodes[i]) < best)
+            continue;
+        chosen = rank(&nodes[i]) > best ? &nodes[i] : NULL;
+        best = rank(&nodes[i]);
+    }
+    if (count == 1 || best <= 0)
+        return chosen;
+    if (chosen && chosen->error.code == ERROR_OK)
+        return chosen;
+    /* The files leave a doubt. D-Bus would also reach a node that listens somewhere else. */
+    if (default_port_is_closed())
+        return NULL;
+    return chosen ?: find_running(nodes, count, best);
+}
+
 /* Only a certificate from init or join has a CA that belongs to one cluster. With any other, a
  * saved address could lead to another cluster. */
 static char *find_members_file(const struct route *route) {
@@ -361,9 +369,35 @@ static void route_to(const struct arguments *arguments, struct route *route,
         choose_identity(arguments, route, node);
 }
 
+/* The name (malloc'd) of a member whose NAME.conf is gone, or NULL. Only a member from init or join
+ * is known to have had that file. */
+static char *find_member_that_lost_its_file(void) {
+    _cleanup_free_ char *name = local_node_without_file();
+    _cleanup_free_ char *directory = name ? xasprintf(CONFIG_DIRECTORY "/%s", name) : NULL;
+
+    return directory && tls_is_renewable(directory) ? TAKE(name) : NULL;
+}
+
+/* A member that has lost its file counts for as long as it runs. */
+static size_t list_nodes(struct local_node **ret) {
+    _cleanup_free_ char *name = find_member_that_lost_its_file();
+
+    if (name && bus_probe(BUS, name, BUS_PROBE_MS) != BUS_ABSENT)
+        return local_nodes_list_with(name, ret);
+    return local_nodes_list(ret);
+}
+
+static char *describe_lost_file(void) {
+    _cleanup_free_ char *name = find_member_that_lost_its_file();
+
+    return name ? xasprintf("Node %s has data, but " CONFIG_DIRECTORY "/%s.conf does not exist.",
+                            name, name)
+                : NULL;
+}
+
 /* A rehearsal would grant the locks of the real cluster a second time, and serve its old files. */
 static size_t list_candidates(const struct arguments *arguments, struct local_node **ret) {
-    size_t count = local_nodes_list(ret), kept = 0;
+    size_t count = list_nodes(ret), kept = 0;
 
     for (size_t i = 0; i < count; i++)
         if (!(*ret)[i].is_rehearsal ||
@@ -387,14 +421,15 @@ bool local_route_find(const struct arguments *arguments, struct route *route) {
     } else if (node && node->error.code != ERROR_OK) {
         route->doubt = xasprintf("The configuration of node %s has an error: %s", node->name,
                                  node->error.message);
+    } else {
+        route->doubt = describe_lost_file();
     }
     return count > 0;
 }
 
 void local_route_certify(const struct arguments *arguments, struct route *route) {
     _cleanup_free_ struct local_node *nodes = NULL;
-    size_t count =
-        !has_chosen_tls(route) && local_admin_is_available() ? local_nodes_list(&nodes) : 0;
+    size_t count = !has_chosen_tls(route) && local_admin_is_available() ? list_nodes(&nodes) : 0;
 
     for (size_t i = 0; i < count && !route->login.certify; i++) {
         const struct local_node *node = &nodes[i];

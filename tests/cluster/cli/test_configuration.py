@@ -273,6 +273,25 @@ def test_a_stopped_node_is_not_replaced_by_another(machine):
 
 
 @needs_mounts
+def test_a_node_that_only_seems_to_have_the_default_address_is_not_chosen(machine, authority):
+    authority.sign(machine.etc / "first", "first")
+    machine.start("first", "127.0.0.1:4731")
+    machine.start("second", "127.0.0.1:4721")
+    file = machine.etc / "first.conf"
+    text = file.read_text()
+    file.write_text(text.replace("ListenClients=", "ListenClient="))
+    result = machine.ctl("put", "key", "value")
+    assert result.returncode == 1 and "first (/etc/raftkv/first.conf:2: unknown key" in result.stderr
+
+    # The node of the default address is down, and the other one has yet to be moved there.
+    machine.stop("second")
+    file.write_text(text.replace(":4731\n", ":4711\n"))
+    write(machine.etc / "second.conf", "[Node]", f"DataDirectory={machine.directory / 'second'}")
+    result = machine.ctl("put", "key", "value")
+    assert result.returncode == 1 and "Choose a node" in result.stderr
+
+
+@needs_mounts
 def test_a_node_named_client_keeps_its_file(machine):
     machine.start("client", "0.0.0.0:4721", "AdvertiseClients=192.0.2.1:4721")
     assert machine.finds() == "client" and not machine.ctl("whoami").stderr

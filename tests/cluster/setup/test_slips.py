@@ -84,6 +84,22 @@ def test_a_pipe_or_a_stopped_node_with_the_same_port_does_not_keep_root_from_the
         data.rmdir()
 
 
+@pytest.mark.parametrize("suffix", [".conf.bak", "-old.conf"])
+def test_a_node_whose_file_was_renamed_is_reached_or_the_file_is_named(members, suffix):
+    _, joined, odd = members
+    files = {member.etc / f"{member.name}.conf": member.etc / (member.name + suffix) for member in members}
+    for file, renamed in files.items():
+        file.rename(renamed)
+    try:
+        assert joined.ok("whoami")["administers"]
+        assert joined.ctl("lock", "job", "--", "true").returncode == 0
+        assert joined.ctl("--endpoints=db-1:4711", "whoami").returncode == 0
+        assert "/etc/raftkv/db-3.conf does not exist" in refusal(odd.ctl("status"), UNREACHABLE)
+    finally:
+        for file, renamed in files.items():
+            renamed.rename(file)
+
+
 def test_an_invalid_file_that_hides_the_address_is_named(members):
     odd = members[2]
     file = odd.etc / "db-3.conf"
