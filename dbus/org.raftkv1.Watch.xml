@@ -17,7 +17,7 @@
       let the node query the unread data, the connection's watches end with Unavailable after about 8 MiB of signals.
 
       dbus-broker drops signals without notice while other programs of your account have used up its quota, which is 512 MiB
-      of unread messages by default. A watch over TCP is not affected.
+      of unread messages by default. To detect that, start the watch with StartNumbered instead of Start.
 
       Any local account can send a signal to your connection. So check that the sender of a signal is the node's unique
       name, as GLib's proxies do, and that the sender of NameOwnerChanged is org.freedesktop.DBus. A match rule of sd-bus
@@ -39,6 +39,38 @@
     -->
     <method name="Start">
       <arg name="revision" type="t" direction="out"/>
+    </method>
+
+    <!--
+        StartNumbered:
+        @revision: as for Start
+
+        Like Start, but the watch sends NumberedChanged instead of Changed, so that you can detect a signal that the bus
+        has dropped. Count the signals that you receive from the watch, including LeaderAvailable. One was dropped if the
+        number in NumberedChanged differs from your count. To detect that the latest signal was dropped, call
+        GetSignalCount every few seconds.
+
+        After a loss, stop the watch, and resume with a new one after the last revision that you received completely.
+        Ignore the resume_revision of Ended, because it does not account for a dropped signal.
+
+        Nodes before 0.10.0 lack this method. The errors are those of Start.
+    -->
+    <method name="StartNumbered">
+      <arg name="revision" type="t" direction="out"/>
+    </method>
+
+    <!--
+        GetSignalCount:
+        @count: the number of signals that the watch has sent
+
+        These signals precede the reply. If you have received fewer after handling all queued messages, the bus has
+        dropped the others.
+
+        Errors: org.freedesktop.DBus.Error.UnknownObject (the watch has ended), org.raftkv1.Error.PermissionDenied (the
+        watch belongs to another connection).
+    -->
+    <method name="GetSignalCount">
+      <arg name="count" type="t" direction="out"/>
     </method>
 
     <!--
@@ -90,6 +122,23 @@
       <arg name="revision" type="t"/>
       <arg name="more" type="b"/>
       <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QList&lt;QVariantMap&gt;"/>
+    </signal>
+
+    <!--
+        NumberedChanged:
+        @number: the number of signals that the watch has sent, including this one
+        @events: as for Changed
+        @revision: as for Changed
+        @more: as for Changed
+
+        Replaces Changed if the watch was started with StartNumbered.
+    -->
+    <signal name="NumberedChanged">
+      <arg name="number" type="t"/>
+      <arg name="events" type="aa{sv}"/>
+      <arg name="revision" type="t"/>
+      <arg name="more" type="b"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out1" value="QList&lt;QVariantMap&gt;"/>
     </signal>
 
     <!--

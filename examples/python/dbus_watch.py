@@ -2,37 +2,67 @@
 """Usage: dbus_watch.py BUS-NAME PREFIX
 
 Prints the changes of keys, from a node on the system bus. It needs the package python3-gi.
-It exits when the watch ends, as when the node stops.
+It exits when the watch ends, as when the node stops, or when the bus has dropped a signal.
 """
 
 import sys
 
 from gi.repository import Gio, GLib
 
+DROPPED = "The bus has dropped a signal."
+
 
 def main(name: str, prefix: str) -> None:
     loop = GLib.MainLoop()
     bus = Gio.bus_get_sync(Gio.BusType.SYSTEM)  # the watch lasts as long as this connection
+    sent = received = 0  # counts of the watch's signals
+
+    def end(reason: str) -> None:
+        print(reason, file=sys.stderr)
+        watch.disconnect(handler)
+        loop.quit()
 
     def proxy(path: str, interface: str) -> Gio.DBusProxy:
         flags = Gio.DBusProxyFlags.DO_NOT_LOAD_PROPERTIES
         return Gio.DBusProxy.new_sync(bus, flags, None, name, path, interface)
 
     def on_signal(_proxy: Gio.DBusProxy, _sender: str, signal: str, arguments: GLib.Variant) -> None:
-        if signal == "Changed":
-            for event in arguments[0]:
+        nonlocal received
+        received += 1
+        if signal == "NumberedChanged" and arguments[0] != received:
+            end(DROPPED)
+        elif signal in ("NumberedChanged", "Changed"):
+            *_, events, _revision, _more = arguments.unpack()
+            for event in events:
                 key, value = event["item"][:2]  # lists of bytes if one of them is not text
                 print(f"put {key} {value}" if event["kind"] == "put" else f"delete {key}", flush=True)
         elif signal == "Ended":
-            print(arguments[1], file=sys.stderr)
-            loop.quit()
+            end(arguments[1])
+
+    def check_count() -> bool:
+        """Runs at a low priority, so the signals that the previous call counted have been handled."""
+        nonlocal sent
+        if received < sent:
+            end(DROPPED)
+            return False
+        try:
+            sent = watch.GetSignalCount()
+        except GLib.Error as error:
+            end(error.message)
+        return True
 
     ranges = GLib.Variant("aa{sv}", [{"prefix": GLib.Variant("s", prefix)}])
     path = proxy("/org/raftkv1", "org.raftkv1.KV").WatchText("(a{sv})", {"ranges": ranges})
     watch = proxy(path, "org.raftkv1.Watch")
-    watch.connect("g-signal", on_signal)
+    handler = watch.connect("g-signal", on_signal)
     watch.connect("notify::g-name-owner", lambda *_: loop.quit())
-    watch.Start()
+    try:
+        watch.StartNumbered()
+        GLib.timeout_add_seconds(2, check_count, priority=GLib.PRIORITY_LOW)
+    except GLib.Error as error:
+        if not error.matches(Gio.dbus_error_quark(), Gio.DBusError.UNKNOWN_METHOD):
+            raise
+        watch.Start()  # a node before 0.10.0
     loop.run()
     sys.exit("The watch has ended.")
 

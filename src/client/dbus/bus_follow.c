@@ -18,10 +18,10 @@
 enum {
     FIRST_TURN_MS = 2000, /* doubled after each attempt */
     DELAY_MS = 200,       /* between attempts */
-    /* After a quarter of the timeout without a signal, within these bounds, the node is pinged. */
+    /* After a quarter of the timeout without a signal, within these bounds, the node is called. */
     SILENCE_MIN_MS = 250,
     SILENCE_MAX_MS = 5000,
-    ANSWER_MS = 5000, /* for the reply to a ping */
+    ANSWER_MS = 5000, /* for the reply to that call */
 };
 
 struct bus_follow {
@@ -32,12 +32,18 @@ struct bus_follow {
     uint64_t give_up; /* when the watch fails, unless the node answers */
     uint64_t turn_ms; /* the timeout for each call that starts the watch */
     bool slow;        /* the node did not answer in time */
+    /* The position at the last loss of a signal, and when the watch fails if it cannot pass it. */
+    uint64_t lost_revision, lost_give_up;
+    bool is_stuck; /* that time is over */
 
     /* The state of one attempt. */
     sd_bus *bus;
     char *path;
-    char *owner; /* the node's unique name; other clients could forge its signals */
-    int result;  /* nonzero once the attempt has ended */
+    char *owner;       /* the node's unique name; other clients could forge its signals */
+    int result;        /* nonzero once the attempt has ended */
+    bool is_numbered;  /* the node counts its signals; those before 0.10.0 do not */
+    uint64_t sent;     /* the node's count, from the last reply to GetSignalCount */
+    uint64_t received; /* the signals that have arrived */
 };
 
 static void end_try(struct bus_follow *f) {
@@ -45,6 +51,7 @@ static void end_try(struct bus_follow *f) {
     free(TAKE(f->path));
     free(TAKE(f->owner));
     f->result = 0;
+    f->sent = f->received = 0;
     f->follow->no_leader = false; /* a new watch reports it again */
 }
 
@@ -57,15 +64,27 @@ static uint64_t call_timeout(const struct bus_follow *f, uint64_t limit_ms) {
     return MIN(limit_ms, transport_left(f->give_up)) * 1000 + 1;
 }
 
-static int fail(struct bus_follow *f, const char *name, const char *message, uint64_t resume) {
+static int fail(struct bus_follow *f, const char *name, const char *message) {
     enum error_code code = bus_error_code(name);
 
-    position_skip(&f->position, resume);
     if (code != ERROR_OK)
         return failure_set(f->failure, code, "%s", message);
     failure_set(f->failure, ERROR_UNAVAILABLE, "%s on the D-Bus bus %s: %s", f->destination,
                 f->follow->route->bus, message);
     return -EHOSTUNREACH;
+}
+
+/* Ends the attempt because the bus has dropped a signal. The next attempt asks for it again. */
+static int fail_after_loss(struct bus_follow *f) {
+    if (f->lost_revision != f->position.next) {
+        f->lost_revision = f->position.next;
+        f->lost_give_up = transport_now() + f->follow->timeout_ms;
+    }
+    f->is_stuck = transport_left(f->lost_give_up) == 0;
+    return failure_set(f->failure, ERROR_UNAVAILABLE,
+                       "The bus drops the signals of %s. Other programs of this user may have "
+                       "too many unread messages.",
+                       f->destination);
 }
 
 /* ---- signals ---- */
@@ -93,12 +112,19 @@ static int on_changes(struct bus_follow *f, sd_bus_message *signal) {
     return r;
 }
 
+static int on_numbered_changes(struct bus_follow *f, sd_bus_message *signal) {
+    uint64_t number = 0;
+
+    (void)sd_bus_message_read(signal, "t", &number);
+    return number == f->received ? on_changes(f, signal) : fail_after_loss(f);
+}
+
+/* The signal's resume_revision is ignored, because it would skip a signal that the bus dropped. */
 static int on_end(struct bus_follow *f, sd_bus_message *signal) {
     const char *name = "", *message = "The node ended the watch.";
-    uint64_t resume = 0;
 
-    (void)sd_bus_message_read(signal, "sst", &name, &message, &resume);
-    return fail(f, name, message, resume);
+    (void)sd_bus_message_read(signal, "ss", &name, &message);
+    return fail(f, name, message);
 }
 
 static void on_leader(struct bus_follow *f, sd_bus_message *signal) {
@@ -118,7 +144,11 @@ static int on_message(sd_bus_message *message, void *userdata, sd_bus_error *err
         return 0;
     if (!path || strcmp(path, f->path) != 0)
         return 0;
-    if (sd_bus_message_is_signal(message, WATCH_INTERFACE, "Changed") > 0)
+    if (sd_bus_message_is_signal(message, WATCH_INTERFACE, NULL) > 0)
+        f->received++;
+    if (sd_bus_message_is_signal(message, WATCH_INTERFACE, "NumberedChanged") > 0)
+        f->result = on_numbered_changes(f, message);
+    else if (sd_bus_message_is_signal(message, WATCH_INTERFACE, "Changed") > 0)
         f->result = on_changes(f, message);
     else if (sd_bus_message_is_signal(message, WATCH_INTERFACE, "Ended") > 0)
         f->result = on_end(f, message);
@@ -152,7 +182,7 @@ static int ask(struct bus_follow *f, sd_bus_message *call, uint64_t timeout_ms,
     }
     if (r >= 0)
         return 0;
-    r = fail(f, error.name ? error.name : "", error.message ? error.message : strerror(-r), 0);
+    r = fail(f, error.name ? error.name : "", error.message ? error.message : strerror(-r));
     f->slow = r > 0 && bus_node_gave_up((enum error_code)r, sent_at);
     return r;
 }
@@ -206,12 +236,28 @@ static int listen_to_watch(struct bus_follow *f) {
 static int start_watch(struct bus_follow *f) {
     _cleanup_message_ sd_bus_message *reply = NULL;
     Raftkv__V1__WatchResponse first;
-    int r = call_watch(f, WATCH_INTERFACE, "Start", f->turn_ms, &reply);
+    int r = call_watch(f, WATCH_INTERFACE, "StartNumbered", f->turn_ms, &reply);
 
+    f->is_numbered = r != ERROR_UNSUPPORTED;
+    if (!f->is_numbered)
+        r = call_watch(f, WATCH_INTERFACE, "Start", f->turn_ms, &reply);
     raftkv__v1__watch_response__init(&first);
     if (r == 0)
         r = sd_bus_message_read(reply, "t", &first.revision) < 0 ? -EBADMSG : 0;
     return r == 0 ? take_changes(f, &first) : r;
+}
+
+/* Checks that the node answers, and asks how many signals it has sent. */
+static int check_node(struct bus_follow *f) {
+    _cleanup_message_ sd_bus_message *reply = NULL;
+    int r;
+
+    if (!f->is_numbered)
+        return call_watch(f, "org.freedesktop.DBus.Peer", "Ping", ANSWER_MS, &reply);
+    r = call_watch(f, WATCH_INTERFACE, "GetSignalCount", ANSWER_MS, &reply);
+    if (r != 0)
+        return r;
+    return sd_bus_message_read(reply, "t", &f->sent) < 0 ? -EBADMSG : 0;
 }
 
 /* Handles signals until the attempt ends. */
@@ -219,18 +265,19 @@ static int run(struct bus_follow *f) {
     uint64_t silence_ms = MIN(MAX(f->follow->timeout_ms / 4, SILENCE_MIN_MS), SILENCE_MAX_MS);
 
     while (f->result == 0) {
-        _cleanup_message_ sd_bus_message *pong = NULL;
         int r = sd_bus_process(f->bus, NULL);
 
         restart_timeout(f); /* the command for an event may have taken long */
         if (r < 0)
             return r;
-        if (r > 0)
+        if (r > 0 || f->result != 0)
             continue;
+        if (f->received < f->sent)
+            return fail_after_loss(f);
         r = follow_wait(f->follow, sd_bus_get_fd(f->bus), transport_now() + silence_ms);
         restart_timeout(f);
         if (r == SILENT)
-            r = call_watch(f, "org.freedesktop.DBus.Peer", "Ping", ANSWER_MS, &pong);
+            r = check_node(f);
         if (r != 0)
             return r;
     }
@@ -274,7 +321,7 @@ int follow_over_bus(struct follow *follow, struct failure *failure) {
         r = try(&f);
         end_try(&f);
         f.turn_ms = MIN(2 * f.turn_ms, follow->timeout_ms);
-        if (!may_go_on(&f, r))
+        if (f.is_stuck || !may_go_on(&f, r))
             break;
         r = follow_wait(follow, -1, transport_now() + DELAY_MS);
         f.give_up += follow->paused_ms;

@@ -8,7 +8,7 @@ from signal import SIGCONT, SIGSTOP
 import pytest
 from documents import REPOSITORY
 
-from lib.bus import on_both_buses  # noqa: F401
+from lib.bus import ALLOW_ALL, CONFIGURATION, on_both_buses  # noqa: F401
 from lib.cluster import RAFTKVCTL, environment, run
 from lib.locks import Program
 from lib.processes import start_child
@@ -146,3 +146,47 @@ def test_signals_from_another_connection_do_not_affect_a_watch(cluster, bus, dir
             bus.send_signal(own, at, "org.raftkv1.Watch.Ended", "sst", "org.raftkv1.Error.Compacted", "", "0")
         wait_for("forged/after")
         assert bus.unique_name(watcher.process) == own
+
+
+def drop_signals(bus, drops):
+    """The broker drops a signal that its policy denies as silently as one that exceeds a quota."""
+    deny = '<policy context="mandatory"><deny send_interface="org.raftkv1.Watch" send_type="signal"/>'
+    deny += "</policy>"
+    new, driver = bus.directory / "new", "org.freedesktop.DBus"
+    new.write_text(CONFIGURATION.format(directory=bus.directory, rules=ALLOW_ALL + (deny if drops else "")))
+    new.rename(bus.directory / "bus.conf")
+    result = bus.busctl("call", driver, "/org/freedesktop/DBus", driver, "ReloadConfig")
+    assert result.returncode == 0, result.stderr
+
+
+@pytest.mark.parametrize("bus_program", ["dbus-broker"])
+@pytest.mark.parametrize("recovers", [True, False], ids=["one signal", "all signals"])
+def test_a_watch_resumes_or_fails_when_the_bus_drops_signals(make_cluster, directory, recovers):
+    cluster = make_cluster(1)
+    bus, [node] = cluster.bus, cluster.nodes
+
+    def start(program, *options):
+        words = [*WATCHERS[program](bus), *options]
+        return Program(directory, program, *words, DBUS_SYSTEM_BUS_ADDRESS=bus.address)
+
+    def put(key):
+        """The node sends the signals of a change before it answers a later call."""
+        revision = cluster.put(node, f"forged/{key}".encode(), b"").revision
+        bus.call(node.name, "KV.Put", "ss", "other", "")
+        return revision
+
+    with start("raftkvctl", f"--timeout={LIMIT if recovers else 5}") as command, start("example") as example:
+        both = command, example
+        wait_until("both watch", lambda: put("first") and all("/first" in each.said() for each in both))
+        drop_signals(bus, True)
+        dropped = put("dropped")
+        if recovers:
+            drop_signals(bus, False)
+            last = put("last")
+            wait_until("all is shown", lambda: "/last" in command.said())
+            *shown, one, other = [int(line.partition("\t")[0]) for line in command.lines(3)]
+            assert [one, other] == [dropped, last] and dropped not in shown
+        else:
+            assert command.wait() != 0 and "The bus drops the signals" in command.said()
+            assert int(command.said().rpartition("--from-revision=")[2].rstrip(".\n")) <= dropped
+        assert example.wait() == 1 and "dropped a signal" in example.said() and "/last" not in example.said()

@@ -23,9 +23,11 @@ struct bus_watch {
     sd_bus_message *start;        /* the pending call of Start */
     sd_bus_message *progress;     /* the pending call of RequestProgress */
     uint64_t revision;            /* up to which all changes were sent */
+    uint64_t signal_count;        /* how many were sent */
     size_t bytes;                 /* of the request */
     bool no_leader;               /* as last signalled */
     bool as_text;                 /* see mapping_append_changes() */
+    bool is_numbered;             /* it sends NumberedChanged instead of Changed */
     LIST_ENTRY(bus_watch) entry;
 };
 
@@ -53,12 +55,14 @@ static void send(struct bus_watches *watches, sd_bus_message *message, size_t si
     watches->unchecked = watches->unread->survey->is_refused ? watches->unchecked + size : 0;
 }
 
-/* Creates a signal addressed only to this connection. Returns NULL if the bus is gone. */
-static sd_bus_message *signal_new(const struct bus_watches *watches, const struct bus_watch *watch,
+/* Creates and counts a signal addressed only to this connection. Returns NULL if the bus is gone.
+ */
+static sd_bus_message *signal_new(const struct bus_watches *watches, struct bus_watch *watch,
                                   const char *member) {
     _cleanup_free_ char *path = xasprintf(WATCHES_PATH "/%" PRIu64, watch->number);
     _cleanup_message_ sd_bus_message *signal = NULL;
 
+    watch->signal_count++;
     if (sd_bus_message_new_signal(watches->unread->connection, &signal, path, WATCH_INTERFACE,
                                   member) < 0 ||
         sd_bus_message_set_destination(signal, watches->unread->name) < 0)
@@ -66,9 +70,22 @@ static sd_bus_message *signal_new(const struct bus_watches *watches, const struc
     return TAKE(signal);
 }
 
+/* Creates a signal to which the changes remain to be appended. Returns NULL on failure. */
+static sd_bus_message *changes_signal_new(const struct bus_watches *watches,
+                                          struct bus_watch *watch) {
+    _cleanup_message_ sd_bus_message *signal = NULL;
+
+    if (!watch->is_numbered)
+        return signal_new(watches, watch, "Changed");
+    signal = signal_new(watches, watch, "NumberedChanged");
+    if (!signal || sd_bus_message_append(signal, "t", watch->signal_count) < 0)
+        return NULL;
+    return TAKE(signal);
+}
+
 static void send_changes(struct bus_watches *watches, struct bus_watch *watch,
                          const Raftkv__V1__WatchResponse *changes) {
-    _cleanup_message_ sd_bus_message *signal = signal_new(watches, watch, "Changed");
+    _cleanup_message_ sd_bus_message *signal = changes_signal_new(watches, watch);
     size_t packed = raftkv__v1__watch_response__get_packed_size(changes);
     size_t size = MESSAGE_SIZE + packed + changes->n_events * EVENT_SIZE;
 
@@ -216,9 +233,14 @@ int bus_watch_start(struct bus_watches *watches, struct bus_watch *watch, sd_bus
                                                                     .send = on_response,
                                                                     .takes = takes,
                                                                     .data = watches});
+    watch->is_numbered = sd_bus_message_is_method_call(call, NULL, "StartNumbered") > 0;
     watch->start = sd_bus_message_ref(call);
     watcher_handle(watches->watcher, TAKE(watch->request));
     return 0;
+}
+
+uint64_t bus_watch_signal_count(const struct bus_watch *watch) {
+    return watch->signal_count;
 }
 
 int bus_watch_request_progress(struct bus_watches *watches, struct bus_watch *watch,

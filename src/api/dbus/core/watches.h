@@ -45,10 +45,12 @@ int bus_watches_add(struct bus_watches *watches, uint64_t number, Raftkv__V1__Re
                     bool as_text, struct failure *failure);
 /* Returns NULL if there is no such watch. */
 struct bus_watch *bus_watches_find(const struct bus_watches *watches, uint64_t number);
-/* Starts the watch. The call is answered after the service's first response. Returns
- * ERROR_INVALID_ARGUMENT if it was already started. */
+/* Starts the watch. The call, of Start or StartNumbered, is answered after the service's first
+ * response. Returns ERROR_INVALID_ARGUMENT if it was already started. */
 int bus_watch_start(struct bus_watches *watches, struct bus_watch *watch, sd_bus_message *call,
                     struct failure *failure);
+/* Returns how many signals the watch has sent. The bus may have dropped some of them. */
+uint64_t bus_watch_signal_count(const struct bus_watch *watch);
 /* Requests a progress mark, and takes over the request on success. The call is answered after the
  * mark has been sent. */
 int bus_watch_request_progress(struct bus_watches *watches, struct bus_watch *watch,

@@ -69,6 +69,16 @@ static int act_stop(struct method_call *call, sd_bus_message **ret) {
     return r < 0 ? r : sd_bus_message_append(*ret, "t", revision);
 }
 
+static int act_count(struct method_call *call, sd_bus_message **ret) {
+    const struct bus_watch *watch = own_watch(call);
+    int r;
+
+    if (!watch)
+        return refuse(call, ret);
+    r = sd_bus_message_new_method_return(call->message, ret);
+    return r < 0 ? r : sd_bus_message_append(*ret, "t", bus_watch_signal_count(watch));
+}
+
 static int read_progress(sd_bus_message *message, Raftkv__V1__Request *request) {
     request->body_case = RAFTKV__V1__REQUEST__BODY_WATCH_PROGRESS;
     request->watch_progress = xmalloc(sizeof *request->watch_progress);
@@ -90,6 +100,8 @@ static int act_progress(struct method_call *call, sd_bus_message **ret) {
 
 static const struct method methods[] = {
     {.member = "Start", .kind = METHOD_LOOK, .act = act_start},
+    {.member = "StartNumbered", .kind = METHOD_LOOK, .act = act_start},
+    {.member = "GetSignalCount", .kind = METHOD_LOOK, .act = act_count},
     {.member = "Stop", .kind = METHOD_LOOK, .act = act_stop},
     {.member = "RequestProgress", .kind = METHOD_LOOK, .read = read_progress, .act = act_progress},
     {.member = NULL},
@@ -105,11 +117,17 @@ const sd_bus_vtable watch_vtable[] = {
     SD_BUS_VTABLE_START(0),
     SD_BUS_METHOD_WITH_ARGS("Start", SD_BUS_NO_ARGS, SD_BUS_RESULT("t", revision),
                             handle, SD_BUS_VTABLE_UNPRIVILEGED),
+    SD_BUS_METHOD_WITH_ARGS("StartNumbered", SD_BUS_NO_ARGS, SD_BUS_RESULT("t", revision),
+                            handle, SD_BUS_VTABLE_UNPRIVILEGED),
+    SD_BUS_METHOD_WITH_ARGS("GetSignalCount", SD_BUS_NO_ARGS, SD_BUS_RESULT("t", count),
+                            handle, SD_BUS_VTABLE_UNPRIVILEGED),
     SD_BUS_METHOD_WITH_ARGS("Stop", SD_BUS_NO_ARGS, SD_BUS_RESULT("t", revision),
                             handle, SD_BUS_VTABLE_UNPRIVILEGED),
     SD_BUS_METHOD_WITH_ARGS("RequestProgress", SD_BUS_ARGS("t", min_revision),
                             SD_BUS_RESULT("t", revision), handle, SD_BUS_VTABLE_UNPRIVILEGED),
     SD_BUS_SIGNAL_WITH_ARGS("Changed", SD_BUS_ARGS("aa{sv}", events, "t", revision, "b", more), 0),
+    SD_BUS_SIGNAL_WITH_ARGS("NumberedChanged",
+                            SD_BUS_ARGS("t", number, "aa{sv}", events, "t", revision, "b", more), 0),
     SD_BUS_SIGNAL_WITH_ARGS("LeaderAvailable", SD_BUS_ARGS("b", available), 0),
     SD_BUS_SIGNAL_WITH_ARGS("Ended",
                             SD_BUS_ARGS("s", error, "s", message, "t", resume_revision), 0),
