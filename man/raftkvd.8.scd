@@ -41,6 +41,7 @@ hangs for 30 seconds. *systemctl stop raftkv.target* stops all nodes on the mach
 Neither command waits for the nodes. To wait until they have stopped, use *systemctl stop 'raftkv@\*'*.
 
 A unit with *After=raftkv.target* starts when each enabled node is ready or has failed to start. A ready node may not have a leader yet.
+systemd needs a moment at which no node is starting. So if several nodes time out again and again, that unit and the boot may wait until you stop them.
 *systemctl clean --what=state raftkv@NAME* deletes that node's data directory. No *systemctl clean* deletes anything in _/etc/raftkv_.
 
 When started as root, *raftkvd* switches to the owner of the data directory before it writes anything. If the directory
