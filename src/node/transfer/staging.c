@@ -50,7 +50,7 @@ static void run_discard(struct job *job) {
 
     transfers->staging.stage = stage_discard(transfers->staging.stage);
     /* At once, before others take what it has given back. */
-    (void)ballast_build(node->directory.ballast, transfers->staging.ballast);
+    ballast_take_back(node->directory.ballast, transfers->staging.ballast);
 }
 
 static void forget(struct staging *staging) {

@@ -8,6 +8,7 @@
 
 #include <endian.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -17,7 +18,7 @@
 #include "store/fs/ballast.h"
 #include "tests/support/fake_host.h"
 
-enum { STREAM = 7, LEADER = 2, INDEX = 100 };
+enum { STREAM = 7, LEADER = 2, INDEX = 100, MIB = 1024 * 1024, DISK_SIZE = 3 * MIB };
 
 static char directory[64];
 static struct node *node;
@@ -143,6 +144,25 @@ static void nothing_is_taken_behind_the_last_message(void **state) {
     run_job();
 }
 
+/* Stands in for the C library's function, on a disk that has room for DISK_SIZE of ballast. */
+int fallocate64(int fd, int mode, off64_t offset, off64_t size) {
+    (void)mode;
+    errno = offset + size > DISK_SIZE ? ENOSPC : posix_fallocate(fd, offset, size);
+    return errno == 0 ? 0 : -1;
+}
+
+static void a_discarded_state_refills_the_ballast_as_far_as_it_fits(void **state) {
+    _cleanup_free_ char *path = xasprintf("%s/ballast", directory);
+
+    (void)state;
+    node->transfers->staging.ballast = DISK_SIZE + MIB;
+    node->stopping = true;
+    staging_advance(node);
+    run_job();
+    assert_int_equal(unlink(path), 0);
+    assert_int_equal(ballast_size(node->directory.ballast), DISK_SIZE);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_state_of_one_chunk_is_staged, setup, teardown),
@@ -151,6 +171,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_last_chunk_that_is_not_said_to_be_one_is_refused, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(nothing_is_taken_behind_the_last_message, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_discarded_state_refills_the_ballast_as_far_as_it_fits,
+                                        setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
