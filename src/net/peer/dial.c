@@ -64,6 +64,7 @@ struct dial {
     bool plain[HOST_ADDRESSES_MAX]; /* speaks no TLS, and need not */
     struct attempt *greeted;        /* the one that hello was said to */
     void (*finished)(void *data);   /* after dial_finish() */
+    struct sockaddr_storage reached;
     bool gets_receipts;
     bool was_rejected, was_left_waiting; /* at any of the addresses */
 };
@@ -122,7 +123,7 @@ static bool was_unreachable(const struct dial *dial) {
     for (size_t i = 0; i < HOST_ADDRESSES_MAX; i++) {
         int error = dial->connector->errors[i];
 
-        if (error != 0 && error != -EHOSTUNREACH && error != -ENETUNREACH)
+        if (error != 0 && error != -EHOSTUNREACH && error != -ENETUNREACH && error != -ETIMEDOUT)
             return false;
     }
     return true;
@@ -267,6 +268,7 @@ static void take_welcome(struct attempt *attempt, const Raftkv__V1__Welcome *wel
         fail_unreachable(attempt, "the node there cannot help");
         return;
     }
+    dial->reached = dial->connector->found.addresses[dial->connector->connected];
     stop_connecting(dial);
     move(dial, STATE_UP);
     dial->gets_receipts = welcome->sends_receipts && dial->options.receipt;
@@ -505,8 +507,14 @@ static void connect_all(struct dial *dial) {
 
 static void on_found(void *data, const struct host_addresses *found) {
     struct dial *dial = data;
-    int r = found->error ? 0 : start_connector(dial, found);
+    struct host_addresses fallback = {.count = 1};
+    int r;
 
+    if (found->error && dial->options.fallback) {
+        fallback.addresses[0] = *dial->options.fallback;
+        found = &fallback;
+    }
+    r = found->error ? 0 : start_connector(dial, found);
     dial->lookup = NULL;
     if (found->error || r < 0)
         set_unreachable(dial, r < 0 ? uv_strerror(r) : gai_strerror(found->error), &dial->failure);
@@ -555,6 +563,14 @@ struct connection *dial_connection(struct dial *dial) {
 
 bool dial_gets_receipts(const struct dial *dial) {
     return dial->gets_receipts;
+}
+
+const struct sockaddr_storage *dial_reached_address(const struct dial *dial) {
+    return &dial->reached;
+}
+
+bool dial_awaits_welcome(const struct dial *dial) {
+    return dial && dial->state == STATE_GREETING;
 }
 
 void dial_finish(struct dial *dial, void (*finished)(void *data)) {

@@ -11,6 +11,8 @@
 
 struct dial;
 
+#define DIAL_NO_TIMEOUT (UINT64_MAX / 2) /* can be added to the time without overflow */
+
 struct dial_options {
     struct network *network;
     const char *address; /* copied */
@@ -21,6 +23,8 @@ struct dial_options {
     const char *expected_name, *expected_address;
     uint64_t timeout_ms; /* for its name, and again from there to the welcome */
     uint64_t first;      /* the place of the address to begin with, modulo their number */
+    /* Is used if the name does not resolve. May be NULL. It must outlive the dial. */
+    const struct sockaddr_storage *fallback;
 
     /* Whether this welcome ends the dial; otherwise the other addresses have their turn. May be
      * NULL. */
@@ -42,8 +46,8 @@ struct dial_options {
     /* Precedes failed() if a connection or hello was refused or closed, and no hello was left
      * waiting, as a paused node would leave it. It must not close the dial. May be NULL. */
     void (*rejected)(void *data);
-    /* Precedes failed() if no machine has reacted at any address, as that of a paused node would.
-     * It must not close the dial. May be NULL. */
+    /* Precedes failed() if no machine has reacted at any address. That of a paused node reacts
+     * until its listen backlog is full. It must not close the dial. May be NULL. */
     void (*unreachable)(void *data);
     /* Bytes have reached the node. Needed for purpose MEMBER. */
     void (*receipt)(void *data);
@@ -59,6 +63,10 @@ struct dial *dial_close(struct dial *dial);
 struct connection *dial_connection(struct dial *dial);
 /* Whether the node has promised receipts in its welcome. */
 bool dial_gets_receipts(const struct dial *dial);
+/* The address from which the welcome came, without its port. */
+const struct sockaddr_storage *dial_reached_address(const struct dial *dial);
+/* Whether it has a connection, and waits for the answer to its hello. Takes NULL. */
+bool dial_awaits_welcome(const struct dial *dial);
 /* Closes a dial that is up, as connection_finish() does. When finished() is called, the dial is
  * gone, and a receiver that is alive has read everything. */
 void dial_finish(struct dial *dial, void (*finished)(void *data));

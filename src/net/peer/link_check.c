@@ -2,10 +2,7 @@
 
 #include "net/peer/links_private.h"
 
-enum {
-    LONG_PROBE_MS = 180 * 1000, /* Linux gives up a connection attempt after 127 s */
-    IDLE_MARGIN_MS = 250,
-};
+enum { IDLE_MARGIN_MS = 250 };
 
 static uint64_t now_of(const struct link_out *link) {
     return uv_now(link->links->network.loop);
@@ -47,6 +44,12 @@ static void on_long_probe_rejected(void *data) {
     links_close_silent_incoming(link->links, link->peer.member_id);
 }
 
+static void on_long_probe_unreachable(void *data) {
+    const struct link_out *link = data;
+
+    links_close_silent_incoming(link->links, link->peer.member_id);
+}
+
 static void on_long_probe_failed(void *data, const struct failure *failure) {
     struct link_out *link = data;
 
@@ -54,14 +57,26 @@ static void on_long_probe_failed(void *data, const struct failure *failure) {
     link->check.long_probe = NULL;
 }
 
+/* Where the incarnation that has fallen silent was reached, or NULL. The name of a lost machine may
+ * have been deleted. */
+static const struct sockaddr_storage *last_address(const struct link_out *link) {
+    const struct link_in *incoming = links_find_silent_incoming(link->links, link->peer.member_id);
+
+    if (incoming && incoming->incarnation != link->incarnation)
+        return NULL;
+    return link->check.reached.ss_family == AF_UNSPEC ? NULL : &link->check.reached;
+}
+
 static void start_long_probe(struct link_out *link) {
     struct dial_options options = link_check_probe_options(link);
 
     if (link->check.long_probe || link->learned)
         return;
-    options.timeout_ms = LONG_PROBE_MS;
+    options.timeout_ms = DIAL_NO_TIMEOUT;
+    options.fallback = last_address(link);
     options.up = on_long_probe_answered;
     options.rejected = on_long_probe_rejected;
+    options.unreachable = on_long_probe_unreachable;
     options.failed = on_long_probe_failed;
     link->check.long_probe = dial_start(&options);
 }
@@ -143,6 +158,7 @@ void link_check_deinit(struct link_out *link) {
 
 void link_check_restart(struct link_out *link) {
     link_check_deinit(link);
+    link->check.reached = *dial_reached_address(link->dial);
     if (dial_gets_receipts(link->dial))
         liveness_confirm(&link->check.liveness, now_of(link));
 }

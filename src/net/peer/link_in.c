@@ -147,7 +147,13 @@ static int admit(struct link_in *link, const struct identity *from, const Raftkv
                  struct failure *failure) {
     struct links_handler *handler = &link->links->handler;
     const struct identity *self = handler->identity(handler->data);
+    bool is_self = from->member_id == self->member_id && from->runs[0] == self->runs[0];
 
+    if (is_self && hello->to_member_id != self->member_id)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "'%s' has connected to itself: the address that it tried for another "
+                           "member also leads to this node.",
+                           from->name);
     if (from->member_id == self->member_id)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "'%s' has the same member id as the node that it connected to. Does it "

@@ -159,6 +159,15 @@ static void on_absent(void *data) {
     links_close_silent_incoming(link->links, link->peer.member_id);
 }
 
+/* A paused member's machine ignores new connections once its listen backlog is full, but it keeps
+ * the long probe's connection alive. */
+static void on_unreachable(void *data) {
+    const struct link_out *link = ((struct link_line *)data)->link;
+
+    if (!dial_awaits_welcome(link->check.long_probe))
+        on_absent(data);
+}
+
 static void on_receipt(void *data) {
     link_check_restart(((struct link_line *)data)->link);
 }
@@ -313,7 +322,7 @@ static struct dial *start_dial(struct link_out *link, struct link_line *line) {
         .failed = on_failed,
         .refused = on_refused,
         .rejected = on_absent,
-        .unreachable = on_absent,
+        .unreachable = on_unreachable,
         .receipt = on_receipt,
         .distrusted = on_distrusted,
         .data = line,

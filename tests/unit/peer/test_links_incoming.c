@@ -71,6 +71,9 @@ static void a_hello_with_the_receivers_own_member_id_is_refused(void **state) {
     hello_init(&hello, 1);
     hello.identity.member_id = 1;
     expect_refused_hello(node, &hello, ERROR_INVALID_ARGUMENT, "copy");
+    hello_init(&hello, 2);
+    hello.identity.member_id = 1;
+    expect_refused_hello(node, &hello, ERROR_INVALID_ARGUMENT, "connected to itself");
 }
 
 static void protocol_versions_must_overlap(void **state) {

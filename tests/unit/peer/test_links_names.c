@@ -2,6 +2,7 @@
  * fakes the resolver. */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -25,8 +26,9 @@ int __wrap_getaddrinfo(const char *host, const char *service, const struct addri
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
-static unsigned hanging;  /* look-ups of names that begin with "silent" */
-static bool silence_ends; /* they answer now */
+static unsigned hanging;       /* look-ups of names that begin with "silent" */
+static bool silence_ends;      /* they answer now */
+static atomic_bool is_deleted; /* names that begin with "deleted" do not resolve */
 
 static void wait_for_answer(void) {
     pthread_mutex_lock(&mutex);
@@ -67,6 +69,8 @@ int __wrap_getaddrinfo(const char *host, const char *service, const struct addri
         return __real_getaddrinfo(host, service, hints, ret);
     if (strncmp(host, "silent", 6) == 0)
         wait_for_answer();
+    if (is_deleted && strncmp(host, "deleted", 7) == 0)
+        return EAI_NONAME;
     numeric.ai_flags |= AI_NUMERICHOST;
     for (*ret = NULL; *digits; digits += 2) {
         address[8] = digits[1];
@@ -210,6 +214,66 @@ static void a_node_listens_at_all_addresses_of_a_name(void **state) {
     }
 }
 
+/* Opens a link from this member that stays silent, as one does that a proxy has kept open. */
+static void open_silent_link(struct wire *wire, struct node *to, struct peer *from) {
+    struct hello hello;
+
+    hello_init(&hello, to->identity.member_id);
+    hello.identity.member_id = from->member_id;
+    hello.identity.peer_address = from->address;
+    hello.hello.wants_receipts = true;
+    wire_greet(wire, to, &hello);
+}
+
+static void the_link_from_a_lost_member_is_closed_although_its_name_is_deleted(void **state) {
+    struct world *world = *state;
+    struct node *node = &world->nodes[0], *lost = &world->nodes[1];
+    struct peer peer = {.member_id = 2};
+    struct wire wire;
+
+    node_start(world, 0, 0);
+    node_start(world, 1, 0);
+    snprintf(peer.address, sizeof peer.address, "deleted.1:%u", links_port(lost->links));
+    links_set_peers(node->links, &peer, 1);
+    node_await_link(node, 2);
+    is_deleted = true;
+    node_stop(lost);
+    open_silent_link(&wire, node, &peer);
+    wire_await_end(&wire);
+    wire_close(&wire);
+}
+
+static bool has_two_warnings(void *data) {
+    return ((struct world *)data)->warnings >= 2;
+}
+
+static void the_link_from_a_paused_member_stays_when_its_backlog_is_full(void **state) {
+    struct world *world = *state;
+    struct node *node = &world->nodes[0];
+    struct peer peer = {.member_id = 2};
+    struct wire link, filler, waiting[3]; /* two dials and the long probe */
+    struct plain_peer paused;
+
+    node_start(world, 0, 0);
+    plain_peer_open(&paused, world);
+    snprintf(peer.address, sizeof peer.address, "127.0.0.1:%u", paused.port);
+    open_silent_link(&link, node, &peer);
+    links_set_peers(node->links, &peer, 1);
+    for (size_t i = 0; i < 3; i++)
+        plain_peer_accept(&paused, &waiting[i]);
+    wire_open(&filler, &world->loop, paused.port);
+    assert_int_equal(listen(paused.fd, 0), 0);
+    /* The first warning is "no answer to the hello", and the second "no connection". */
+    run_until(&world->loop, has_two_warnings, world);
+    assert_true(links_hears(node->links, 2));
+    for (size_t i = 0; i < 3; i++)
+        wire_close(&waiting[i]);
+    wire_await_end(&link);
+    wire_close(&link);
+    wire_close(&filler);
+    plain_peer_close(&paused);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, set_up_world, tear_down_world)
 
 int main(void) {
@@ -219,6 +283,8 @@ int main(void) {
         TEST(names_that_hang_delay_neither_others_nor_the_end),
         TEST(a_node_listens_at_all_addresses_of_a_name),
         TEST(an_answer_that_comes_late_serves_the_next_attempt),
+        TEST(the_link_from_a_lost_member_is_closed_although_its_name_is_deleted),
+        TEST(the_link_from_a_paused_member_stays_when_its_backlog_is_full),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
