@@ -51,7 +51,8 @@
         GetSignalCount every few seconds.
 
         After a loss, stop the watch, and resume with a new one after the last revision that you received completely.
-        Ignore the resume_revision of Ended, because it does not account for a dropped signal.
+        Ignore the resume_revision of Ended, because it does not account for a dropped signal. The last NumberedChanged
+        reports the same position.
 
         Nodes before 0.10.0 lack this method. The errors are those of Start.
     -->

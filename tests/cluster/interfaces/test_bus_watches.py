@@ -190,3 +190,19 @@ def test_a_watch_resumes_or_fails_when_the_bus_drops_signals(make_cluster, direc
             assert command.wait() != 0 and "The bus drops the signals" in command.said()
             assert int(command.said().rpartition("--from-revision=")[2].rstrip(".\n")) <= dropped
         assert example.wait() == 1 and "dropped a signal" in example.said() and "/last" not in example.said()
+
+
+def test_a_watch_resumes_after_the_changes_of_other_keys_were_compacted(make_cluster, directory):
+    cluster = make_cluster(1)
+    [node] = cluster.nodes
+    first = cluster.put(node, b"k", b"").revision
+    words = ["k", f"--from-revision={first}", f"--timeout={LIMIT}"]
+    with Watching(directory, cluster, node, *words) as watching:
+        watching.lines(1)
+        others = [cluster.put(node, b"other", b"").revision for _ in range(3)]
+        result = run(RAFTKVCTL, f"--endpoints={node.client_address}", "compact", str(others[-1]))
+        assert result.returncode == 0, result.stderr
+        node.stop()
+        node.start()
+        last = cluster.put(node, b"k", b"").revision
+        assert [int(line.partition("\t")[0]) for line in watching.lines(2)] == [first, last]

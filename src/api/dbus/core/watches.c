@@ -129,6 +129,18 @@ static void fail_progress(struct bus_watches *watches, struct bus_watch *watch,
         send(watches, answer, MESSAGE_SIZE);
 }
 
+/* Ended has no number, so a client that counts signals cannot trust its resume_revision. Such a
+ * client gets that position in a signal without events. */
+static void send_last_progress(struct bus_watches *watches, struct bus_watch *watch,
+                               uint64_t resume_revision) {
+    Raftkv__V1__WatchResponse progress = RAFTKV__V1__WATCH_RESPONSE__INIT;
+
+    if (!watch->is_numbered || resume_revision <= watch->revision + 1)
+        return;
+    progress.revision = resume_revision - 1;
+    send_changes(watches, watch, &progress);
+}
+
 static void send_end(struct bus_watches *watches, struct bus_watch *watch,
                      const Raftkv__V1__Error *error) {
     _cleanup_message_ sd_bus_message *message = NULL;
@@ -139,6 +151,7 @@ static void send_end(struct bus_watches *watches, struct bus_watch *watch,
             send(watches, message, MESSAGE_SIZE);
         return;
     }
+    send_last_progress(watches, watch, error->resume_revision);
     message = signal_new(watches, watch, "Ended");
     if (message && error_append(message, error) >= 0 &&
         sd_bus_message_append(message, "t", error->resume_revision) >= 0)
