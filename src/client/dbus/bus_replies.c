@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/released_phrases.h"
+#include "proto/requests.h"
 
 typedef Raftkv__V1__Request Request;
 typedef Raftkv__V1__Response Response;
@@ -58,8 +59,7 @@ int bus_read_reply(sd_bus_message *reply, const Request *request, bool without_o
         r = bus_read_operation(reply, request->operation, response);
     else
         r = bus_read_operations(reply, response);
-    if (r >= 0 && method && method->options && method->body == RAFTKV__V1__REQUEST__BODY_STATUS &&
-        !response->status->self)
+    if (r >= 0 && method && method->options && !response_fits(method->body, false, response))
         r = -EBADMSG;
     if (r < 0) {
         raftkv__v1__response__free_unpacked(response, NULL);

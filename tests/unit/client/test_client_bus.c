@@ -24,7 +24,8 @@ struct old_node {
     pthread_t thread;
     int listener;
     char address[64];
-    _Atomic unsigned refused; /* calls of methods that the node lacks */
+    _Atomic unsigned refused;     /* calls of methods that the node lacks */
+    _Atomic bool answers_nothing; /* such calls get an empty dictionary instead */
 };
 
 static int answer(sd_bus_message *m, void *userdata, sd_bus_error *error) {
@@ -37,6 +38,8 @@ static int answer(sd_bus_message *m, void *userdata, sd_bus_error *error) {
         return sd_bus_reply_method_return(m, "aytttt", 1, 'x', 5, 6, 2, 7);
     if (sd_bus_message_is_method_call(m, "org.raftkv1.KV", "ListBytes"))
         return sd_bus_reply_method_return(m, "a(ayayttt)ayt", 1, 1, 'k', 1, 'x', 5, 6, 2, 0, 7);
+    if (node->answers_nothing)
+        return sd_bus_reply_method_return(m, "a{sv}", 0);
     node->refused++;
     return sd_bus_reply_method_errorf(m, SD_BUS_ERROR_UNKNOWN_METHOD, "There is no %s.",
                                       sd_bus_message_get_member(m));
@@ -123,9 +126,32 @@ static void a_node_without_options_is_asked_for_keys_without_them(void **state) 
     close(node.listener);
 }
 
+static void a_reply_to_get_without_an_item_is_an_error(void **state) {
+    Raftkv__V1__GetRequest get = RAFTKV__V1__GET_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    Raftkv__V1__Response *response = NULL;
+    struct failure failure = {0};
+    struct transport *transport;
+    struct old_node node;
+
+    (void)state;
+    start(&node);
+    node.answers_nothing = true;
+    transport = transport_bus_new(node.address, "nodeA", transport_now() + TIMEOUT_MS);
+    get.key = (ProtobufCBinaryData){.data = without_const("k"), .len = 1};
+    request.body_case = RAFTKV__V1__REQUEST__BODY_GET;
+    request.get = &get;
+    assert_int_equal(transport_call(transport, &request, &response, &failure), ERROR_UNAVAILABLE);
+    assert_non_null(strstr(failure.message, "invalid reply"));
+    transport_free(transport);
+    assert_int_equal(pthread_join(node.thread, NULL), 0);
+    close(node.listener);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_node_without_options_is_asked_for_keys_without_them),
+        cmocka_unit_test(a_reply_to_get_without_an_item_is_an_error),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
