@@ -335,6 +335,16 @@ static int print_token(const struct holder *holder) {
     return fail_local(holder->invocation, "standard output: %s", strerror(errno));
 }
 
+/* The supervisor does not return to main(), which does this for other commands. */
+static void print_failure(struct invocation *invocation) {
+    struct command_failure *failure = &invocation->failure;
+    bool has_route_failed = failure->unreachable || failure->code == ERROR_UNAUTHENTICATED;
+
+    command_failure_print(failure, stderr);
+    if (has_route_failed && invocation->route->doubt)
+        notice("hint: %s", invocation->route->doubt);
+}
+
 static int supervise(struct command_job *job, void *data) {
     struct holder *holder = data;
     int status = contender_open(&holder->contender);
@@ -345,8 +355,7 @@ static int supervise(struct command_job *job, void *data) {
         status = holder->contender.claim.words ? start_command(holder) : print_token(holder);
     if (status == 0)
         status = hold(holder);
-    /* The supervisor does not return to main(). */
-    command_failure_print(&holder->invocation->failure, stderr);
+    print_failure(holder->invocation);
     if (holder->contender.lease && !job_front_is_gone(job))
         contender_release(&holder->contender);
     return status;

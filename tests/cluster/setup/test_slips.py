@@ -94,7 +94,8 @@ def test_a_node_whose_file_was_renamed_is_reached_or_the_file_is_named(members, 
         assert joined.ok("whoami")["administers"]
         assert joined.ctl("lock", "job", "--", "true").returncode == 0
         assert joined.ctl("--endpoints=db-1:4711", "whoami").returncode == 0
-        assert "/etc/raftkv/db-3.conf does not exist" in refusal(odd.ctl("status"), UNREACHABLE)
+        for words in ["status"], ["lock", "job", "--", "true"]:
+            assert "/etc/raftkv/db-3.conf does not exist" in refusal(odd.ctl(*words), UNREACHABLE)
     finally:
         for file, renamed in files.items():
             renamed.rename(file)
