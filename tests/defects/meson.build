@@ -47,6 +47,7 @@ endforeach
 lib_defective = static_library(
   'defective',
   ['defects.c', 'defect_from_environment.c', copies],
+  c_args: '-Wno-misleading-indentation', # a hook stays on the line of its original
   dependencies: [dep_proto, node_dependencies, client_dependencies],
   include_directories: includes,
   build_by_default: false,
