@@ -21,7 +21,8 @@ def own_group() -> Path:
 
 @contextmanager
 def memory_limit(parent: Path) -> Iterator[Path]:
-    """Creates a group without a limit, and yields the file that takes one. It must be empty at the end."""
+    """Creates a control group, and yields the file that sets its limit. It must have no process at the
+    end."""
     try:
         group = Path(tempfile.mkdtemp(prefix="raftkv-bench-", dir=parent))
     except OSError as error:

@@ -12,7 +12,7 @@ from sides import BenchSide, EtcdWithTls, RaftkvWithTls, Result, Side
 
 
 class WithRsa(BenchSide):
-    """raftkvctl creates only ECDSA keys."""
+    """A side with RSA keys from openssl, because raftkvctl creates only ECDSA keys."""
 
     def make_certificate(self, directory: str, name: str, *more: str) -> None:
         place = self.directory / directory

@@ -34,7 +34,7 @@ def distinct(names: list[str]) -> list[str]:
 
 
 def find_etcds(options: Namespace) -> dict[str, str]:
-    """The programs by their versions."""
+    """Maps the version of each etcd to its program."""
     if not any(kind.startswith("etcd") for kind in options.sides):
         return {}
     get_etcd = [Path(__file__).with_name("get-etcd"), options.build / "etcd"]
@@ -74,7 +74,7 @@ def is_rate(row: str) -> bool:
 
 
 def ratio(row: str, figure: float | None, references: Iterable[float | None]) -> float | None:
-    """To the best reference. There is none if a reference is missing, because that might be the best."""
+    """The figure's ratio to the best reference. None if a reference is missing, as it might be the best."""
     known = [reference or 0 for reference in references]
     if figure is None or not known or not all(known):
         return None

@@ -22,7 +22,7 @@ class Reason(NamedTuple):
     """Why a job needs more than is allowed; see docs/reference/performance.md."""
 
     text: str
-    ratio_max: float  # that it explains
+    ratio_max: float  # the highest ratio that this reason explains
 
 
 NO_INDEX = Reason("there is no index by revision, so each request scans the range", math.inf)
@@ -398,7 +398,7 @@ USERS = [
     for_all("remove the roles", "remove_role", lambda number: {"name": f"r{number}"}),
 ]
 
-# With the smaller size.
+# For each dimension, the size of the smaller cluster and the rows.
 DIMENSIONS = {
     "keys": (20000, KEYS),
     "versions": (10000, VERSIONS),

@@ -15,7 +15,7 @@ struct etcd_channel {
 
 /* The callback gets the channel as its data. */
 struct etcd_channel *etcd_channel_new(struct connection *connection, grpc_complete complete);
-/* For struct protocol. */
+/* These three functions are the callbacks of a struct protocol. */
 void etcd_channel_free(void *data);
 int etcd_channel_receive(void *data, const uint8_t *input, size_t size);
 int etcd_channel_flush(void *data);

@@ -114,7 +114,8 @@ def quiet_writes(options: Namespace) -> Rows:
 
 
 def uncached_seconds(side: BenchSide, work: Callable[[], object]) -> float:
-    """Otherwise the page cache would hold all of a small state, and a part of a large one."""
+    """The CPU time of the work, with the value files evicted from the page cache. Otherwise the cache would
+    hold all of a small state, but only a part of a large one."""
     side.wait_until_idle()
     for path in side.directory.rglob("*.values"):
         with suppress(FileNotFoundError), path.open("rb") as file:
@@ -138,7 +139,7 @@ def new_member_seconds(side: Raftkv) -> tuple[float, float]:
 
 
 def large_copies(options: Namespace) -> Rows:
-    """Not etcd, whose quota is 8 GiB."""
+    """Measures only raftkv, because etcd's quota is at most 8 GiB."""
     size = 4000
     count = resized(options, 250000, size).objects
     with running(options, 0, 0, nodes=1, only=("raftkv",)) as sides:

@@ -22,7 +22,8 @@ from sides import WITH_ETCD_PORT, Side, wait_until
 PUT_INTERVAL = 0.01
 OUTAGE_LIMIT = 30
 
-# Takes the number of the leader, and spares the node before it. Yields the seconds until it has taken effect.
+# A fault takes the number of the leader, and leaves the node before the leader alone. It yields the seconds
+# that it needs to take effect.
 Fault = Callable[[Side, int], AbstractContextManager[float]]
 
 
@@ -46,7 +47,7 @@ def cut_off(side: Side, leader: int) -> Iterator[float]:
 
 @contextmanager
 def syncs_hang(side: Side, leader: int) -> Iterator[float]:
-    """With strace, because a preloaded library does not see the system calls of a Go program."""
+    """Blocks the leader's syncs with strace, as a preloaded library does not see a Go program's calls."""
     calls, pid = "fsync,fdatasync", str(side.processes[leader].pid)
     command = ["strace", "-f", "-o", "/dev/null", f"--trace={calls}", f"--inject={calls}:delay_enter=600s"]
     with subprocess.Popen([*command, "-p", pid], stderr=subprocess.PIPE, text=True) as tracer:
@@ -76,7 +77,8 @@ FAULTS: dict[str, Fault] = {
 
 
 def acknowledgements(api: EtcdApi, seconds: float) -> list[float]:
-    """Starts puts at intervals, until one succeeds that was started after these seconds."""
+    """Starts a put every PUT_INTERVAL, and returns the sorted times at which puts were acknowledged. It ends
+    when a put succeeds that was started at least `seconds` after this call."""
     begun, puts = time.monotonic(), []
     succeeded: list[tuple[float, float]] = []
 

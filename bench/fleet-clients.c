@@ -80,7 +80,7 @@ static void add_descriptor(int epoll, int fd, struct member *member) {
         err(1, "epoll_ctl");
 }
 
-/* Without a TTL, it takes no lock. */
+/* Starts a client with its watch. If `ttl_ms` is 0, the client takes no lock. */
 static void start(struct member *member, int epoll, const char *endpoints, uint64_t ttl_ms) {
     char name[64];
 

@@ -17,7 +17,7 @@ REST_SHARE = 0.2
 
 
 def half_of_peak_rate(options: Namespace) -> int:
-    """Of several etcds, the slowest counts, so that none is overloaded."""
+    """Half of the first side's peak rate of puts. Of several etcds the slowest counts, to overload none."""
     with running(options, options.keys, options.value_size, only=(options.sides[0],)) as sides:
         peaks = medians(rounds(sides, Load("put", 64), options), throughput)
     return int(min(peaks.values()) / 2) or 1

@@ -117,7 +117,7 @@ def latencies(results: list[Result]) -> str:
 
 
 def measure(sides: list[Side], loads: list[Load | None], rounds: int) -> list[list[Result]]:
-    """In turn; a side without a load is left out."""
+    """Measures the sides in turns, in each round. A side without a load is left out."""
     results: list[list[Result]] = [[] for _ in sides]
     for turn in range(rounds):
         for i, side in enumerate(sides):

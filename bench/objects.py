@@ -59,7 +59,7 @@ def load(side: Side, *how: str, overwrite: bool = True) -> None:
 @contextmanager
 def loaded(contender: Contender, options: Namespace, *how: str) -> Iterator[Side]:
     side = contender.side(Namespace(**vars(options) | {"keys": 0}))
-    side.settings = [] if contender.etcd else ["[Raft]", "HistorySec=365d"]  # as etcd by default
+    side.settings = [] if contender.etcd else ["[Raft]", "HistorySec=365d"]  # etcd keeps all history too
     kept = options.keep and options.keep / f"{side.title}-{options.objects}-{options.object_size}"
     side.saved = kept if kept and kept.exists() else None
     with side:
@@ -135,6 +135,6 @@ def run_rows(rows: dict[str, str], options: Namespace, *how: str) -> None:
 
 def run(options: Namespace) -> None:
     run_rows(READS | WRITES, options)
-    groups = max(1, options.objects // PREFIXES // 4)  # of ten keys, in each prefix
+    groups = max(1, options.objects // PREFIXES // 4)  # groups of ten keys in each prefix
     small = {"objects": 10 * groups * PREFIXES, "object_size": options.object_size // 30}
     run_rows(SMALL_READS | SMALL_WRITES, Namespace(**vars(options) | small), "--in-transactions")

@@ -20,7 +20,7 @@ LOADS = {
     "puts/s, 64 clients": Load("put", 64),
     "gets/s, 64 clients": Load("get", 64),
 }
-# With the steady puts/s of other clients.
+# The rows in which other clients put at a steady rate, with that rate.
 BESIDE = {f"puts/s, 1 client beside {others:,} a second": others for others in (500, 2000)}
 PATTERNS = {title: Load("put", 1) for title in BESIDE} | {
     f"{kind}s/s, 256 pipelined on 4 connections": Load(kind, 256, pipeline=64) for kind in ("put", "get")

@@ -179,7 +179,7 @@ def puts_with_archiver(side: BenchSide, place: Path) -> Result:
 
 
 def replay_seconds(side: BenchSide, place: Path) -> float:
-    """The whole restore, including the base and the writing of the data directory."""
+    """The time of a whole restore, including the base and the writing of the data directory."""
     data, configuration = side.directory / "restored", side.directory / "restored.conf"
     configuration.write_text(f"[Node]\nDataDirectory={data}\n")
     begun = time.monotonic()

@@ -22,11 +22,11 @@ from pathlib import Path
 from typing import Any, NamedTuple, Self, TypeVar
 
 START_LIMIT = 120  # seconds for a cluster to be ready
-IDLE_SHARE = 0.04  # of a processor: more than a node needs for its heartbeats
+IDLE_SHARE = 0.04  # of a processor; a node that uses less, as for its heartbeats, counts as idle
 # A compiler thread that ends would take its CPU time out of compiler_seconds().
 JAVA = ["java", "-XX:-UseDynamicNumberOfCompilerThreads", "-cp", "/usr/share/java/zookeeper.jar"]
 JVM_WARMUP_ROUNDS_MAX = 18
-JVM_WARM_SHARE = 0.05  # of its CPU time: what a warm JVM still spends on compiling
+JVM_WARM_SHARE = 0.05  # a JVM is warm when compiling takes less than this share of its CPU time
 
 Found = TypeVar("Found")
 Result = dict[str, Any]  # as raftkv-bench prints it, with node_cpu_seconds and written_bytes
@@ -65,9 +65,10 @@ def wait_until(what: str, condition: Callable[[], Found]) -> Found:
 
 
 class Side:
-    """Processes, what they use, and the program that measures them. As a context they run, with all keys."""
+    """A system under test: its processes, their resource usage, and the program that measures them. As a
+    context manager, it starts the processes and writes all keys."""
 
-    open_loop = True  # whether that program can do --rate
+    open_loop = True  # whether the measuring program supports --rate
     tls = False
 
     def __init__(self, title: str, options: Namespace, keys: int = 0, nodes: int = 3, cache: int = 0):
@@ -78,7 +79,7 @@ class Side:
         self.processes: list[subprocess.Popen[bytes]] = []
         self.endpoints: list[str] = []  # for the load
         self.etcd_endpoints: list[str] = []
-        self.seeds = itertools.count(1)  # or each round would find the keys of the last one in the cache
+        self.seeds = itertools.count(1)  # new keys in each round, so that they are not cached
         self.settings: list[str] = []  # further lines of raftkv's configuration, or options of etcd
         self.launcher: list[str] = []  # a command that executes the one after it
         self.saved: Path | None = None  # what save() wrote, to start from a copy of it
@@ -133,7 +134,8 @@ class Side:
         self.start()
 
     def addresses(self, count: int) -> list[str]:
-        """Free ones at first, and then always the same, because the data records them."""
+        """Addresses for the nodes: free ports on the first call, and then the same, as the data records
+        them."""
         file = self.directory / "addresses"
         if not file.exists():
             file.write_text(" ".join(f"127.0.0.1:{port}" for port in free_ports(count)))
@@ -161,7 +163,7 @@ class Side:
         return self.io_bytes("write_bytes")
 
     def cpu_seconds(self) -> list[float]:
-        """Of each process."""
+        """The CPU time of each process."""
         return [time.clock_gettime(cpu_clock(process.pid)) for process in self.processes]
 
     def memory(self, name: str) -> list[float]:
@@ -222,14 +224,14 @@ class Side:
 
 
 class BenchSide(Side):
-    """Measured by the loop of bench/engine.c."""
+    """A side that is measured by the loop of bench/engine.c."""
 
     program = ""
     state_directory = ""  # within a data directory: the data without the log
 
     @property
     def environment(self) -> dict[str, str]:
-        """For the programs of the build."""
+        """The environment for the programs of the build."""
         tls = str(self.directory / "user") if self.tls else "no"
         return {**os.environ, "RAFTKV_TLS": tls, "RAFTKV_CONFIG": "none"}
 
@@ -239,11 +241,11 @@ class BenchSide(Side):
         return subprocess.run(command, capture_output=True, env=self.environment)
 
     def background_work(self) -> dict[str, float]:
-        """How often the first node has done each kind of it."""
+        """How often the first node has done each kind of background work."""
         return {}
 
     def make_certificates(self) -> None:
-        """For mutual TLS: in the directories user, n0, n1 ..."""
+        """Creates certificates for mutual TLS, in the directories user, n0, n1 and so on."""
         signed = f"--authority={self.directory}/authority"
         wanted = {"authority": ["authority"], "user": ["user", "bench", signed]}
         wanted |= {f"n{i}": ["node", f"n{i}", signed] for i in range(self.nodes)}
@@ -475,12 +477,12 @@ class Redis(Side):
         self.endpoints = [f"127.0.0.1:{port}"]
         command = ["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--dir", str(self.directory)]
         self.spawn("redis", [*command, "--appendonly", "yes", "--appendfsync", "always", "--save", ""])
-        # Not with redis-benchmark, which never ends when it finds no server.
+        # Wait with redis-cli, because redis-benchmark never ends when it finds no server.
         ping = partial(subprocess.run, ["redis-cli", "-p", str(port), "ping"], capture_output=True)
         wait_until(f"{self.title} getting ready", lambda: ping().stdout == b"PONG\n")
 
     def load(self) -> None:
-        self.ask("set", Load("put", 256, pipeline=64), 5 * self.keys)  # random ones: 99 % are there then
+        self.ask("set", Load("put", 256, pipeline=64), 5 * self.keys)  # random keys, of which 99 % then exist
 
     def ask(self, test: str, load: Load, requests: int) -> dict[str, str] | None:
         """The line of redis-benchmark's table."""

@@ -18,7 +18,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-enum { SYNCS_MAX = 8 }; /* at a time */
+enum { SYNCS_MAX = 8 }; /* syncs that can be delayed at a time */
 
 static int listener;
 static char setting[PATH_MAX];

@@ -50,7 +50,7 @@ def put_ms(side: BenchSide, clients: int = 1, seconds: float = 0) -> float:
 
 
 def command_ms(side: BenchSide) -> float:
-    """Each system with its own command."""
+    """The time of a put with the system's own command: raftkvctl or etcdctl."""
     if isinstance(side, Raftkv):
         program, endpoints = side.options.build / "src/client/raftkvctl", side.native_endpoints
     else:

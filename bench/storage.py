@@ -19,7 +19,7 @@ UNCACHED_UNITS = ("CPU s", "elapsed s", "bytes read : received")
 
 
 def resized(options: Namespace, count: int, size: int) -> Namespace:
-    """For `count` objects with the default of --objects, and otherwise in proportion."""
+    """Options for `count` objects of this size. The count is scaled if --objects is not the default."""
     prefix_size = max(1, count * options.objects // objects.DEFAULT_COUNT // objects.PREFIXES)
     return Namespace(**vars(options) | {"objects": prefix_size * objects.PREFIXES, "object_size": size})
 
@@ -38,7 +38,7 @@ def read_per_saved_byte(side: BenchSide) -> float:
 
 
 def reading(options: Namespace) -> Rows:
-    """Not etcd: the kernel does not count what a process reads from a mapped file that is cached."""
+    """Measures only raftkv: the kernel does not count etcd's reads from a mapped file that is cached."""
     for count, size in ((40000, 3000), (160000, 400)):
         with running(resized(options, count, size), 0, size, nodes=1, only=("raftkv",)) as sides:
             for side in sides:
@@ -66,7 +66,7 @@ def puts_beside_gets(side: BenchSide, keys: int) -> float:
 
 
 def slow_disk(options: Namespace) -> Rows:
-    """Not etcd: it reads through page faults, which a preloaded library cannot delay."""
+    """Measures only raftkv: etcd reads through page faults, which a preloaded library cannot delay."""
     keys, seconds = resized(options, 60000, 3000).objects, options.seconds
     with running(options, keys, 3000, nodes=1, only=("raftkv",)) as sides:
         for side in sides:
@@ -98,7 +98,8 @@ def queue(options: Namespace) -> Rows:
 
 
 def start_with_little_memory(contender: Contender, options: Namespace, stack: ExitStack) -> Side:
-    """Loads without the limit, and restarts: etcd keeps its log since the last snapshot in memory."""
+    """Loads the data before the memory limit is set, and restarts the node, because etcd keeps its log since
+    the last snapshot in memory."""
     limit = stack.enter_context(cgroups.memory_limit(options.cgroup or cgroups.own_group()))
     side = contender.side(Namespace(**vars(options) | {"keys": 0}), nodes=1)
     side.launcher = cgroups.launcher(limit)

@@ -16,7 +16,7 @@ LINE, BRANCH = "DA", "BRDA"  # the records of lcov's format
 
 
 def llvm_cov(build: Path, *words: str) -> str:
-    """For the installed programs. The counts of a function add up over all programs that contain it."""
+    """Runs llvm-cov on the installed programs. A function's counts add up over all programs that have it."""
     targets = unrun.introspect(build, "targets")
     kinds = ("executable", "shared library")
     first, *others = (each["filename"][0] for each in targets if each["installed"] and each["type"] in kinds)

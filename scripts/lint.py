@@ -16,7 +16,7 @@ from builds import REPOSITORY, cores
 # Other versions format the same code differently, and have other checks.
 FORMAT, TIDY = "clang-format-14", "clang-tidy-14"
 MYPY = ["--disallow-untyped-defs", "--ignore-missing-imports", "--follow-imports=silent"]
-MYPY += ["--scripts-are-modules"]  # or all programs without a suffix have the same name
+MYPY += ["--scripts-are-modules"]  # otherwise all programs without a suffix have the same module name
 # A Node.js that is not Debian's does not search Debian's modules by itself.
 ESLINT = ["env", "NODE_PATH=/usr/share/nodejs", "/usr/bin/eslint", "--format=unix"]
 

@@ -34,7 +34,7 @@ THREAD_TESTS = [
     "tests/cluster/storage/test_verify_and_usage.py",
 ]
 THREAD_TARGETS = ["src/daemon/raftkvd", "tests/lib/programs/failing-disk.so", "tests/unit/test_lanes"]
-THREAD_CLIENTS = ["src/client/raftkvctl", "bench/raftkv-bench"]  # those of build-test serve
+THREAD_CLIENTS = ["src/client/raftkvctl", "bench/raftkv-bench"]  # these come from build-test
 VM_PROGRAMS = ["src/daemon/raftkvd", "src/client/raftkvctl", "bench/raftkv-bench"]
 # These system tests boot their own hosts, so a whole run has them beside the others.
 SYSTEM_GUIDES = [
@@ -44,7 +44,7 @@ SYSTEM_GUIDES = [
 # meson starts each test in a new session. With autogroups, that gets a full share of the processors whatever
 # its niceness; see sched(7).
 KEEP_NICENESS = ["sh", "-c", 'nice 2> /dev/null > /proc/self/autogroup; exec "$@"', "sh"]
-PYTEST_NOTHING_SELECTED = 5  # its exit status
+PYTEST_NOTHING_SELECTED = 5  # pytest's exit status
 
 
 def meson_name(title: str) -> str:
@@ -120,7 +120,7 @@ def run_meson(
     command += ["--timeout-multiplier=8", f"--num-processes={cores() + 1}"]
     command += [f"--wrapper={shlex.join(KEEP_NICENESS)}"]
     command += ["--setup=all", f"--logbase={suite}", f"--suite={suite}", *names]
-    report = directory / "meson-logs" / f"{suite}-sh.junit.xml"  # named after the wrapper
+    report = directory / "meson-logs" / f"{suite}-sh.junit.xml"  # meson names it after the wrapper
     report.unlink(missing_ok=True)
     status = subprocess.run(command, env={**os.environ, **environment}).returncode
     if not names:
@@ -159,7 +159,7 @@ def run_daemon_tests(run: Run, directory: Path, folder: str, selected: Sequence[
 
 
 def run_short_files(run: Run, folder: str) -> None:
-    """The programs are built. Asking ninja again would wait for the build of the unit tests."""
+    """Runs the short set's files without building. ninja would wait for the build of the unit tests."""
     run_daemon_tests(run, BUILD_ROOT / "build-test", folder, [SHORT_LIMIT, *sets.SHORT_FILES[folder]])
 
 
@@ -198,7 +198,7 @@ def run_sanitized(run: Run) -> None:
 
 
 def run_faults(run: Run, name: str = "build-test") -> None:
-    """Each fault forks two processes, which would resolve the same symbols again."""
+    """Sets LD_BIND_NOW, because each fault forks two processes that would resolve the same symbols again."""
     run_meson(run, build(name), "failing", LD_BIND_NOW="1")
 
 
@@ -229,7 +229,7 @@ def run_system(run: Run, marks: str = "not long", selected: Sequence[str] = ()) 
 
 
 def build_packages(run: Run) -> None:
-    """For the system tests, if they can run."""
+    """Builds the packages for the system tests, if those tests can run."""
     sys.path.insert(0, str(REPOSITORY / "tests/system"))
     import isolation
     import packages
@@ -263,7 +263,7 @@ def run_simulator(run: Run) -> None:
 
 
 def run_coverage(run: Run) -> None:
-    """Without the deliberate defects, which reach code that a correct node does not."""
+    """Measures coverage without the deliberate defects, which reach code that a correct node does not."""
     directory = build("build-coverage")
     shutil.rmtree(PROFILES, ignore_errors=True)
     for suite in ("unit", "failing", "sim"):
@@ -280,7 +280,7 @@ def run_fresh(run: Run) -> None:
 
 
 def run_commands(run: Run, commands: list[list[str]], **environment: str) -> None:
-    """Each counts as one test, and is printed so that it can be repeated."""
+    """Runs each command as one test, and prints it so that it can be repeated."""
     for command in commands:
         print(shlex.join(command), flush=True)
         if subprocess.run(command, env={**os.environ, **environment}).returncode:

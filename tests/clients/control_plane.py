@@ -123,7 +123,7 @@ class ControlPlane:
         return self.request("GET", path, accept=(200, 404)).ok
 
     def create(self, path, name, **fields):
-        """A repeated request may find that the first one took effect."""
+        """Also accepts 409, because a repeated request may find that the first one took effect."""
         self.request("POST", path, {"metadata": {"name": name}, **fields}, accept=(201, 409))
 
     def patch(self, path, **fields):

@@ -28,7 +28,7 @@ class Language:
     only_elects: bool = False
 
 
-# They run in a directory with the Go program and raftkv_pb2.py.
+# The commands run in a directory that has the Go program and raftkv_pb2.py.
 LANGUAGES = {
     "python": Language(["/usr/bin/python3", "-B", EXAMPLES / "python/demo.py"], {"PYTHONPATH": "."}),
     "package": Language(["/usr/bin/python3", "-B", REPOSITORY / "tests/clients/package_demo.py"], VARIABLES),
@@ -71,8 +71,8 @@ class Site(ExitStack):
         self.members = [network.add(with_bus=has_tls) for _ in range(3)]
         self.active, self.standby = network.add(with_bus=False), network.add(with_bus=False)
         self.files = network.directory / "shop" if has_tls else None
-        self.tls = None  # the administrator's
-        self.serving = self.members[0]  # which the test itself uses
+        self.tls = None  # the administrator's TLS context
+        self.serving = self.members[0]  # the member that the test itself uses
         for member in self.members:
             drop_ins = member.etc / f"{member.name}.conf.d"
             write(drop_ins / "etcd.conf", "[Node]", f"ListenEtcd={self.address(member)}:2379")
@@ -121,7 +121,7 @@ class Site(ExitStack):
         return wait_until(f"{kind} succeeds", attempt)
 
     def start(self, language, machine, *words, **changes):
-        """Its input stays open and empty."""
+        """Starts an example program. Its standard input stays open and empty."""
         addresses, scheme = list(map(self.address, self.members)), "https" if self.files else "http"
         variables = machine.variables | LANGUAGES[language].variables | {
             "PATH": "/usr/bin", "no_proxy": "*", "RAFTKV_TLS": str(self.files or "no"),
@@ -194,7 +194,7 @@ class Workload:
             wait_for(watch, "app/ready", lambda: site.call("put", key=b"app/ready"))
 
     def wait_for_renewals(self, *places):
-        """Of the holders' leases (0) or the waiters' (1)."""
+        """Waits until the leases are renewed. Place 0 selects the holders' leases, and 1 the waiters'."""
         pending = {each.places[place].lease: each.language for each in self.contests for place in places}
         earlier = {}
 
@@ -236,7 +236,7 @@ class Workload:
             assert contest.tokens() == [contest.places[1].create_revision], contest.language
 
     def end_holders(self):
-        """Saves the wait for their leases to expire."""
+        """Kills the holders and revokes their leases, to save the wait for their expiry."""
         for contest in self.contests:
             contest.holder.end(SIGKILL)
             self.site.members[0].ctl("lease", "revoke", contest.places[0].lease)

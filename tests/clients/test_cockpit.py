@@ -346,7 +346,7 @@ def test_members_are_added_and_removed_and_leadership_is_transferred(page, clust
 
 
 def test_invitations_are_created_listed_and_revoked(page, cluster, authority):
-    page.click("Invite node")  # on the overview
+    page.click("Invite node")  # the button on the overview
     page.fill(invited="db4")
     page.submit("Invite")
     page.shows("cannot sign certificates", "dialog [role=alert]")

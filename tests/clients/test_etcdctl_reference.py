@@ -13,7 +13,7 @@ from lib.waiting import LIMIT, PATIENT, wait_until
 PAGE = "docs/reference/etcdctl.md"
 KEYS = ["app", "app/a", "app/b", "app/c", *(f"app/d{number}" for number in range(9)), "once", "ttl"]
 ROWS = re.findall(r"^\| `([^`]+)` \| `(raftkvctl [^`]+)` \|", document(PAGE), re.MULTILINE)
-# This one needs a machine of its own, and etcdctl writes a directory for etcd: see tests/etcd.
+# "snapshot restore" needs its own machine, and etcdctl writes a directory for etcd: see tests/etcd.
 untested = {theirs for theirs, _ in ROWS} - {"snapshot restore FILE"}
 
 
@@ -119,7 +119,7 @@ def test_a_read_shows_the_same_data(tools, row):
 @each_row("get .*--count-only")
 def test_a_count_is_the_same(tools, row):
     theirs, ours = row
-    if "--count-only" not in tools.run("etcdctl get --help"):  # 3.4 counts in every response
+    if "--count-only" not in tools.run("etcdctl get --help"):  # etcdctl 3.4 always prints the count
         theirs = theirs.replace("--count-only", "")
     assert f'"Count" : {tools.run(ours)}' in tools.run(f"{theirs} -w fields")
 
@@ -249,7 +249,7 @@ def test_both_change_the_members(make_cluster, tmp_path, tool):
         wait_until(f"its role is {role}", lambda: cluster.member_roles().get(node.name) == role)
 
     def is_promoted():
-        """Only raftkvctl waits until the member has caught up."""
+        """Tries the promotion. etcdctl fails until the member has caught up, whereas raftkvctl waits."""
         refusal = "learner member which is in sync with leader"
         output = tools.run(promote, statuses=(0, 1) if promote.startswith("etcdctl") else (0,))
         assert refusal in output or "Error" not in output, output

@@ -61,7 +61,7 @@ def cut_off_from_its_peers(site, member):
 
 
 def a_node_is(fault, places=3):
-    """The leader fails in one place of the endpoints after another."""
+    """An event that applies the fault to the leader, at each position in the endpoints in turn."""
 
     def event(site, workload):
         for place, member in enumerate(site.members[:places]):
@@ -161,7 +161,7 @@ def check_all_report(site, workload, reason):
 
 
 def the_certificate_is_renewed(site, workload):
-    """The old one is revoked, so that a program cannot go on with it."""
+    """The old certificate is revoked, so that a program cannot go on using it."""
     first, old = site.members[0], shutil.copy(site.files / "tls.crt", site.network.directory)
     replace_certificate(site, -60, 3600)
     break_connections(site)

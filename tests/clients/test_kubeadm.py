@@ -164,7 +164,7 @@ def test_a_kubeadm_cluster_moves_to_raftkv_and_back(hosts):
     follow(hosts, section(GUIDE, "## Go back to etcd"))
     assert "go_goroutines" in hosts[2].run("curl", "-sS", "http://127.0.0.1:2381/metrics")
     assert "imageTag" not in kubeadm_config(first)["etcd"]["local"]
-    assert before.items() <= objects(first).items()  # with their resource versions
+    assert before.items() <= objects(first).items()  # the objects keep their resource versions
     set_stage(first, "back")
     version = first.kubectl("get", "configmap/back", "-ojsonpath={.metadata.resourceVersion}")
     assert int(version) > max(int(item["metadata"]["resourceVersion"]) for item in before.values())

@@ -125,7 +125,7 @@ def test_the_guide_sets_up_mutual_tls_and_access_control(plane, programs, secure
     for words in [*map(str.split, lines), guide_commands("## Access control")[0][1:]]:
         result = ask(cluster.leader(), secured.user, *words)
         assert result.returncode == 0
-    check_advice(shlex.join(words), result.stderr)  # only the last command is the guide's
+    check_advice(shlex.join(words), result.stderr)  # only the last command comes from the guide
 
     text = local(section(GUIDE, "## Configure the API server"))
     options = blocks(text, "sh")[0].split()
@@ -190,7 +190,7 @@ def objects(plane):
 
 
 def contents_of_namespace(plane):
-    """All but the resource versions."""
+    """The objects of the namespace, without their resource versions."""
     kinds = ["pods", "configmaps", "secrets", "serviceaccounts"]
     paths = [*(f"{NAMESPACE}/{kind}" for kind in kinds), DEPLOYMENTS, REPLICA_SETS, ORDERS]
     items = [plane.get(NAMESPACE), *(item for path in paths for item in plane.get(path)["items"])]

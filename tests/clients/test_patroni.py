@@ -139,9 +139,9 @@ class GuideStore:
 
 
 class InstalledStore:
-    """The same for members of raftkv-etcd, as an installer sets them up."""
+    """Like GuideStore, for members of raftkv-etcd as an installer sets them up."""
 
-    ttl = 46  # with their timeouts, an election with a split vote takes up to 20 s
+    ttl = 46  # with the installers' timeouts, an election with a split vote takes up to 20 s
     enter = ()
 
     def __init__(self, cluster):
@@ -155,7 +155,7 @@ class InstalledStore:
         killed = self.cluster.leader()
         killed.program.kill()
         self.cluster.leader()
-        if self.settings.get("use_proxies"):  # patronictl then fails if the first host is down
+        if self.settings.get("use_proxies"):  # with proxies, patronictl fails if the first host is down
             hosts = ",".join(member.address for member in self.cluster.members if member is not killed)
             self.settings = self.settings | {"hosts": hosts}
         return lambda: self.cluster.start(killed)

@@ -30,7 +30,7 @@ DEMOS = {
 
 
 class Developer(GuideReader):
-    """Has followed the guide on the machine web."""
+    """A developer who has followed the guide on the machine "web"."""
 
     def __init__(self, network):
         self.members = form_cluster(network, 3)
@@ -64,7 +64,7 @@ class Developer(GuideReader):
         return f"cd '{self.web.directory}/examples' && exec {DEMOS[demo]} {arguments}"
 
     def start_lock(self, demo, name):
-        """It reads from a pipe, for press_enter()."""
+        """Starts the demo's lock command. It reads from a pipe, to which press_enter() writes."""
         pipe = self.web.directory / f"{demo}.input"
         if not pipe.exists():
             os.mkfifo(pipe)

@@ -23,7 +23,7 @@ def address_of(node):
 
 
 def put_briefly(client, key, value):
-    """On a slow machine the lease can expire first."""
+    """Puts a key with a short lease. Returns None if the lease expires first, as on a slow machine."""
     try:
         return client.put(key, value, lease=client.lease(2))
     except grpc.RpcError as error:

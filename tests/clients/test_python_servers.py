@@ -114,5 +114,5 @@ def test_a_worker_that_a_lost_lock_ends_is_replaced(programs, make_cluster, name
 
 def test_uwsgi_without_threads_gets_a_warning(programs, make_cluster):
     with serving(programs, make_cluster(1), UWSGI.replace("--enable-threads", ""), WSGI) as (server, _):
-        has_threads = "threads support enabled" in server.output()  # the default of newer versions
+        has_threads = "threads support enabled" in server.output()  # newer versions enable threads by default
         assert ("Start uWSGI with --enable-threads" in server.output()) != has_threads

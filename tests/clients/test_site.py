@@ -48,8 +48,8 @@ def test_a_reader_finds_guides_and_manual_pages_without_another_server(url, dire
         return of_each(".md-search-result__link", "href")
 
     def search(words):
-        """Stays on the page, because each page builds the search index anew. The words arrive all at once, so
-        no result belongs to only a part of them."""
+        """Searches without reloading the page, because each load rebuilds the search index. The words are
+        entered at once, so that no result belongs to an incomplete query."""
         browser.execute_script(ENTER_QUERY, "")
         wait_until("the previous results are gone", lambda: not results())
         browser.execute_script(ENTER_QUERY, words)

@@ -77,7 +77,7 @@ class Table:
             part(self)
         self.authorities = directory / "ca.crt"
         trusted = b"".join(ca.pem for row in self.rows.values() for ca in row.trusted)
-        damaged = self.ca().pem.replace(b"\n-----END", b"!\n-----END")  # etcd skips it
+        damaged = self.ca().pem.replace(b"\n-----END", b"!\n-----END")  # etcd skips a damaged CA
         self.authorities.write_bytes(damaged + trusted + damaged[:100])
 
     def new_name(self):
@@ -93,7 +93,7 @@ class Table:
         return issue(name, issuer, *names, *extensions, **options)
 
     def add(self, title, trusted, chain, refusal=None, **sides):
-        """A row that is not `portable` depends on the version of Go."""
+        """Adds a row. With portable=False, etcd's verdict depends on the version of Go."""
         file = self.directory / f"{len(self.rows)}.pem"
         file.write_bytes(b"".join(made.pem for made in chain) + key_pem(chain[0]))
         row = {"client": refusal, "server": refusal, "portable": True} | sides
@@ -104,7 +104,8 @@ class Table:
         self.add(title, [ca], [self.leaf(ca, *extensions, **options)], refusal, **dict(sides))
 
     def signed_again(self, made, issuer, *options):
-        """For what only the openssl command creates."""
+        """Signs a certificate again with the openssl command, for properties that only this command
+        creates."""
         own, signer, result = (self.directory / name for name in ("own.pem", "signer.pem", "result.pem"))
         own.write_bytes(made.pem)
         signer.write_bytes(issuer.pem + key_pem(issuer))

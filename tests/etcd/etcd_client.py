@@ -18,7 +18,7 @@ from lib.waiting import LIMIT
 
 
 def _load_messages():
-    """In a pool of their own, because etcd's client libraries define files of the same names."""
+    """Loads etcd's messages into a separate pool, because etcd's libraries define the same file names."""
     folder = SCHEMAS / "etcd"
     command = ["protoc", f"-I{folder}", "--descriptor_set_out=/dev/stdout", *folder.glob("*.proto")]
     files = descriptor_pb2.FileDescriptorSet.FromString(subprocess.check_output(command)).file

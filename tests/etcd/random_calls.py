@@ -16,7 +16,7 @@ class Revision(int):
 
 
 class ReadRevision(Revision):
-    """The same, where raftkv must also accept the numbers in the gap after it."""
+    """A revision of etcd for a read, for which raftkv must also accept the numbers in the gap after it."""
 
 
 class RandomCalls(random.Random):
@@ -93,7 +93,7 @@ class RandomCalls(random.Random):
         if self.chance(45):
             fields = self.range()
             if fields.get("revision") == -1:
-                del fields["revision"]  # here, etcd calls it compacted after the first Compact
+                del fields["revision"]  # in a Txn, etcd reports -1 as compacted after the first Compact
             return dict(request_range=fields)
         if self.chance(70):
             return dict(request_put=self.put())
@@ -106,7 +106,8 @@ class RandomCalls(random.Random):
         if self.chance(1):
             return [dict(request_range=dict(key=b"a"))] * self.choice([126, 128, 129])
         operations = [self.operation() for _ in range(self.randrange(4))]
-        if depth < 3 and self.chance(20):  # only one: that check also overlooks later siblings
+        # At most one nested Txn, because etcd's check for duplicate keys overlooks later siblings.
+        if depth < 3 and self.chance(20):
             operations.insert(self.randint(0, len(operations)), dict(request_txn=self.txn(depth + 1)))
         return operations
 

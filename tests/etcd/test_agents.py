@@ -47,7 +47,7 @@ def grpc_requests(streams):
 
 
 class GrpcAgent(Client):
-    """A gRPC library would take many times longer than the node."""
+    """An agent that speaks gRPC directly, because a library would take many times longer than the node."""
 
     requests = grpc_requests(streams=1)
 
@@ -108,7 +108,8 @@ def fleet(secured):
         yield fleet
 
 
-# In KiB. Python's key exchange and the CA that it sends take about 9 KiB more than a client in Go.
+# The memory allowed for each agent, in KiB. Python's key exchange and the CA that it sends take about 9 KiB
+# more than a client in Go.
 BUDGETS = [(NativeAgent, 39), (GrpcAgent, 63), (GrpcAgentWithTenStreams, 87)]
 # OpenSSL 3.5 adds ML-KEM to the key exchange, and keeps the client's expanded key with the connection.
 ML_KEM_KEY = 7 if ssl.OPENSSL_VERSION_INFO >= (3, 5) else 0

@@ -138,7 +138,7 @@ class Comparison:
             return
         if start < self.compacted:
             self.equal(fields, map(Etcd.receive, self.sides, handles))
-            self.real.stream = self.raftkv.stream = None  # etcd keeps the ID in use
+            self.real.stream = self.raftkv.stream = None  # etcd keeps the refused watch's ID in use
         else:
             self.watches.append((fields, start, handles))
 

@@ -183,7 +183,7 @@ def test_a_follower_that_is_behind_an_earlier_release_answers_reads_itself(make_
 def test_a_busy_node_sends_clients_elsewhere(make_cluster, connect, transport):
     node = make_cluster(1).leader()
     fill(connect(node), b"k", 40, os.urandom(1_000_000))
-    for _ in range(2):  # the limit of backups; these are not read on
+    for _ in range(2):  # uses up the limit of backups with streams that stay unfinished
         assert connect(node, Json).stream("Snapshot", {}).receive().blob
     code, text = error_of(connect(node, transport).stream("Snapshot", {}).receive)
     assert code == 14 and "backups" in text

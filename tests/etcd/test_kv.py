@@ -122,7 +122,7 @@ def test_a_lease_expires(etcd):
 
 
 def test_a_follower_has_applied_a_compaction_when_it_responds(cluster, connect):
-    """It can get the leader's response before its own disk has the entry."""
+    """A follower can get the leader's response before its own disk has the entry."""
     client = connect(cluster.followers()[0])
     for _ in range(100):
         old = client.call("Put", key=b"compacted").header.revision

@@ -124,7 +124,8 @@ def test_compacted_history_is_released_when_half_of_the_free_space_is_gone(make_
                 native.call("snapshot")
             return state_bytes(node) < 4 * MIB
 
-        wait_until("the space has returned", has_released, limit=25)  # any hold ends after 30 s
+        # Sooner than the 30 s after which any hold ends.
+        wait_until("the space has returned", has_released, limit=25)
         with pytest.raises((http.client.IncompleteRead, ConnectionError)):
             response.read()
         node.stop()

@@ -97,7 +97,7 @@ def test_a_saved_snapshot_is_restored(cluster, etcd, connect, directory, make_no
     values = {b"saved/%d" % number: os.urandom(2**20) for number in range(12)}
     for key, value in values.items():
         etcd.call("Put", key=key, value=value)
-    for _ in range(3):  # more than a node allows at a time
+    for _ in range(3):  # more snapshots than a node allows at a time
         stream = etcd.stream("Snapshot", {})
         assert stream.receive().remaining_bytes > 0
         stream.close()

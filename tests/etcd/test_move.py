@@ -25,7 +25,9 @@ from lib.waiting import LIMIT, wait_until
 GUIDE = "docs/reference/backup-etcd.md"
 ALL = {"key": b"\0", "range_end": b"\0"}
 PASSWORD = "correct-horse"
-TOKEN = fast_password(1)  # too long for etcd; on a busy machine, raftkv takes seconds to hash a password
+# A password that is too long for etcd. It is a token, because on a busy machine raftkv takes seconds to hash
+# other passwords.
+TOKEN = fast_password(1)
 FAST = ("--heartbeat-interval=10", "--election-timeout=100", "--bcrypt-cost=4")
 
 

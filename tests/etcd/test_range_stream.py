@@ -10,7 +10,7 @@ BIG = prefix(b"big/")
 
 @pytest.fixture(scope="module")
 def revisions(_shared_cluster):
-    """Before and after the large values."""
+    """The revisions before and after the large values were put."""
     client = Grpc(_shared_cluster.leader().etcd_address)
     fill(client, b"big/small/", 10)
     before = client.call("Range", key=b"k").header.revision

@@ -73,7 +73,7 @@ def members(directory):
 @pytest.mark.parametrize("form", ["simple", "table", "json", "fields"])
 def test_the_status_is_that_of_etcdutl(old, form):
     words = ["-w", form, "snapshot", "status", old.file]
-    borders = str.maketrans("─│┌┬┐├┼┤└┴┘", "-|+++++++++")  # of etcdutl 3.7
+    borders = str.maketrans("─│┌┬┐├┼┤└┴┘", "-|+++++++++")  # etcdutl 3.7 draws boxes
     assert run(RAFTKV_ETCD, *words).stdout == run(ETCDUTL, *words, check=True).stdout.translate(borders)
 
 

@@ -31,7 +31,7 @@ REVISION = 2**45
 
 @pytest.fixture
 def place(directory):
-    """Has nothing but raftkv.backup and what the export leaves."""
+    """A directory that has only raftkv.backup and what the export leaves."""
     (directory / "export").mkdir()
     return directory / "export"
 
@@ -49,7 +49,7 @@ def etcdutl(place, *words):
 
 
 def revision_of_snapshot(place):
-    """etcd also checks the structure of the file."""
+    """The snapshot's revision according to etcd's tool, which also checks the structure of the file."""
     return json.loads(etcdutl(place, "status", "etcd.db", "--write-out=json"))["revision"]
 
 
@@ -87,7 +87,8 @@ def test_the_guide_leads_back_with_revisions_and_leases(make_cluster, connect, p
     script = script.replace("/var/lib/etcd", "etcd").split(" --name=")[0]
     result = run("bash", "-ec", script, cwd=place)
     assert result.returncode == 0 and "--max-request-bytes" in result.stderr, result.stderr
-    check_advice(script, re.sub(".*--max-request-bytes.*", "", result.stderr))  # caused by the large key
+    # The warning about --max-request-bytes is expected, because of the large key.
+    check_advice(script, re.sub(".*--max-request-bytes.*", "", result.stderr))
     revision = revision_of_snapshot(place)
     assert revision >= last and f"revision {revision} " in result.stdout
     assert (place / "etcd.db").stat().st_mode & 0o777 == 0o600

@@ -67,7 +67,7 @@ def test_a_token_expires_but_its_streams_continue(make_cluster, connect):
 
     with node.client() as native:
         native.call("authenticate", user="root", password=PASSWORD)
-        native.call("set_role", role=dict(name="other"))  # which has all watches checked again
+        native.call("set_role", role=dict(name="other"))  # makes the node check all watches again
         native.put(b"k", b"v")
     assert watch.receive().events[0].kv.value == b"v"
     renewals.send(**lease)

@@ -11,7 +11,7 @@ from lib.waiting import LIMIT, wait_until
 
 
 class Archiver:
-    """As a context it is killed in the end, if it still runs."""
+    """Runs raftkvctl archive. As a context manager, it kills the process at the end."""
 
     def __init__(self, directory, *options):
         self.place, self.log, self.options = directory / "archive", directory / "archive.log", options
@@ -50,16 +50,17 @@ class Archiver:
         assert_no_complaint(self.said())
 
     def files(self, kind):
-        """Those of the kind "base", "changes" or "gap", oldest first."""
+        """The archive's files of the kind "base", "changes" or "gap", oldest first."""
         return sorted(self.place.glob(f"*.{kind}"), key=lambda file: numbers_in(file.name))
 
     def files_with(self, revision):
-        """The files that hold this change. After the end of its minute, a combined one holds it too."""
+        """The files that hold this revision's change. Once its minute is over, a combined file holds it
+        too."""
         spans = {file: numbers_in(file.name) for file in self.files("changes")}
         return [file for file, numbers in spans.items() if numbers[3] < revision <= numbers[6]]
 
     def wait_until_it_has(self, revision):
-        """Until the last file of changes, or the last base, has reached it."""
+        """Waits until the last file of changes, or the last base, has reached the revision."""
 
         def has():
             assert self.process.poll() is None, self.said()
@@ -70,7 +71,7 @@ class Archiver:
         wait_until(f"the archive has revision {revision}", has)
 
     def wait_until_it_has_time(self, second):
-        """Until the state at that time can be restored."""
+        """Waits until the archive can restore the state at that time."""
 
         def has():
             assert self.process.poll() is None, self.said()

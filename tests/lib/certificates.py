@@ -6,7 +6,7 @@ import subprocess
 import time
 
 HOSTS = "IP:127.0.0.1,DNS:localhost"
-NODE_HOSTS = "DNS:localhost,IP:127.0.0.1,IP:::1"  # that raftkv puts into every node certificate
+NODE_HOSTS = "DNS:localhost,IP:127.0.0.1,IP:::1"  # raftkv puts these into every node certificate
 
 
 def openssl(*words):

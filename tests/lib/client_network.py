@@ -81,7 +81,7 @@ class ClientNetwork:
         self.cut()
 
     def add_proxy(self, choose_node):
-        """Returns its address."""
+        """Starts a proxy on a new address, and returns that address."""
         address = next(self.addresses)
         self.listeners[address] = socket.create_server((address, self.port))
         _spawn(self._accept, self.listeners[address], choose_node)

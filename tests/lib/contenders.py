@@ -60,7 +60,7 @@ class Holder(NamedTuple):
                 os.kill(process, number)
 
     def command_state(self) -> str:
-        """As in proc_pid_stat(5); X: it has gone."""
+        """The state of the holder's command, as in proc_pid_stat(5); "X" if the process is gone."""
         try:
             return Path(f"/proc/{self.command}/stat").read_text().rpartition(")")[2].split()[0]
         except (FileNotFoundError, ProcessLookupError):
@@ -198,7 +198,7 @@ class Network:
             cluster.nodes.append(node)
 
     def cut_off(self, node: Node) -> None:
-        """Blocks its peer traffic in both directions."""
+        """Blocks the node's peer traffic in both directions."""
         self.passes[node.name].clear()
         self.proxies[node.name].passes.clear()
 

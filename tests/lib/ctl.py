@@ -12,7 +12,7 @@ from lib.waiting import LIMIT
 
 
 def ctl(node, *words, bus=False, program=RAFTKVCTL, **options):
-    """Asks only this node, over TCP or D-Bus. The caller checks the exit status."""
+    """Runs raftkvctl against only this node, over TCP or D-Bus. The caller checks the exit status."""
     if bus:
         return run(program, f"--bus={node.bus.address}", f"--node={node.name}", *words, **options)
     return run(program, f"--endpoints={node.client_address}", *words, **options)
@@ -32,7 +32,7 @@ class Ctl:
 
     @contextmanager
     def asking(self, *words, command="revert"):
-        """A command that waits at its question."""
+        """Runs a command that waits for the answer to its confirmation prompt."""
         keyboard, terminal = pty.openpty()
         with start_child(
             [RAFTKVCTL, *self.where, command, *words], stdin=terminal, stdout=subprocess.PIPE, bufsize=0,

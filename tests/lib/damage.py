@@ -34,8 +34,8 @@ def flip(file, offset):
 
 
 def files_in_use(node, suffix):
-    """Their sizes, by path. A merge may have left inputs or outputs whose loss would be no damage, so this
-    looks for the number and size of each file in the manifest."""
+    """The sizes of the state's files, by path. A merge may have left files whose loss would be no damage, so
+    only those count whose number and size are in the manifest."""
     sizes = {}
     for file in node.data.glob(f"state/*/*{suffix}"):
         with suppress(FileNotFoundError):

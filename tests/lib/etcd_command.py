@@ -25,7 +25,7 @@ class Member(Node):
         }
 
     def is_ready(self):
-        """Whether its last start has come as far as etcd's line."""
+        """Whether the member has printed etcd's readiness message since its last start."""
         assert self.is_running(), f"{self.name} ended: {self.said()[-2000:]}"
         return READY in self.said()[self.said_before :]
 
@@ -41,7 +41,7 @@ class Member(Node):
         assert self.wait_for_exit() == 0 and "was removed from the cluster and exits" in self.said()
 
     def write_configuration(self):
-        """raftkv-etcd makes it."""
+        """Does nothing, because raftkv-etcd generates the configuration."""
 
     def given(self):
         return {name: str(value) for name, value in self.settings.items() if value is not None}

@@ -17,7 +17,7 @@ needs_preload = pytest.mark.skipif(AS_UNITS or SANITIZED, reason="no library can
 
 
 def start_on_hanging_disk(node):
-    """Returns the file that makes its log hang while it exists."""
+    """Starts the node, and returns the path of a file. The node's log hangs while that file exists."""
     switch = node.configuration.with_suffix(".hangs")
     node.start(LD_PRELOAD=FAILING_DISK, HANGING_DISK=switch)
     return switch

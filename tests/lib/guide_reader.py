@@ -41,7 +41,7 @@ class GuideReader:
             machine.launch(machine.name)
 
     def set_up(self, name, words):
-        """Without systemd, the command is repeated once the node runs."""
+        """Runs a set-up command, starts the node as systemd would, and repeats the command."""
         machine = self.machines[name]
         for finished in False, True:
             result = machine.ctl(*words)
@@ -73,6 +73,6 @@ class GuideReader:
         return [self.type(name, command) for name, command, _ in steps(text)][-1]
 
     def follow_on_each_member(self, text):
-        """The text shows the commands for db-1, of three members."""
+        """Follows the text, which shows the commands for db-1, on each of three members."""
         texts = [text.replace("db-1", f"db-{n}").replace("192.0.2.11", f"192.0.2.1{n}") for n in (1, 2, 3)]
         return list(map(self.follow, texts))

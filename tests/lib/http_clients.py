@@ -33,7 +33,7 @@ def read_to_end(connection):
 
 
 class Http2:
-    """Opens no window unless the test does."""
+    """An HTTP/2 client that opens a flow control window only when the test does."""
 
     def __init__(self, connection):
         self.socket = connection
@@ -63,7 +63,7 @@ class Http2:
             self.events += self.h2.receive_data(data)
 
     def outcome(self, stream):
-        """The headers and trailers."""
+        """Waits for the response on a stream, and returns its headers and trailers."""
         response = self.wait(h2.events.ResponseReceived, stream)
         headers = dict(response.headers)
         if not response.stream_ended and headers["content-type"] == GRPC:

@@ -27,7 +27,7 @@ def write(path, *lines, mode=0o644):
 
 
 class Namespaces:
-    """They exist until close(), and are prepared by a shell script."""
+    """Linux namespaces that a shell script prepares, and that exist until close()."""
 
     def __init__(self, script, *arguments):
         require_namespaces()
@@ -47,7 +47,7 @@ class Namespaces:
 
 
 class Machine(Namespaces):
-    """It has a loopback interface, a home directory and, if `with_bus`, a system bus."""
+    """A machine with a loopback interface, a home directory and, if `with_bus`, a system bus."""
 
     def __init__(self, directory, name="machine", with_bus=True):
         self.directory, self.name = directory, name
@@ -89,7 +89,7 @@ class Machine(Namespaces):
         return json.loads(result.stdout)
 
     def describe_journals(self):
-        """Their ends, also those of the other machines."""
+        """Returns the last lines of the nodes' journals, including those on the other machines."""
         paths = sorted(self.directory.parent.glob("*/*.journal"))
         return "".join(f"\n{path}:\n{path.read_text(errors='replace')[-2500:]}" for path in paths)
 
@@ -181,7 +181,7 @@ def stop(*machines):
 
 
 def purge(machine):
-    """Root's home directory stays."""
+    """Empties raftkv's configuration and data directories. Root's home directory is kept."""
     for directory in machine.etc, machine.data:
         shutil.rmtree(directory)
         directory.mkdir()
@@ -196,7 +196,8 @@ def killed_at(machine, call, number, *command):
     """Kills the command before its nth use of a system call. Returns whether it got there."""
     kill = f"--inject={call}:signal=KILL:when={number}"
     strace = ["strace", "-qq", "--output=/dev/null", f"--trace={call}", kill]
-    result = machine.ctl(*command, wrapper=strace, ASAN_OPTIONS="detect_leaks=0")  # which needs ptrace itself
+    # The leak check needs ptrace, which strace is using.
+    result = machine.ctl(*command, wrapper=strace, ASAN_OPTIONS="detect_leaks=0")
     assert result.returncode in (0, -signal.SIGKILL), result.stderr
     return result.returncode != 0
 
@@ -211,7 +212,7 @@ def losing_answers(machine, request, count, *command):
 
 
 def form_cluster(network, count, **options):
-    """Machines with a node each, and the role app."""
+    """Returns machines that form a cluster with one node each. The cluster has the role "app"."""
     first, *others = machines = [network.add(**options) for _ in range(count)]
     for machine in machines:
         write(machine.etc / f"{machine.name}.conf.d/patient.conf", "[Raft]", "ElectionTimeoutSec=2s")

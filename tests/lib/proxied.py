@@ -18,7 +18,7 @@ class LosingProxy(Proxy):
         super().__init__(target)
 
     def lose(self, name=""):
-        """The present connections whose hello has this name, as its sender or its receiver."""
+        """Silences the open connections whose hello has this name as its sender or its receiver."""
         self.lost |= {near for near, hello in dict(self.hellos).items() if name.encode() in hello}
 
     def _reject(self, near):

@@ -23,7 +23,8 @@ def write_tree(directory, files):
 
 
 def read_tree(directory):
-    """Reads through one descriptor, so a switch meanwhile does not matter."""
+    """Returns the contents of all files. It reads through one descriptor, so pull may exchange the directory
+    meanwhile."""
     files, top = {}, os.open(directory, os.O_RDONLY)
     try:
         for place, _, names, fd in os.fwalk(dir_fd=top):
@@ -56,7 +57,7 @@ class Site:
         return ["setpriv", "--reuid=4000", "--regid=4000", "--clear-groups"]
 
     def pull_through(self, wrapper, *words):
-        with RAFTKVCTL.open("rb") as file:  # which another user may be unable to reach by its path
+        with RAFTKVCTL.open("rb") as file:  # another user may be unable to reach the program by its path
             result = run(*wrapper, f"/proc/self/fd/{file.fileno()}", *self.ctl.where, "pull", self.prefix,
                          self.target, *words, pass_fds=[file.fileno()])  # fmt: skip
         assert result.returncode == 0, result.stderr

@@ -29,7 +29,7 @@ def load():
     if SANITIZED:
         pytest.skip("python3 lacks the sanitizer's runtime")
     if "raftkv" not in sys.modules and not IS_INSTALLED:
-        ctypes.CDLL(BUILD / "src/library/libraftkv.so.0")  # the package then finds it by its name
+        ctypes.CDLL(BUILD / "src/library/libraftkv.so.0")  # the package then finds the library by its name
         sys.path.insert(0, VARIABLES["PYTHONPATH"])
     import raftkv
 

@@ -13,8 +13,8 @@ IGNORE = "ignore"  # neither passes the write on nor answers it
 LOSE_REQUEST = "lose the request"  # closes the connection before the node has the write
 LOSE_ANSWER = "lose the answer"  # closes the connection after the node has answered
 DOUBT = "doubt"  # replaces the node's answer with Unavailable and an unknown outcome
-OLD_DOUBT = "old doubt"  # replaces it with what release 0.8.0 answers if its own retry finds no leader
-LAST_WORD = "last word"  # replaces it with an error of the whole connection
+OLD_DOUBT = "old doubt"  # replaces the answer with that of 0.8.0 when its own retry finds no leader
+LAST_WORD = "last word"  # replaces the answer with an error of the whole connection
 
 REPLACEMENTS = {
     DOUBT: {"code": raftkv.ERROR_CODE_UNAVAILABLE, "outcome_unknown": True, "message": "No answer."},
@@ -34,7 +34,7 @@ def messages(connection, kind):
 
 
 def changes_keys(request):
-    """Also takes an operation of a transaction."""
+    """Whether a request, or an operation of a transaction, puts or deletes keys."""
     nested = *request.transaction.operations, *request.transaction.otherwise
     return request.WhichOneof("body") in ("put", "delete") or any(map(changes_keys, nested))
 

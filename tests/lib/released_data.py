@@ -35,7 +35,7 @@ class Data:
             for number in range(300):
                 client.put(b"key/%d" % (number % 200), bytes([number % 256]) * (number * 37))
             client.put(b"\x00\xff" * 2048, b"large" * 200_000)
-            client.call("snapshot")  # a killed node may have the rest only in its log
+            client.call("snapshot")  # after a kill, later writes may be only in the log
             self.changed_at = client.put(b"key/1", b"changed").revision
             self.deleted_at = client.delete(b"key/2").revision
             if self.has_old_versions:

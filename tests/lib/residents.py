@@ -38,7 +38,7 @@ class Archiver:
 
     @property
     def clusters(self):
-        """The IDs of those that it has archived, in that order."""
+        """The IDs of the clusters whose changes the archiver has saved, in that order."""
         return [int(each, 16) for each in re.findall(r"changes of cluster (\w+)", self.journal.read_text())]
 
     def close(self):

@@ -20,6 +20,6 @@ needs_namespaces = pytest.mark.skipif(bool(_REFUSAL), reason=_REASON)
 
 
 def require_namespaces():
-    """For fixtures, which cannot be marked."""
+    """Skips the test if namespaces are unavailable. This is for fixtures, which cannot be marked."""
     if _REFUSAL:
         pytest.skip(_REASON)

@@ -32,7 +32,8 @@ esac
 for backend in $1/backends/*; do [ ! -e "${backend##*/}.starting" ] || exit 1; done
 [ ! -e $1.broken ] && [ ! -e $1/backends/bad ]
 """
-# It rejects a "typo" version. For an "unchecked" one, it creates checking-VERSION and waits to be released.
+# This option rejects a "typo" version. For an "unchecked" version, it creates checking-VERSION and waits to
+# be released.
 PREPARE = """--prepare=if grep -q unchecked version; then
     : > {0}/checking-$(cat version)
     until [ -e {0}/released-$(cat version) ]; do sleep 0.05; done
@@ -68,7 +69,7 @@ class Machine:
         wait_until("it reports again", self.lease)
 
     def kill(self):
-        """Also waits for the end of its command, until which the work directory stays locked."""
+        """Kills the pull, and waits for its command to end. The work directory stays locked until then."""
         self.process.kill()
         self.process.wait(LIMIT)
         with suppress(FileNotFoundError):
@@ -82,7 +83,7 @@ class Machine:
                 return item.lease
 
     def expire(self):
-        """What the cluster does after 20 s of silence."""
+        """Revokes the machine's lease, as the cluster does after 20 s of silence."""
         self.fleet.ctl("lease", "revoke", self.lease())
 
     def said(self):
@@ -136,7 +137,7 @@ class Fleet(Site):
         return self.ctl.json("put", f"{self.prefix}backends/{backend}", "up", "--ttl=1h")["revision"]
 
     def restore(self, backup):
-        """The cluster must have one node."""
+        """Restores the cluster from the backup. The cluster must have one node."""
         (node,) = self.cluster.nodes
         node.stop()
         node.wipe()

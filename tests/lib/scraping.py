@@ -36,7 +36,7 @@ def scrape(port):
 
 
 def metrics_of(node):
-    """Through the client port."""
+    """Reads the node's metrics through its client port."""
     with node.client() as client:
         return parse(client.call("metrics").text)
 

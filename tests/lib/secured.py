@@ -44,7 +44,7 @@ class Secured:
 
 
 def ask(node, files, *words):
-    """By raftkvctl, with the files in this directory."""
+    """Runs raftkvctl against the node, with the TLS files in the directory `files`."""
     return run(RAFTKVCTL, f"--endpoints={node.client_address}", *words, variables={"RAFTKV_TLS": str(files)})
 
 
@@ -53,7 +53,7 @@ def says(node, sentence):
 
 
 def serial_number(node):
-    """Of the certificate that a new connection is shown."""
+    """The serial number of the certificate that the node presents to a new connection."""
     with node.client() as client:
         return client.socket.getpeercert()["serialNumber"]
 

@@ -30,7 +30,8 @@ class Disk:
     def __init__(self, process, directory):
         self.path = Path(f"/proc/{process.pid}/root{directory}")
         self.filler = self.path / "filler"
-        self.inside = ["nsenter", f"--mount=/proc/{process.pid}/ns/mnt"]  # precedes a command
+        # A command prefix that enters the mount namespace.
+        self.inside = ["nsenter", f"--mount=/proc/{process.pid}/ns/mnt"]
 
     def fill(self, leave):
         """Leaves so many bytes free."""
@@ -49,7 +50,7 @@ class Disk:
                 (self.path / f"filler-{number}").touch()
 
     def take_ballast(self):
-        """Fills also what the node has set aside."""
+        """Deletes the node's ballast file, and fills the disk, including that space."""
         (self.path / "ballast").unlink()
         self.fill(leave=0)
 

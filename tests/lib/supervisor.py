@@ -5,7 +5,7 @@ import threading
 
 
 class Supervisor:
-    """What a service manager hears of a node."""
+    """Receives the notifications that a node sends to its service manager."""
 
     def __init__(self, directory):
         self.path = directory / "notify"

@@ -14,7 +14,7 @@ enum {
     ANY_EXCUSE = BAD_DISK | TWO_SIDES,
 };
 
-/* One of these excuses is needed; 0: none is. */
+/* For each alarm, the excuses of which a node needs one to raise it; 0: it needs no excuse. */
 static const unsigned of_alarms[ALARM_COUNT] = {
     [ALARM_DATA_DIFFERS] = EXCUSE_DAMAGE, [ALARM_FILE_DAMAGED] = EXCUSE_DAMAGE,
     [ALARM_REPAIR_BLOCKED] = BAD_DISK,    [ALARM_REPAIRING] = BAD_DISK,
@@ -22,7 +22,8 @@ static const unsigned of_alarms[ALARM_COUNT] = {
     [ALARM_OTHER_CLUSTER] = TWO_SIDES,
 };
 
-/* Message ids, and words that also catch messages that are added later. */
+/* The excuses that a journal message needs if it contains `part`. A part is a message id, or words
+ * that also match messages that are added later. */
 static const struct {
     const char *part;
     unsigned excuses;
@@ -34,7 +35,8 @@ static const struct {
     {MESSAGE_MEMBER_REPLACED, BAD_DISK},
     {MESSAGE_LOGS_DIVERGED, BAD_DISK},
     {MESSAGE_ROLLBACK_WAITS, BAD_DISK},
-    {MESSAGE_ROLLBACK_ACCEPTED, BAD_DISK | EXCUSE_STRAY}, /* old rejections look like L41 */
+    /* A delayed rejection looks like hazard L41 of docs/internals/libraft.md. */
+    {MESSAGE_ROLLBACK_ACCEPTED, BAD_DISK | EXCUSE_STRAY},
     {MESSAGE_NODE_IS_COPY, ANY_EXCUSE},
     {MESSAGE_SECOND_CLUSTER, TWO_SIDES},
     {MESSAGE_OTHER_CLUSTER, TWO_SIDES},
@@ -75,8 +77,8 @@ static bool is_justified(const char *text) {
     return true;
 }
 
-/* The node of a crashed machine runs on until it can be closed, but nobody would see its journal.
- */
+/* Whether a crashed machine's node is still running. Such a node runs until it can be closed, but
+ * on a real machine its journal messages would never be written. */
 static bool is_from_crashed_machine(void) {
     for (unsigned i = 1; i <= MACHINES_MAX; i++)
         if (machines[i].ghost)

@@ -1,7 +1,7 @@
 /*
- * advice: without damage or a restored image, no node reports either, or advises giving up writes
- * or stopping a working member. This holds for the alarms and the journal, in seeds and in
- * scenarios.
+ * advice: checks that nodes raise no false alarms. Unless a disk was damaged or restored from an
+ * image, no node may report damage or a restore, or advise giving up writes or stopping a working
+ * member. The check covers alarms and the journal, in random seeds and in scenarios.
  */
 #pragma once
 
@@ -17,11 +17,11 @@ enum excuse {
 
 /* From now on, any node may report what these excuses explain. */
 void advice_excuse(unsigned excuses);
-/* For an excuse that explains only the present event. */
+/* Ends excuses that advice_excuse() gave for the current event only. */
 void advice_withdraw(unsigned excuses);
 /* Checks each message of the journal from now on, and adds it to the trace. */
 void advice_watch_journal(void);
-/* Also passes each message to `reader`, unless its machine has crashed. */
+/* Passes each journal message to `reader` too, unless the message's machine has crashed. */
 void advice_share_journal(journal_sink reader);
-/* An event is over that touched the machine. */
+/* Checks the machine's alarms. Call it after each event that touched the machine. */
 void advice_check_alarms(const struct machine *machine);

@@ -12,7 +12,8 @@
 struct view {
     uint64_t number; /* of the operation */
     uint64_t before, revision;
-    uint64_t written, read; /* keys; `read` as it is in an answer */
+    /* Sets of keys, one bit for each key. `read` is defined as in struct answer. */
+    uint64_t written, read;
 };
 
 static const struct version *look(struct view *view, unsigned key, bool told) {
@@ -25,7 +26,8 @@ static const struct version *look(struct view *view, unsigned key, bool told) {
     return model_at(key, view->before);
 }
 
-/* A write that only says whether there was something tells of a missing key what it was. */
+/* Returns whether the key existed, for a write whose response reports only that. Such a response
+ * reveals the whole state of a missing key, so a missing key counts as read. */
 static bool existed(struct view *view, unsigned key) {
     bool exists = look(view, key, false)->exists;
 
@@ -73,7 +75,8 @@ static void check_put(struct view *view, const Raftkv__V1__PutRequest *put,
     view->written |= (uint64_t)1 << key;
 }
 
-/* The deadline may have come before all were counted. */
+/* Whether the response has the right number of deleted keys. With `at_least`, the deadline came
+ * before the node had counted all of them. */
 static bool is_counted(const Raftkv__V1__DeleteResponse *answer, uint64_t count) {
     return answer->at_least ? answer->deleted <= count : answer->deleted == count;
 }
@@ -83,7 +86,7 @@ static void check_delete(struct view *view, const Raftkv__V1__DeleteRequest *del
     uint64_t keys = model_keys_of_delete(delete), count = 0;
 
     for (unsigned key = 0; key < MODEL_KEYS_MAX; key++) {
-        /* The number of keys in a range does not tell which there were. */
+        /* The number of keys deleted from a range does not reveal which keys existed. */
         bool told = !delete->range || delete->previous;
 
         if (!(keys >> key & 1) || !(told ? existed(view, key) : look(view, key, false)->exists))
@@ -133,7 +136,7 @@ static uint64_t item_bytes(const Raftkv__V1__ListRequest *list, const struct ver
     return 3 + (holds_value ? version->value.len : 0);
 }
 
-/* Whether the next key still belongs to the page, of which so much is there. */
+/* Whether `next` still fits into a page that already has `count` items and `bytes` bytes. */
 static bool item_fits(const Raftkv__V1__ListRequest *list, size_t count, uint64_t bytes,
                       const struct version *next) {
     uint64_t more = item_bytes(list, next);
@@ -182,7 +185,7 @@ static void check_total(struct view *view, uint64_t keys, const Raftkv__V1__List
          answer->total, total);
 }
 
-/* Returns the keys of the next page: those behind the last one of this page. */
+/* Checks one page of a list. Returns the set of keys that the next page may contain. */
 static uint64_t check_list(struct view *view, const Raftkv__V1__ListRequest *list, uint64_t page,
                            const Raftkv__V1__ListResponse *answer) {
     uint64_t rest = 0, bytes = 0, unvisited = page, after_last = 0;
@@ -206,7 +209,8 @@ static uint64_t check_list(struct view *view, const Raftkv__V1__ListRequest *lis
         if (!version->exists || !passes_filters(list, version))
             continue;
         if (!item_fits(list, count, bytes, version)) {
-            /* As long as a member may know no transactions, a list goes on with this very key. */
+            /* While a member may lack support for transactions, the continuation is this key
+             * itself. */
             rest = answer->continuation.len == answer->next.len ? page >> key << key : after_last;
             must(answer->next.len > 0 && model_key_of(&answer->next) == key,
                  "the answer to #%" PRIu64
@@ -232,7 +236,8 @@ static uint64_t check_list(struct view *view, const Raftkv__V1__ListRequest *lis
 
 /* ---- conditions and transactions ---- */
 
-/* What a client compares for equality, and it holds, it knows. */
+/* A successful equality comparison reveals the key's version to the client, so the key counts as
+ * read. */
 static void learn_from_compare(struct view *view, const Raftkv__V1__Compare *compare,
                                unsigned key) {
     if (compare->relation == RAFTKV__V1__RELATION__RELATION_EQUAL &&
@@ -413,7 +418,7 @@ void answers_check_unreadable(const Raftkv__V1__Request *request, uint64_t first
          request->id, first, last);
 }
 
-/* ---- writes that come again ---- */
+/* ---- repeated writes ---- */
 
 Raftkv__V1__Response *answers_copy(const Raftkv__V1__Response *response) {
     size_t size;
@@ -429,7 +434,7 @@ static bool are_same(const Raftkv__V1__Response *one, const Raftkv__V1__Response
     _cleanup_free_ uint8_t *data = pack(&one->base, 0, &size);
     _cleanup_free_ uint8_t *other_data = pack(&other->base, 0, &other_size);
 
-    /* One may have counted more keys by its deadline. */
+    /* One of the two responses may have counted more keys before its deadline. */
     if (deletes && (one->delete_->at_least || other->delete_->at_least))
         return one->delete_->revision == other->delete_->revision;
     return size == other_size && memcmp(data, other_data, size) == 0;

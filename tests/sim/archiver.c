@@ -20,7 +20,7 @@ static struct {
     Raftkv__V1__ChangePosition position; /* revision 0: none yet */
     uint64_t committed;                  /* when the request was sent */
 
-    /* What has arrived of the revision after `checked`. */
+    /* `seen` and `saw_access` are the changes received so far for the revision after `checked`. */
     uint64_t checked;
     struct changes seen;
     bool saw_access;
@@ -127,7 +127,7 @@ static void take_error(const Raftkv__V1__Error *error) {
 
 static void next(struct happening *happening);
 
-/* NULL: the node has died. */
+/* `response` is NULL if the node has crashed. */
 static void told(void *data, const Raftkv__V1__Response *response) {
     bool more = response && !response->error && response->changes->more;
 

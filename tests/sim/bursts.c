@@ -21,7 +21,8 @@ static struct {
     size_t unanswered, applied;
 } all;
 
-/* Its many comparisons make it large. The first one is false, so it changes nothing. */
+/* Builds a write that many comparisons make large. The first comparison is false, so the write
+ * changes nothing. */
 static Raftkv__V1__Request *large_write(void) {
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     Raftkv__V1__TransactionRequest outer = RAFTKV__V1__TRANSACTION_REQUEST__INIT, inner = outer;

@@ -11,7 +11,7 @@
 #include "network.h"
 
 static struct {
-    struct machine *original; /* of the one that runs; NULL: none does */
+    struct machine *original; /* the machine whose copy is running; NULL: no copy runs */
     unsigned long count;
     struct happening happening;
     bool planned;
@@ -62,8 +62,8 @@ static bool is_member_with_other_voters(const struct raft_configuration *configu
     return found && voters > 1;
 }
 
-/* The copy of a sole voter leads by itself. Its disk holds the newest configuration or the applied
- * one. */
+/* The copy of a sole voter would elect itself. The disk may hold the newest configuration or the
+ * applied one, so both must have other voters. */
 bool copies_need_others(const struct machine *machine) {
     const struct member *member = node_member(machine->node);
     uint64_t id = node_identity(machine->node)->member_id;
@@ -73,7 +73,7 @@ bool copies_need_others(const struct machine *machine) {
            configuration_find(member_configuration(member), id);
 }
 
-/* The same machine with other addresses. */
+/* Gives the copy the original's name and settings. The copy keeps its own addresses. */
 static void take_over(struct machine *copy, const struct machine *original) {
     if (!copy->disk)
         machine_init(copy, machine_count + 1);

@@ -1,15 +1,17 @@
-/* copies: a machine that starts on a copy of another one's disk, which goes on, as a clone or an
- * image that somebody tests. It is one more machine, behind the last one, for a few seconds. */
+/* copies: starts an extra machine on a copy of a running machine's disk, as when an administrator
+ * tests a clone or an image. The copy runs for a few seconds, and uses the slot after the last
+ * machine. */
 #pragma once
 
 #include "machine.h"
 
-/* Begins one, unless there is one. The original has to be up, and reached by all. */
+/* Starts a copy, unless one is running. The original must be up, and reachable by all machines. */
 void copies_start(struct machine *original);
-/* Whoever started it takes it away. */
+/* Stops the running copy, if there is one. */
 void copies_stop(void);
-/* The same if that is the original: what has no original beside it any more has moved. */
+/* Stops the running copy if it was made from `original`. Without the original beside it, a copy
+ * would look like a member that has moved. */
 void copies_lose(const struct machine *original);
-/* Whether it takes others for a machine with this one's disk to lead. */
+/* Whether a node that starts on this machine's disk needs other members' votes to become leader. */
 bool copies_need_others(const struct machine *machine);
 unsigned long copies_count(void);

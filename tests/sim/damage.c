@@ -18,11 +18,12 @@
 
 enum harm { HARM_FLIP, HARM_ZEROS, HARM_NOISE, HARM_TRUNCATE, HARM_REMOVE, HARM_COUNT };
 
-/* Offsets of the intact records in a log file. */
+/* Positions near the end of a log file, as byte offsets. Only intact records count. */
 struct tail {
-    size_t unrecorded; /* of the first that log/synced does not cover; SIZE_MAX: none */
+    /* Start of the first record that log/synced does not cover; SIZE_MAX: none. */
+    size_t unrecorded;
     size_t last_flush;
-    size_t end; /* 0: there are none */
+    size_t end; /* end of the last record; 0: the file has no records */
 };
 
 struct choice {
@@ -67,7 +68,8 @@ static struct tail find_tail(const char *directory, uint32_t file, const struct 
     return tail;
 }
 
-/* Zeros over zeros are no damage, so this returns the first byte that changes. */
+/* Corrupts data[from] to data[to - 1], and returns the offset of the first byte that changed. That
+ * is after `from` if zeros were written over zeros. */
 static size_t spoil(uint8_t *data, enum harm harm, size_t from, size_t to) {
     while (harm == HARM_ZEROS && from < to && data[from] == 0)
         from++;
@@ -84,7 +86,7 @@ static void write_back(const char *path, const uint8_t *data, size_t from, size_
     store_sync(fd);
 }
 
-/* A later power failure must not make the damage look like a torn write either. */
+/* Syncs log/synced, so that a later power failure cannot make the damage look like a torn write. */
 static void persist_end(const char *directory) {
     _cleanup_free_ char *path = xasprintf("%s/" LOG_SYNCED_NAME, directory);
     _cleanup_close_ int fd = open(path, O_WRONLY | O_CLOEXEC);

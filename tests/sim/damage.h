@@ -8,7 +8,8 @@
  * Leaves out only what looks like a torn write (docs/reference/damage.md#after-a-crash).
  */
 void damage_anything(struct machine *machine);
-/* Corrupts or zeroes the last records of a machine that is off, whatever that looks like. */
+/* Corrupts or zeroes the last log records of a machine that is off, even if the result looks like a
+ * torn write. */
 void damage_log_end(struct machine *machine);
 /* Crashes the machine, and removes this part of its data directory. */
 void damage_remove(struct machine *machine, const char *name);

@@ -8,7 +8,7 @@
 
 enum {
     PERCENT_MAX = 10,
-    BATCH_MIN = 50, /* a smaller batch would often exceed that share by chance */
+    BATCH_MIN = 50, /* a smaller batch would often exceed PERCENT_MAX by chance */
 };
 
 static struct figures needed;

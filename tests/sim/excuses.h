@@ -6,9 +6,10 @@
 
 #include "figures.h"
 
-/* This seed has needed the exception, one of FIGURE_EXCUSED_... */
+/* Records that the current seed needed an exception, one of the FIGURE_EXCUSED_ values. */
 void excuses_note(enum figure excuse);
-/* Adds them to the seed's figures. */
+/* Adds the exceptions that the current seed needed to its figures. */
 void excuses_gather(struct figures *figures);
-/* Takes the sum of a batch. Prints the reason if it returns false. */
+/* Whether few enough seeds of a batch needed an exception. `sum` has the batch's total figures.
+ * Prints the reason if it returns false. */
 bool excuses_are_rare(const struct figures *sum);

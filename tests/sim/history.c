@@ -10,8 +10,8 @@
 struct entry {
     uint64_t begun, ended;
     struct answer answer;
-    uint64_t number;  /* unknown: of the operation */
-    uint64_t deletes; /* unknown: these keys, if at all */
+    uint64_t number;  /* for a put of unknown outcome: its operation number */
+    uint64_t deletes; /* for a delete of unknown outcome: its keys */
 };
 
 static struct {
@@ -39,7 +39,8 @@ void history_add_unknown_delete(uint64_t begun, uint64_t keys) {
     add(&(struct entry){.begun = begun, .ended = NEVER, .deletes = keys});
 }
 
-/* When the first of the deletes that can have done it began: any of them may have. */
+/* Returns the start of the earliest delete of unknown outcome that could have produced this
+ * revision. Any matching delete may be the one that did. */
 static uint64_t find_delete(uint64_t revision) {
     uint64_t deleted = model_changes(revision).deleted, existing = 0, begun = NEVER;
 
@@ -53,8 +54,9 @@ static uint64_t find_delete(uint64_t revision) {
     return begun;
 }
 
-/* The log does not tell whose a delete was; some are those of leases that ended. A transaction that
- * writes puts something, too. */
+/* Adds the unacknowledged deletes in the log to the history. The log does not record which client
+ * sent a delete, and some come from expired leases. A revision without a put is no transaction,
+ * because each writing transaction puts a key. */
 static void find_deletes(void) {
     for (uint64_t revision = 1; revision <= model_last(); revision++) {
         struct changes changes = model_changes(revision);
@@ -68,7 +70,7 @@ static void find_deletes(void) {
     }
 }
 
-/* An operation of unknown outcome becomes what the log tells of it. */
+/* Looks up each operation of unknown outcome in the log, and drops those that had no effect. */
 static void find_out(void) {
     size_t kept = 0;
 
@@ -85,7 +87,7 @@ static void find_out(void) {
     history.count = kept;
 }
 
-/* The order in which the search tries them: by revision, writes first. */
+/* Sorts entries in the order in which the search tries them: by revision, writes first. */
 static int compare(const void *a, const void *b) {
     const struct entry *one = a, *other = b;
 
@@ -96,7 +98,8 @@ static int compare(const void *a, const void *b) {
     return one->begun < other->begun ? -1 : one->begun > other->begun;
 }
 
-/* The part that it has in the keys from `first` on; false: none. */
+/* Fills *ret with what the entry reads and writes in the group of keys that starts at `first`.
+ * Returns false if the entry touches none of these keys. */
 static bool take_part(const struct entry *entry, unsigned first, struct operation *ret) {
     const struct answer *answer = &entry->answer;
     bool touches = false;
@@ -118,7 +121,7 @@ static bool take_part(const struct entry *entry, unsigned first, struct operatio
 void history_check(void) {
     struct operation *operations;
 
-    find_out(); /* which may add to the history */
+    find_out(); /* may add entries, so it precedes the allocation */
     operations = xcalloc(history.count + 1, sizeof *operations);
     qsort(history.entries, history.count, sizeof *history.entries, compare);
     for (unsigned first = 0; first < MODEL_KEYS_MAX; first += HISTORY_GROUP) {

@@ -1,7 +1,7 @@
 /*
- * history: what clients saw and did to the keys, for the search through it at the end
- * (linearizability.h). Keys form groups of neighbours, which are searched each by itself: what
- * touches keys of several groups, such as a list of all, has to fit into each of them.
+ * history: records the clients' reads and writes for the linearizability check at the end of a seed
+ * (linearizability.h). Each group of adjacent keys is checked separately. An operation that touches
+ * several groups, such as a list of all keys, must be linearizable in each of them.
  */
 #pragma once
 
@@ -9,19 +9,21 @@
 
 enum { HISTORY_GROUP = LINEARIZABILITY_KEYS }; /* keys in a group; transactions stay within one */
 
-/* What an answer says. Sets of keys are bits. */
+/* What a response reveals. A set of keys has one bit for each key. */
 struct answer {
     uint64_t revision;
     bool wrote;
-    uint64_t read; /* keys of which it tells what they were: at the revision, or before a write */
+    /* The keys whose state the response reveals: at `revision`, or just before it for a write. */
+    uint64_t read;
 };
 
-/* `begun` and now are numbers of events. */
+/* Records an operation that has just been answered. `begun` is world_event_count() at its start. */
 void history_add(uint64_t begun, const struct answer *answer);
-/* Whether it took effect is not known: an operation that puts something ... */
+/* Records an operation that puts a key, and whose outcome is unknown. */
 void history_add_unknown(uint64_t begun, uint64_t number);
-/* ... and a delete, of which the log does not tell whose it was. */
+/* Records a delete whose outcome is unknown. The log does not identify deletes, so pass its
+ * keys. */
 void history_add_unknown_delete(uint64_t begun, uint64_t keys);
 
-/* Once all operations have ended. */
+/* Checks that the history is linearizable. Call it after all operations have ended. */
 void history_check(void);

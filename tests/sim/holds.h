@@ -1,6 +1,6 @@
 /*
  * holds: in a fifth of the seeds, readers hold a revision on one node and list it repeatedly, as
- * the etcd port does for a large Txn. No history compaction may end that.
+ * the etcd port does for a large Txn. History compaction must not make these lists fail.
  */
 #pragma once
 

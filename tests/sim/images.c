@@ -17,7 +17,7 @@ enum { STEP = 500 * MS, STABLE_STEPS = 6, OFF_MAX = 8 * SECOND };
 
 struct image {
     struct disk *disk;        /* NULL: none was taken */
-    struct identity identity; /* of the follower that was running; otherwise zero */
+    struct identity identity; /* zero unless the image is of a running follower */
     bool resumes;             /* the next start continues that process */
     bool has_exited;
     uint64_t off_until;
@@ -33,7 +33,8 @@ static struct {
 
 /* ---- the faults ---- */
 
-/* A disk without a cluster would be a wiped one. */
+/* Takes an image of the machine's disk, unless the disk has no cluster yet: restoring such an image
+ * would be the same as wiping the disk. */
 static void take(const struct machine *machine) {
     struct image *image = &images.of[machine->number];
 
@@ -98,7 +99,8 @@ static void restore_some(struct happening *happening) {
     world_after(chance_between(MS, images.restoring_pause), happening, restore_some);
 }
 
-/* The others cannot tell a process that is resumed from one that starts with the same identity. */
+/* Simulates resuming the image's process by giving the new node that process's identity. The other
+ * members cannot tell the difference. */
 void images_started(struct machine *machine) {
     struct image *image = &images.of[machine->number];
     struct identity *identity = &machine->node->identity;
@@ -130,7 +132,8 @@ static bool lists(const struct machine *machine, const struct machine *other) {
     return configuration_find_name(member_configuration(machine->node->member), other->name);
 }
 
-/* Of the machines that have a member list and are in it. */
+/* Whether the machines that have a log disagree on the member list. A node that has exited or is in
+ * repair counts as disagreeing. */
 static bool member_lists_differ(void) {
     uint64_t index = 0;
 
@@ -148,7 +151,8 @@ static bool member_lists_differ(void) {
     return false;
 }
 
-/* It tells the administrator to replace it, to add it again, or to choose between two clusters. */
+/* Whether the node asks the administrator to replace it, to add it again, or to choose between two
+ * clusters. */
 static bool needs_administrator(const struct machine *machine) {
     return images.of[machine->number].has_exited ||
            serving_has_alarm(machine, ALARM_REPAIR_BLOCKED) ||
@@ -164,7 +168,7 @@ static bool advises_recovery(const struct machine *machine) {
                                                      node->peers->rollback.complaints.count > 0));
 }
 
-/* Half of the voters that it lists know that they were removed. */
+/* Whether at least half of the voters in this machine's member list know that they were removed. */
 static bool lacks_majority(const struct machine *machine) {
     struct configuration members;
     size_t removed = 0;
@@ -179,8 +183,9 @@ static bool lacks_majority(const struct machine *machine) {
     return removed > 0 && 2 * removed >= configuration_voters(&members);
 }
 
-/* All remaining members are back at a time before those removals. A member that only lags sees the
- * same, so no node may advise a recovery. raftkvctl health reports the missing majority. */
+/* Whether each remaining member was restored to a time before half of its voters were removed. A
+ * member that only lags sees the same situation, so no node may advise a recovery. raftkvctl health
+ * reports the missing majority. */
 static bool majority_was_removed(void) {
     bool has_member = false;
 
@@ -196,8 +201,9 @@ static bool majority_was_removed(void) {
     return has_member;
 }
 
-/* A restored voter waits for the log of a member whose promotion was under way. That member cannot
- * be elected yet, so only the advice to stop it, or to recover on it, ends the wait. */
+/* Whether a restored voter waits for the log of a member whose promotion was in progress. That
+ * member cannot be elected yet, so only the advice to stop it, or to recover on it, ends the
+ * wait. */
 static bool promotion_is_awaited(void) {
     for (unsigned i = 1; i <= machine_count; i++) {
         const struct node *node = machines[i].node;
@@ -249,7 +255,8 @@ static enum figure excuse_for_no_leader(void) {
     return FIGURE_COUNT;
 }
 
-/* With `at_limit`, excuses are accepted. Returns NULL if all is well. */
+/* Describes why the cluster does not work, or returns NULL if it does. Excuses are accepted only
+ * with `at_limit`, when the time is up. */
 static const char *find_fault(bool at_limit) {
     static char text[256];
 
@@ -331,7 +338,8 @@ void images_check_outcome(uint64_t limit) {
         }
 }
 
-/* Without the restore, this is an ordinary repair, which must raise no alarm. */
+/* Harms the survivor, and usually restores the other machines. Without that restore, this is an
+ * ordinary repair, which must raise no alarm. */
 static void harm_survivor(struct machine *survivor, uint64_t limit) {
     bool restores = !chance_one_in(5);
     uint64_t applied;
@@ -363,7 +371,8 @@ void images_converge(uint64_t limit) {
     struct machine *survivor;
 
     images.stopped = true;
-    /* A later crash or election would free a member that is stuck, so a restore is often last. */
+    /* Often end with a restore, because a later crash or election would free a member that is
+     * stuck. */
     if (images.count == 0 || chance_one_in(3)) {
         pass(5 * SECOND);
         if (chance_one_in(4))

@@ -7,16 +7,16 @@
 
 #include "machine.h"
 
-/* Gives every seed images. */
+/* Enables disk images in every seed. */
 void images_force(void);
 void images_choose(uint64_t seed);
 bool images_are_active(void);
 void images_start(void);
-/* The machine's node has just been opened. */
+/* Call it right after the machine's node has been opened. */
 void images_started(struct machine *machine);
 /* Whether the machine is still being restored, or its node has exited with advice. */
 bool images_keep_off(const struct machine *machine);
-/* An event is over that touched the machine. It may be switched off. */
+/* Call it after each event that touched the machine. It may switch the machine off. */
 void images_look(struct machine *machine);
 /* Every member has to serve within this time, or the seed needs an excuse (excuses.h). */
 void images_check_outcome(uint64_t limit);

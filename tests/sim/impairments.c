@@ -49,7 +49,8 @@ static bool write_within(struct machine *machine, uint64_t limit) {
     return done;
 }
 
-/* A job that met a pause waits for its planned end, even if the pause was cut short. */
+/* Whether a job has been running for a second. A job that started during a pause waits for the
+ * pause's planned end, even if the pause was cut short. */
 static bool has_old_job(struct machine *machine) {
     for (enum lane lane = 0; lane < LANE_COUNT; lane++)
         if (machine->host.base.job_age(&machine->host.base, lane) >= SECOND / MS)
@@ -65,8 +66,9 @@ static bool is_calm(void) {
     return clients_idle() && oracle_agree();
 }
 
-/* A machine that has just started may still ask to join, and the leader learns of a recovery with
- * the next heartbeat. */
+/* Repairs the disks, and waits until the cluster has been calm for a while: a machine that has just
+ * started may still ask to join, and the leader learns of a recovery only with the next
+ * heartbeat. */
 static void recover(void) {
     uint64_t end = world_now() + RECOVERY_LIMIT;
 
@@ -77,7 +79,7 @@ static void recover(void) {
     }
 }
 
-/* NULL if the other voters are no majority. */
+/* Returns a voter other than the leader, or NULL if those voters are no majority. */
 static struct machine *other_voter(const struct machine *leader) {
     if (configuration_voters(member_configuration(node_member(leader->node))) < 3)
         return NULL;
@@ -156,7 +158,7 @@ static void alarm_stored(void *data, const Raftkv__V1__Response *response) {
     must(response && !response->error, "the alarm data-differs cannot be changed");
 }
 
-/* As verify would. */
+/* Marks the member's data as different from the others', or clears the mark, as verify would. */
 static void set_differs(struct machine *machine, bool differs) {
     Raftkv__V1__UpdateMembersRequest body = RAFTKV__V1__UPDATE_MEMBERS_REQUEST__INIT;
     Raftkv__V1__MemberUpdate update = RAFTKV__V1__MEMBER_UPDATE__INIT, *pointer = &update;
@@ -191,7 +193,7 @@ void impairments_check(uint64_t seed) {
 
     if (seed % 4 != 3)
         return;
-    /* In both orders, because a fault that the first one finds would hide the second. */
+    /* Try both orders, because a failure in the first check would hide one in the second. */
     for (uint64_t i = 0; i < 2; i++) {
         recover();
         if (i == seed / 4 % 2)
@@ -219,7 +221,8 @@ static void set_avoids(struct machine *machine, bool avoids) {
     machine_turn(machine);
 }
 
-/* A damaged file outlasts the faults, and weighs more than Leadership=avoid. */
+/* Whether any member has a damaged file. Such damage outlasts the faults, and takes precedence over
+ * Leadership=avoid. */
 static bool has_damaged_file(void) {
     for (unsigned i = 1; i <= machine_count; i++)
         if (view_of(&machines[i]).impairments & IMPAIRMENT_FILE_DAMAGED)

@@ -5,6 +5,6 @@
 
 /* Runs in a quarter of the seeds. The cluster must be idle, and all nodes must agree. */
 void impairments_check(uint64_t seed);
-/* Leadership=avoid, in an eighth of the seeds. It comes last, and so changes nothing else in them.
- */
+/* Checks Leadership=avoid, in an eighth of the seeds. Call it last, so that it does not affect the
+ * other checks of those seeds. */
 void impairments_check_tie_breakers(uint64_t seed);

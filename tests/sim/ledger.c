@@ -27,8 +27,8 @@ struct write {
 struct holder {
     uint64_t id, life;
     uint64_t applied, led_term_id;
-    const struct write *newest;   /* that it has applied in this life */
-    const struct write *given_up; /* the same, when it agreed to be replaced */
+    const struct write *newest;   /* the newest write applied since the node started */
+    const struct write *given_up; /* `newest` when the member agreed to be replaced */
     uint64_t down_at, cut_off_at; /* most recently */
 };
 
@@ -70,7 +70,7 @@ static void note_response(void *data, const Raftkv__V1__Response *response) {
     write->revision = response->put->revision;
     write->term_id = term_id_at(write->asked, write->revision);
     if (write->term_id != member_term_id(write->asked->node->member) || write->term_id == 0)
-        return; /* it may have been forwarded to another history */
+        return; /* the write may have been forwarded to another history */
     write->earlier = ledger.last;
     ledger.last = TAKE(write);
     ledger.count++;
@@ -122,7 +122,8 @@ static bool is_reachable_voter(const struct machine *machine) {
     return self && self->role == RAFT_VOTER && !machine->node->identity.standing.superseded;
 }
 
-/* Whether the machine had a choice: once there are two histories, one of them has to lose. */
+/* Whether the survivor's log extends the logs of all running machines. If not, there are two
+ * histories, and one of them has to lose writes. */
 static bool continues_all_logs(const struct machine *survivor, uint64_t new_term_id) {
     for (unsigned i = 1; i <= machine_count; i++) {
         uint64_t last = machines[i].node ? machines[i].node->member->entries.last_index : 0;
@@ -199,7 +200,8 @@ void ledger_look(const struct machine *machine) {
     }
 }
 
-/* A write that another member has given up may have been safe on this disk. */
+/* This also clears the writes that other members have given up, because their last copy may have
+ * been on this disk. */
 void ledger_forget(const struct machine *machine) {
     ledger.holders[machine->number] = (struct holder){0};
     for (unsigned i = 1; i <= machine_count; i++)

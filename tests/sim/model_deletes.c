@@ -9,24 +9,26 @@
 
 struct range_delete {
     uint64_t revision;
-    uint64_t rest; /* of its range */
+    uint64_t rest; /* the keys of the range that the delete has not reached yet */
 };
 
 static struct {
     struct range_delete under_way[RANGE_DELETES_MAX];
     size_t count;
-    uint64_t deleted_by[MODEL_KEYS_MAX]; /* revisions; 0: the key is not left by a delete */
-    uint64_t reported;                   /* keys whose last range delete had whole_ranges */
+    /* For each key, the revision of the range delete that has yet to remove it; 0: none. */
+    uint64_t deleted_by[MODEL_KEYS_MAX];
+    uint64_t reported; /* keys whose last range delete had whole_ranges */
 } deletes;
 
-/* What the nodes have of a key, whether or not it can be read. */
+/* The version of a key that the nodes store, even if a range delete has made it unreadable. */
 static const struct version *stored(unsigned key) {
     uint64_t deleted_by = deletes.deleted_by[key];
 
     return model_at(key, deleted_by ? deleted_by - 1 : UINT64_MAX);
 }
 
-/* Those that an earlier delete has left are for that one. */
+/* Whether this delete has to visit the key. A key that an earlier delete has yet to remove belongs
+ * to that earlier delete. */
 static bool is_for(const struct range_delete *delete, unsigned key) {
     uint64_t deleted_by = deletes.deleted_by[key];
 
@@ -96,7 +98,7 @@ uint64_t model_deletes_of_lease(uint64_t lease) {
 void __real_kv_encode_whole_ranges(uint8_t **data, size_t *size);
 void __wrap_kv_encode_whole_ranges(uint8_t **data, size_t *size);
 
-/* In a cluster that is being upgraded, half of the commands lack it. */
+/* In a cluster that is being upgraded, half of the commands lack the field whole_ranges. */
 void __wrap_kv_encode_whole_ranges(uint8_t **data, size_t *size) {
     if (model_times_enabled() || chance_one_in(2))
         __real_kv_encode_whole_ranges(data, size);

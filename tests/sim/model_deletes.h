@@ -1,25 +1,28 @@
 /*
- * model_deletes: a long delete of a range removes its keys bit by bit. For all who read they are
- * gone at once; watches see them go at once too, or without whole_ranges as they are removed. Sets
- * of keys are bits, as in model.h.
+ * model_deletes: models a long range delete, which removes its keys over several entries. Readers
+ * see all keys disappear at once. With whole_ranges, so do watches; without it, watches see each
+ * key when it is removed. A set of keys has one bit for each key, as in model.h.
  */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* What one entry may remove; a key that was put after the delete stays, and counts, too. */
+/* How much one log entry may remove. A key that was put after the delete is kept, but counts
+ * towards these limits. */
 struct removal_limits {
     uint64_t keys, bytes;
 };
 
-/* A revision deletes a range, in which there were these keys until then. Returns those that it
- * reports. */
+/* Starts a delete of `range` at `revision`. `deleted` are the keys that existed in the range.
+ * Returns the keys that watches see deleted at this revision. */
 uint64_t model_deletes_begin(uint64_t revision, uint64_t range, uint64_t deleted, bool whole,
                              struct removal_limits limits);
-/* An entry goes on with the delete of that revision, if that has keys left. */
+/* Continues the delete that started at `revision`, if it has keys left. Returns the keys that
+ * watches now see deleted. */
 uint64_t model_deletes_continue(uint64_t revision, struct removal_limits limits);
-/* Removes a key at once. True: its delete had not been reported. */
+/* Removes a key that a range delete has not reached yet. Returns true if watches have not seen that
+ * key's deletion. */
 bool model_deletes_remove(unsigned key);
-/* The keys that are left and belong to a lease. */
+/* The keys of this lease that a range delete has yet to remove. */
 uint64_t model_deletes_of_lease(uint64_t lease);

@@ -52,7 +52,8 @@ uint64_t model_history_maybe_compacted(void) {
     return (compacted > first ? compacted : first) - 1;
 }
 
-/* Before the first command, a node that has not met all members trims its own history. */
+/* Until the first compaction in the log, a node that has not met all members trims its history by
+ * itself, so its floor may be higher than the model's. */
 void model_history_check_floor(const struct machine *machine) {
     uint64_t first = compactions.count > 0 ? compactions.entries[0].index : UINT64_MAX;
     uint64_t found = state_floor(machine->node->state) + 1, expected, index, term;
@@ -85,7 +86,7 @@ static bool compare_version(void *data, struct bytes name, const struct state_re
              (model_at(key, end - 1) == version && model_at(key, end) != version),
          "on %s, version %" PRIu64 " of k%02u ends at %" PRIu64, comparison->machine->name,
          version->revision, key, end);
-    /* A range delete below the floor may not have removed it yet. */
+    /* A range delete below the floor may not have removed this version yet, so do not count it. */
     comparison->versions += version->revision >= model_at(key, comparison->floor)->revision;
     return true;
 }

@@ -1,6 +1,6 @@
 /*
- * model_leases: the leases and sessions of the model: which there are, and which writes of a
- * session were carried out.
+ * model_leases: the model's leases and sessions, and the writes of each session that have been
+ * executed.
  */
 #pragma once
 
@@ -11,16 +11,16 @@
 
 struct model_lease {
     uint64_t id;
-    uint64_t granted; /* the revision */
+    uint64_t granted; /* the revision of the grant */
     uint64_t ttl_ms;
     uint64_t expires_at; /* as saved by a checkpoint; 0: not saved */
-    uint64_t ended;      /* the revision; 0: not yet */
-    uint64_t answered;   /* its client has the answers of its writes up to this number */
-    uint64_t *writes;    /* the numbers of the others that were decided */
+    uint64_t ended;      /* the revision at which it ended; 0: it is alive */
+    uint64_t answered;   /* the client has the responses to its writes up to this number */
+    uint64_t *writes;    /* the numbers of the session's writes that were decided */
     size_t write_count, write_capacity;
 };
 
-/* NULL: none was granted with this id. */
+/* The latest lease with this ID, or NULL if none was granted. */
 const struct model_lease *model_lease(uint64_t id);
 /* Whether the latest lease with this ID was granted at that revision; 0 matches any. */
 bool model_lease_is(uint64_t id, uint64_t granted);
@@ -33,6 +33,6 @@ int64_t model_lease_inherited_ms(uint64_t id);
 void model_leases_grant(uint64_t revision, const Raftkv__V1__GrantLeaseCommand *grant);
 void model_leases_end(uint64_t id, uint64_t revision);
 void model_leases_checkpoint(const Raftkv__V1__LeaseCheckpointCommand *checkpoint);
-/* Whether a command is the first one with its number in its session, and the session lives; true
- * for those of no session. */
+/* Whether the command is to be executed: its session is alive, and has not seen its number before.
+ * Always true for a command without a session. */
 bool model_leases_first(const Raftkv__V1__Command *command);

@@ -10,7 +10,8 @@ enum { RESET_SEC = 3600, SAMPLES = 16 };
 
 struct timed_entry {
     uint64_t time;
-    uint64_t changed_at, reset_at; /* the last entries that changed the time, and set it back */
+    /* The indexes of the last entry that changed the time, and of the last that set it back. */
+    uint64_t changed_at, reset_at;
     uint64_t stepped_at;
 };
 

@@ -9,7 +9,7 @@ bool model_times_enabled(void);
 /* Milliseconds since the epoch; 0 while times are disabled. */
 uint64_t model_times_wall_clock(const struct machine *machine);
 
-/* For each entry in order. `time` is Command.time, or 0. */
+/* Call it for each log entry, in order. `time` is Command.time, or 0. */
 void model_times_apply(uint64_t index, uint64_t time, bool clock_step);
 /* The last entry up to this one that reports a step of the clock; 0: none. */
 uint64_t model_times_step(uint64_t index);

@@ -12,7 +12,7 @@ enum join_list {
     LIST_ALIASES,
     LIST_BOTH_NAMES,
     LIST_ALIAS_OF_FIRST,
-    LIST_FIRST_ADDRESSES, /* its own too, and those that machines have left */
+    LIST_FIRST_ADDRESSES, /* includes the machine's own, and outdated ones */
     LIST_ONE_NAME,
     LIST_KINDS
 };
@@ -49,7 +49,7 @@ static bool advertises_name(const struct machine *machine) {
     return names.are_used && !machine->advertises_ip;
 }
 
-/* The address that it does not advertise. */
+/* The machine's other address: its IP address if it advertises its name, and vice versa. */
 static struct address alias_of(const struct machine *machine) {
     return address_of(machine->number, names.ports[machine->number], !advertises_name(machine));
 }

@@ -16,11 +16,12 @@ void names_set_address(struct machine *machine, unsigned port);
 void names_list_others(const struct machine *machine, char *ret, size_t size);
 
 bool names_resolve(const struct machine *asker, const char *address);
-/* NULL: nobody is there. Of several machines, it prefers that member, and else picks any. */
+/* The machine at an address, or NULL. If a name stands for several machines, it prefers the one
+ * with `member_id`, and otherwise picks any. */
 struct machine *names_find(const char *address, uint64_t member_id);
 bool names_lead_to(const char *address, const struct machine *machine);
 
-/* For so long, no name resolves on this machine. */
+/* Makes all name lookups on this machine fail for the given time. */
 void names_fail(const struct machine *machine, uint64_t microseconds);
 bool names_all_resolve(void);
 void names_heal(void);

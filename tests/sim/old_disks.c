@@ -11,9 +11,9 @@
 
 static struct {
     struct disk *image;
-    struct machine *machine; /* whose; NULL: there is none */
+    struct machine *machine; /* the machine that the image is of; NULL: no image */
     uint64_t member_id, incarnation;
-    struct machine *set_back; /* NULL: none is */
+    struct machine *set_back; /* the machine that runs on an old disk; NULL: none */
     unsigned long count;
 } old_disks;
 
@@ -28,7 +28,7 @@ static void keep(struct machine *machine) {
     old_disks.incarnation = identity->incarnation;
 }
 
-/* Whether that is on the disk of the other one. */
+/* Whether `other` has saved this identity's incarnation on its disk. */
 static bool remembers(const struct machine *other, const struct identity *identity) {
     const struct incarnations *file = &other->node->peers->incarnations;
     char line[80];
@@ -50,8 +50,8 @@ static bool may_set_back(const struct machine *machine) {
     return true;
 }
 
-/* One that knows no other member could not ask anybody what it is, and one that was removed waits
- * to be added. */
+/* Whether to take an image of this machine. A node that knows no other member could not learn that
+ * its disk is old, and a removed node only waits to be added again. */
 static bool is_worth_keeping(const struct machine *machine) {
     return machine_up(machine) && copies_need_others(machine) &&
            machine->node->directory.removed_index == 0;

@@ -10,7 +10,9 @@
 
 static struct {
     bool active, stopped;
-    unsigned short random[3]; /* its own, so that other changes leave a seed's outages alone */
+    /* A separate random generator, so that other changes to the simulator do not alter a seed's
+     * outages. */
+    unsigned short random[3];
     struct happening next;
     struct happening ends[MACHINES_MAX + 1];
 } outages;
@@ -41,11 +43,11 @@ static void strike(struct machine *machine, uint64_t time, bool restarts) {
     world_after(time, &outages.ends[machine->number], end);
     if (restarts && !machine->node)
         machine_start(machine);
-    else if (machine->node && between(0, 3) > 0) /* the daily pass falls into the outage */
+    else if (machine->node && between(0, 3) > 0) /* make the scrub run during the outage */
         machine->node->storage->scrubbing.interval = ROT_SCRUB_MS;
 }
 
-/* Machines often share their storage. */
+/* Starts an outage. Half of the outages hit all machines, because machines often share storage. */
 static void begin(struct happening *happening) {
     bool strikes_all = between(0, 1), restarts = between(0, 1);
     uint64_t time = between(100 * MS, 10 * SECOND);

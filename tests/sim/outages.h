@@ -7,13 +7,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* After the machines are set up, and before the first one starts. */
+/* Call it after the machines are set up, and before the first one starts. */
 void outages_start(uint64_t seed);
 bool outages_are_active(void);
 void outages_stop(void);
-/* Whether an outage lasts, or a member still takes its files for damaged or is in repair. */
+/* Whether an outage is in progress, or a member still considers its files damaged or is in
+ * repair. */
 bool outages_linger(void);
 /* Turns repairs off, which the remaining checks of a seed do not expect. */
 void outages_finish(void);
-/* One more, in a calm cluster, where neither a merge nor a repair replaces the files. */
+/* Causes one more outage, on the leader. The cluster must be idle, so that neither a merge nor a
+ * repair replaces the files. */
 void outages_strike_leader(void);

@@ -30,7 +30,8 @@ static void try_read(struct machine *machine, bool stale) {
         service_cancel(service, call);
 }
 
-/* These rules use the member's own facts, so they also find a wrong row of the table. */
+/* Checks the probes against the member's own state. This does not use the table of conditions, so
+ * it also finds a wrong row there. */
 static void check_facts(const struct machine *machine, struct node_condition condition) {
     const struct identity *identity = node_identity(machine->node);
     struct member_view view;

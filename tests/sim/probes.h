@@ -3,5 +3,5 @@
 
 struct machine;
 
-/* At the end of each turn. It makes requests only if the node's condition has changed. */
+/* Call it at the end of each turn. It makes requests only if the node's condition has changed. */
 void probes_check(struct machine *machine);

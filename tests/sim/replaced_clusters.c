@@ -6,7 +6,8 @@
 
 enum { REPLACED_ID = 0xc1, LIMIT_S = 150 };
 
-/* Not any peer: the leader soon stops calling a server that it has removed. */
+/* Returns a follower that is still a member. Another peer would not do, because the leader soon
+ * stops contacting a server that it has removed. */
 static struct machine *find_follower(const struct machine *leader) {
     const struct configuration *members = member_configuration(leader->node->member);
 

@@ -1,4 +1,5 @@
-/* replaced_clusters: a member learns from the others which clusters its own replaces. */
+/* replaced_clusters: checks that a member learns from the others which clusters its own cluster has
+ * replaced. */
 #pragma once
 
 /* Call when all faults have stopped. It restarts a follower. */

@@ -11,11 +11,11 @@
 #include "proto/requests.h"
 #include "world.h"
 
-/* Of values, in bytes. Larger ones are put alone, as a whole write has to fit into a file of the
- * log, and those of some machines are small. */
+/* The usual maximum size of a value, in bytes. Larger values occur only in single puts, because a
+ * whole write must fit into one log file, and some machines have small log files. */
 enum { USUAL_SIZE = 300 };
 
-/* A message as protobuf_c_message_free_unpacked() frees it. */
+/* Allocates and initializes a message that protobuf_c_message_free_unpacked() can free. */
 #define NEW(type, name)                                 \
     ({                                                  \
         __typeof__(type) *_new = xmalloc(sizeof *_new); \
@@ -55,7 +55,8 @@ static Raftkv__V1__Compare *draw_compare(unsigned key, uint64_t answered) {
     case 0:
         compare->target_case = RAFTKV__V1__COMPARE__TARGET_EXISTS;
         compare->exists = known->exists;
-        compare->relation &= RAFTKV__V1__RELATION__RELATION_NOT_EQUAL; /* or EQUAL */
+        /* Leaves NOT_EQUAL or EQUAL. */
+        compare->relation &= RAFTKV__V1__RELATION__RELATION_NOT_EQUAL;
         break;
     case 1:
         compare->target_case = RAFTKV__V1__COMPARE__TARGET_CREATE_REVISION;
@@ -115,7 +116,8 @@ static Raftkv__V1__GetRequest *new_get(unsigned key) {
     return get;
 }
 
-/* Mostly none. Otherwise usually a recent one, which may be just ahead of the cluster. */
+/* Returns 0 (no revision), except in one of `one_in` calls. Then it usually returns a recent
+ * revision, which may be just ahead of the cluster. */
 static uint64_t draw_revision(uint64_t answered, unsigned one_in) {
     return chance_one_in(one_in) ? answered + 2 - chance_latency(1, answered + 2) : 0;
 }
@@ -128,7 +130,7 @@ static Raftkv__V1__GetRequest *draw_get(unsigned key, uint64_t answered) {
     return get;
 }
 
-/* A few neighbouring keys, those of one ten, or all. */
+/* Draws a list request for a range of keys, for the ten keys with one prefix, or for all keys. */
 static Raftkv__V1__ListRequest *draw_list(unsigned first, uint64_t answered) {
     Raftkv__V1__ListRequest *list = NEW(Raftkv__V1__ListRequest, list_request);
     uint64_t die = chance_below(4);
@@ -243,8 +245,8 @@ static Raftkv__V1__TransactionOperation *perhaps_nest(Raftkv__V1__TransactionOpe
 }
 
 /*
- * Operations on the keys of a group, each written at most once, in any order. Whoever writes also
- * puts something, so that the log tells whether it happened.
+ * Draws operations on the keys of a group, in any order. Each key is written at most once. A branch
+ * that writes always has a put, so that the log shows whether it was executed.
  */
 static size_t draw_operations(uint64_t number, unsigned first, uint64_t answered,
                               Raftkv__V1__TransactionOperation ***ret) {
@@ -338,7 +340,8 @@ static Raftkv__V1__Request *draw_delete(uint64_t number, unsigned key, uint64_t 
     return new_request(number, RAFTKV__V1__REQUEST__BODY_DELETE, delete);
 }
 
-/* For the third value that nobody has written yet the read may wait. */
+/* A third of the reads get a minimum revision. It may not have been written yet, so the read may
+ * wait. */
 static uint64_t draw_min_revision(uint64_t answered) {
     return chance_one_in(3) ? answered + chance_below(3) : 0;
 }
@@ -480,7 +483,7 @@ static Raftkv__V1__KeyRange *draw_watched_range(unsigned first) {
     return range;
 }
 
-/* A range, or some single keys. */
+/* Draws a watch of a range, or of some single keys. */
 Raftkv__V1__Request *requests_watch(const struct requests_options *options) {
     Raftkv__V1__WatchRequest *watch = NEW(Raftkv__V1__WatchRequest, watch_request);
     unsigned first = (unsigned)chance_below(options->keys);

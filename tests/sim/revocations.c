@@ -13,17 +13,19 @@ enum { CERTIFICATES = 8, REFUSALS_WANTED = 10, FIRST_INVITATION = 1000000 };
 
 static char *roles[] = {"first", "second"};
 
-/* The last one is revoked by revoking all, once the others have been checked. */
+/* The user's certificates. The last one is revoked by a request to revoke all, once the others have
+ * been checked. */
 static struct certificate {
     struct certificate_id id;
     bool requested, confirmed;
-    bool must_fail; /* its current use began after the confirmation */
+    bool must_fail; /* the request in flight was sent after the revocation was confirmed */
     unsigned refusals;
     struct happening revoking, next_use;
 } certificates[CERTIFICATES], *const last = &certificates[CERTIFICATES - 1];
 static struct certificate *const cloned = &certificates[0];
 
-/* Without a certificate, root asks. told() gets NULL if the member crashes. */
+/* Sends a request as the holder of certificate `id`, or as root if `id` is NULL. told() gets NULL
+ * if the member crashes. */
 static void ask(const struct certificate_id *id, const Raftkv__V1__Request *request,
                 service_reply told, void *data) {
     struct machine *machine = admin_any_member();

@@ -10,14 +10,17 @@
 
 #define EDIT(name) RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_##name
 
-/* What is done one after the other, each until it is answered; the last two for ever. */
+/* The administrator's steps, in order. Each is repeated until it succeeds. The last two then
+ * alternate. */
 enum step { STEP_ADMINISTRATOR, STEP_USER, STEP_CLOSE, STEP_GIVE, STEP_TAKE };
 
 static struct {
     bool active, stopping;
-    bool closed, given; /* by the log: there is a role; that of the user has its permission */
-    bool has_role;      /* the same: that of the user exists, */
-    bool disabled;      /* and roles are not enforced */
+    /* According to the log: a role exists (closed), and the user's role has its permission
+     * (given). */
+    bool closed, given;
+    bool has_role; /* according to the log, the user's role exists */
+    bool disabled; /* according to the log, roles are not enforced */
     enum step step;
     struct happening happening;
     struct {
@@ -37,8 +40,8 @@ static bool allowed_at(uint64_t revision) {
     return i == 0 || all.changes[i - 1].allowed;
 }
 
-/* Returns whether the user is allowed after it. A step whose request has timed out may take effect
- * once more behind later ones. */
+/* Applies a change of users or roles, and returns whether the user has access afterwards. A step
+ * whose request has timed out may take effect again after later steps. */
 static bool take_change(const Raftkv__V1__Command *command) {
     if (command->body_case == RAFTKV__V1__COMMAND__BODY_SET_ROLE) {
         all.closed = true;
@@ -137,7 +140,7 @@ static Raftkv__V1__Request *set_user(char *name, uint32_t account, char *role) {
     return requests_copy(&request);
 }
 
-/* With a right to all keys, or none. */
+/* Builds a request that sets a role. With `allowed`, the role may read and write all keys. */
 static Raftkv__V1__Request *set_role(char *name, bool administer, bool allowed) {
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     Raftkv__V1__SetRoleRequest set = RAFTKV__V1__SET_ROLE_REQUEST__INIT;
@@ -156,7 +159,8 @@ static Raftkv__V1__Request *set_role(char *name, bool administer, bool allowed) 
     return requests_copy(&request);
 }
 
-/* Reaches the same goal through the permission, or by switching access control. */
+/* Builds a request that gives or denies the user access, either by editing the role's permission or
+ * by switching access control off or on. */
 static Raftkv__V1__Request *edit_access(bool allowed) {
     Raftkv__V1__Permission permission = RAFTKV__V1__PERMISSION__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
@@ -193,7 +197,7 @@ static Raftkv__V1__Request *make_request(void) {
 
 static void next(struct happening *happening);
 
-/* NULL: the node has died. */
+/* `response` is NULL if the node has crashed. */
 static void told(void *data, const Raftkv__V1__Response *response) {
     (void)data;
     if (response && !response->error)

@@ -1,7 +1,7 @@
 /*
- * rights: an administrator who gives a user his right to all keys and takes it away again, in a
- * quarter of the seeds. Some of the clients are that user. What he may do follows from the log:
- * each answer that he gets is held against it.
+ * rights: in a quarter of the seeds, an administrator repeatedly grants a user access to all keys,
+ * and revokes it. Some of the clients act as that user. Each response to them is checked against
+ * the user's permissions according to the log.
  */
 #pragma once
 
@@ -12,15 +12,18 @@
 void rights_start(uint64_t seed);
 void rights_stop(void);
 
-/* Who a client is that has no session. */
+/* The identity with which a client without a session sends its requests. */
 struct asker rights_asker(unsigned client);
-/* An entry of the log: whether what it says of keys is carried out. */
+/* Applies a log entry to the permissions. Returns whether the model should execute the command:
+ * false for a change of users or roles, and for a command that was authorized under outdated
+ * roles. */
 bool rights_apply(uint64_t index, const Raftkv__V1__Command *command);
 bool rights_changed_at(uint64_t index);
 /* The last change to the roles that the node has heard of. It must not answer the user from an
  * older state. */
 uint64_t rights_minimum_revision(const struct machine *machine);
-/* An answer to that user, from this revision; or a refusal, by a state that has at least it. */
+/* rights_check_answer() checks that the user had access at `revision`, which must be at least
+ * `minimum`. rights_check_refusal() checks that the user lacked access at `revision` or later. */
 void rights_check_answer(const struct asker *asker, uint64_t revision, uint64_t minimum);
 void rights_check_refusal(const struct asker *asker, const Raftkv__V1__Error *error,
                           uint64_t revision);

@@ -13,7 +13,7 @@ enum { ROTS_MAX = 16, LIMIT_S = 300 };
 static struct {
     bool active, stopped;
     struct happening happening;
-    struct machine *machine; /* that had the last one */
+    struct machine *machine; /* the machine whose disk decayed last */
     char names[ROTS_MAX + 1][ITEM_NAME_SIZE];
     size_t count;
 } rot;
@@ -25,7 +25,7 @@ void rot_configure(const struct machine *machine, struct node_options *options) 
     options->scrub_step_bytes = 8 * (size_t)machine->state_file_size;
 }
 
-/* The first page of a sorted file is unused after its header. */
+/* Chooses the byte that decays. It avoids the unused rest of a sorted file's first page. */
 static size_t choose_offset(const struct node *node, const struct item *item) {
     struct position end = log_store_durable_end(node->log);
 
@@ -102,7 +102,7 @@ static bool is_in_use(const struct machine *machine, const char *name) {
     return inventory_find(&inventory, name);
 }
 
-/* A pass that is in progress may have been past the file already. */
+/* Waits for two passes of the scrub, because the pass in progress may already be past the file. */
 static void await_two_passes(const struct machine *machine) {
     uint64_t passes = machine->node->storage->scrubbing.status.passes + 2;
     uint64_t end = world_now() + LIMIT_S * (uint64_t)SECOND;

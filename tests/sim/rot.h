@@ -5,13 +5,14 @@
 
 enum { ROT_SCRUB_MS = 3000 };
 
-/* Before the first machine starts. */
+/* Call it before the first machine starts. */
 void rot_start(uint64_t seed);
 /* Sets the options of the scrub. */
 void rot_configure(const struct machine *machine, struct node_options *options);
-/* After each turn of a machine: its alarm names no intact file. */
+/* Checks that the machine's alarm names no intact file. Call it after each turn of the machine. */
 void rot_check(const struct machine *machine);
 /* Repairs the disks, and lets nothing decay any more. */
 void rot_stop(void);
-/* In a calm cluster: damage raises the alarm, which survives a crash and ends with a repair. */
+/* Checks that damage raises the alarm, which survives a crash and ends with a repair. The faults
+ * must have stopped. */
 void rot_converge(void);

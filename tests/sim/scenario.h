@@ -1,6 +1,6 @@
 /*
- * What the scenarios share in which machines form or join a cluster: time, starts, faults and
- * requests. A program consists of one scenario, scenario.c and scenario_main.c.
+ * Helpers for the scenarios in which machines form or join a cluster: time, starts, faults and
+ * requests. Each program consists of one scenario, scenario.c and scenario_main.c.
  */
 #pragma once
 
@@ -8,14 +8,14 @@
 
 /* ---- each scenario defines these ---- */
 
-/* Once in a process. A violation ends it. */
+/* Runs one seed. It is called once in each process, and a failed check ends the process. */
 void scenario_run(void);
-/* What must hold after each event, besides the oracle's rules. */
+/* Checks the scenario's own invariants. It is called after each event, like the oracle's checks. */
 void scenario_check(void);
 
 /* ---- for the scenarios ---- */
 
-/* By number: the time from which a machine that is off is started. */
+/* For each machine number, the time from which the machine is started if it is off. */
 extern uint64_t scenario_start_at[MACHINES_MAX + 1];
 
 void scenario_pass(uint64_t time);
@@ -26,12 +26,12 @@ void scenario_wait_for(bool (*condition)(void), unsigned seconds, const char *co
 void scenario_form_cluster(unsigned voters, void (*configure)(struct machine *machine));
 
 void scenario_isolate(unsigned number, bool isolated);
-/* A crash, pause or partition, or the end of all partitions. */
+/* Causes a random crash, pause or partition, or ends all partitions. */
 void scenario_inject_fault(void);
 /* Ends all partitions, and cancels the crashes that have not happened yet. */
 void scenario_heal(void);
 
-/* As an administrator. There is no reply if the machine crashes. */
+/* Sends a request as an administrator. There is no reply if the machine crashes. */
 void scenario_ask(struct machine *machine, Raftkv__V1__Request *request, service_reply reply);
 /* Sends the request to the leader, frees it, and waits until it has succeeded. */
 void scenario_complete(Raftkv__V1__Request *request);

@@ -14,7 +14,7 @@
 #include "symptom.h"
 #include "world.h"
 
-/* Returns the result of wait(). */
+/* Runs a seed in a child process, and returns the child's status from wait(). */
 static int run_seed(unsigned long seed, bool trace) {
     pid_t child = fork();
     int status;
@@ -52,7 +52,7 @@ int main(int argc, char **argv) {
             continue;
         printf("Seed %lu fails; replay it with: %s %lu %lu %s\n", seed, argv[0], seed, seed,
                has_defect ? argv[3] : "");
-        fflush(stdout); /* or the next child prints it again */
+        fflush(stdout); /* otherwise the next child prints the buffered text again */
         if (symptom_was_shown(status))
             return EXIT_SUCCESS;
         has_failed = true;

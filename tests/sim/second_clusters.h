@@ -15,5 +15,5 @@ void second_clusters_make_way(const struct machine *original);
 void second_clusters_check_call(const struct machine *machine, const struct peer *expected);
 /* Checks a machine whose link has failed. */
 void second_clusters_check_refusal(const struct machine *machine, const struct failure *failure);
-/* Checks such a machine at the end of its turn. */
+/* Checks a machine with `second_cluster` at the end of its turn. */
 void second_clusters_look(struct machine *machine);

@@ -52,7 +52,8 @@ void serving_check(uint64_t limit) {
     }
 }
 
-/* If not, it names a pair that has no link. */
+/* Whether all members have links to each other. If not, it returns the names of a pair without a
+ * link. */
 static bool are_all_linked(const char **ret_from, const char **ret_to) {
     const struct machine *leader = oracle_leader();
     const struct configuration *members;

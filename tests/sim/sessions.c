@@ -12,40 +12,40 @@
 
 enum { SESSIONS_MAX = 32 };
 
-/* Times are those of leaders_time(). */
+/* A client with a lease. All times in this struct come from leaders_time(). */
 struct session {
     struct happening happening;
     uint64_t lease;  /* 0: none */
     uint64_t chosen; /* the ID that the last grant asked for; 0: none */
     bool reusable;   /* no grant or revocation of that ID can still take effect */
     uint64_t ttl_ms;
-    uint64_t asked;   /* when the request was sent that is under way */
-    uint64_t renewed; /* the same of the last renewal, or the grant, that was answered */
+    uint64_t asked;   /* when the request in flight was sent */
+    uint64_t renewed; /* when the last successful renewal or grant was sent */
     /* The next request waits for this machine, which is paused; NULL: it goes to any. */
     struct machine *waits_for;
     struct happening going_on;
-    bool waits;              /* it would have been sent by now */
-    struct machine *machine; /* that was asked last, */
-    uint64_t deposed;        /* and the term that it led then although it was over; 0: none */
+    bool waits;              /* a request is due, and waits for `waits_for` */
+    struct machine *machine; /* the machine that got the last request */
+    uint64_t deposed;        /* the outdated term in which that machine still led; 0: none */
     bool revoked;
     unsigned ended_by; /* the machine that ended the lease; 0: none has */
     uint64_t ended_at;
     uint64_t number;   /* of the last write */
     uint64_t answered; /* the answers up to this number are no longer wanted */
     uint64_t locking;  /* number of the operation that takes the lock; 0: none is under way */
-    unsigned lock;     /* that key */
+    unsigned lock;     /* the lock that the session takes or holds */
     uint64_t token;    /* the revision at which it was taken; 0: it is not held */
 };
 
 static struct {
     struct session sessions[SESSIONS_MAX];
     size_t count;
-    uint64_t tokens[LOCK_COUNT]; /* the last one of each lock */
+    uint64_t tokens[LOCK_COUNT]; /* the latest fencing token of each lock */
     uint64_t granted;
-    uint64_t chosen; /* counts down from 2^64 */
+    uint64_t chosen; /* the last chosen lease ID; counts down from 2^64 */
     bool stopping;
-    const struct machine *leader; /* of the last applied entry */
-    uint64_t offset;              /* from its clock to leaders_time() */
+    const struct machine *leader; /* the leader of the last applied entry */
+    uint64_t offset;              /* leaders_time() minus that leader's clock */
 } world_sessions;
 
 #define all world_sessions
@@ -56,8 +56,8 @@ static uint64_t clock_of(const struct machine *machine) {
     return machine_clock(machine) - machine->host.clock_ahead;
 }
 
-/* Milliseconds, each measured by the machine that was leading. Clocks drift, and the time of one
- * lease may be counted by several leaders. */
+/* The time in milliseconds, where each interval is measured by the machine that led during it.
+ * Clocks drift, and several leaders may count the time of one lease. */
 static uint64_t leaders_time(void) {
     return all.leader ? clock_of(all.leader) + all.offset : 0;
 }
@@ -92,7 +92,8 @@ void sessions_lease_ended(uint64_t lease, const struct machine *leader) {
     }
 }
 
-/* The term that a machine leads although a later one has had a leader; 0: none. */
+/* The machine's term if it still acts as leader although a later term has had a leader; otherwise
+ * 0. */
 static uint64_t deposed_term(const struct machine *machine) {
     struct member_view view;
 
@@ -145,7 +146,7 @@ static void pause_session(struct session *session) {
                 step);
 }
 
-/* NULL: the node has died. */
+/* `response` is NULL if the node has crashed. */
 static void told(void *data, const Raftkv__V1__Response *response) {
     struct session *session = data;
 
@@ -276,7 +277,7 @@ Raftkv__V1__Request *session_draw(struct session *session, uint64_t number) {
 static void take_lock(struct session *session, uint64_t token) {
     uint64_t ended = model_lease(session->lease)->ended;
 
-    /* The answer comes late: the lease had ended before the lock was taken again. */
+    /* The response is late: this lease has ended, and another session has taken the lock since. */
     if (token < ended && ended < all.tokens[session->lock])
         return;
     must(token > all.tokens[session->lock],
@@ -299,7 +300,7 @@ void session_written(struct session *session, const Raftkv__V1__Request *write,
     if (session->locking != write->id)
         return;
     session->locking = 0;
-    /* The lease may have ended, and the session have another one. */
+    /* The write's lease may have ended meanwhile, and the session may have a new one. */
     if (response->transaction->succeeded && write->session == session->lease)
         take_lock(session, response->transaction->revision);
 }

@@ -1,7 +1,7 @@
 /*
- * sessions: clients that hold a lease each, renew it, and number their writes in the session that
- * it is. Some take locks: keys that go with the lease. No lease may end before its time, and a lock
- * has one holder at a time.
+ * sessions: clients that each hold a lease, renew it, and use it as the session in which they
+ * number their writes. Some take locks, which are keys with that lease. No lease may end before its
+ * TTL, and a lock has one holder at a time.
  */
 #pragma once
 
@@ -10,25 +10,29 @@
 
 struct session;
 
-/* One that gets a lease as soon as it can, and another one when that has ended. */
+/* Creates a client that gets a lease as soon as it can, and a new lease whenever the last has
+ * ended. */
 struct session *session_new(void);
-/* Takes or gives up a lock; NULL: it does neither now. The request is the caller's. */
+/* Returns a request that takes or releases a lock, or NULL if the session does neither now. The
+ * caller frees the request. */
 Raftkv__V1__Request *session_draw(struct session *session, uint64_t number);
-/* A write becomes one of the session, and some of what it puts goes with the lease. Nothing changes
- * while there is no lease. */
+/* Gives the write the session's next number, unless the client chose the lease's ID. Sometimes it
+ * also attaches the lease to the keys that the write puts. Does nothing while the session has no
+ * lease. */
 void session_add(struct session *session, Raftkv__V1__Request *write);
-/* A write of this client has taken effect. */
+/* Call it when a write of this session's client has taken effect. */
 void session_written(struct session *session, const Raftkv__V1__Request *write,
                      const Raftkv__V1__Response *response);
 
-/* An applied entry, of the term of this leader, ended a lease. */
+/* Call it when an applied entry has ended a lease. `leader` is the leader of that entry's term. */
 void sessions_lease_ended(uint64_t lease, const struct machine *leader);
-/* The machine is paused: some renewals wait for it, and are what it sees first when it goes on. It
- * may still take itself for the leader. */
+/* Call it when a machine is paused. Some sessions then hold back their next renewal, and send it to
+ * that machine as soon as it resumes, when it may still consider itself the leader. */
 void sessions_wait_for(struct machine *machine);
-/* No lease is renewed any more. */
+/* Stops all renewals of leases. */
 void sessions_stop(void);
-/* Leases that were granted. */
+/* The number of leases that were granted. */
 uint64_t sessions_count(void);
-/* An entry of this leader is applied for the first time. */
+/* Call it when an entry is applied for the first time. `leader` is the leader of that entry's
+ * term. */
 void sessions_note_leader(const struct machine *leader);

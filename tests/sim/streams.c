@@ -17,8 +17,8 @@ struct streamer {
     struct call *call;
     struct flow flow;
     Raftkv__V1__Request *request; /* for the page that is expected next */
-    uint64_t keys;                /* that this page may show */
-    uint64_t remaining;           /* items */
+    uint64_t keys;                /* the keys that the next page may contain */
+    uint64_t remaining;           /* the number of items still to come */
     uint64_t floor;               /* the highest revision of any stream when this one started */
     uint64_t installed;           /* the index of the node's last snapshot at that time */
     bool has_begun, was_pinned;

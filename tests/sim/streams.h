@@ -10,5 +10,5 @@ void streams_start(uint64_t seed);
 void streams_stop(void);
 /* Cancels the streams on a machine that has died. */
 void streams_lose(struct machine *machine);
-/* The number of pages of a revision that had been compacted. */
+/* The number of pages that were read at a compacted revision. */
 uint64_t streams_count(void);

@@ -3,8 +3,8 @@
 
 #include "machine.h"
 
-/* A voter of a cluster that can repair it, or NULL. */
+/* Returns a voter whose cluster can repair it, or NULL. */
 struct machine *survivors_choose(void);
-/* Crashes it, may harm its files, and starts it again. It must defend the writes up to `applied`.
- */
+/* Crashes the machine, may damage its files, and starts it again. The machine must not silently
+ * lose its writes up to `applied`. */
 void survivors_harm(struct machine *machine, uint64_t applied);

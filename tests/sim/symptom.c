@@ -25,7 +25,8 @@ int symptom_exit_status(const char *message) {
     return matches ? EXIT_SYMPTOM : EXIT_FAILURE;
 }
 
-/* A child tries the pattern, because a seed must find the same heap when it is replayed. */
+/* A child process compiles the pattern, because a seed must find the same heap when it is
+ * replayed. */
 bool symptom_choose(const char *pattern) {
     pid_t child;
     int status;

@@ -6,13 +6,14 @@
 
 #include <stdbool.h>
 
-/* Takes an extended regular expression. If it is invalid or matches an empty message, prints that
- * and returns false. */
+/* Sets the symptom, an extended regular expression. If the pattern is invalid or matches an empty
+ * message, it prints an error and returns false. */
 bool symptom_choose(const char *pattern);
 bool symptom_is_chosen(void);
 /* The exit status for a seed that fails with this message. */
 int symptom_exit_status(const char *message);
-/* Takes the result of wait() for the process of a seed. */
+/* Whether a seed failed with the symptom. `status` is the result of wait() for the seed's
+ * process. */
 bool symptom_was_shown(int status);
 /* Prints that the search has failed, and returns its exit status. */
 int symptom_report_missing(void);

@@ -31,7 +31,7 @@ static uint64_t term(void) {
     return view.term;
 }
 
-/* Returns the time that it took. */
+/* Runs until the condition holds, and returns the virtual time that this took. */
 static uint64_t run_until(bool (*condition)(void)) {
     uint64_t start = world_now();
 
@@ -133,7 +133,8 @@ static void set_distance(uint64_t distance) {
             network_narrow(from, to, 100 * 1000 * 1000, distance);
 }
 
-/* The limit allows for a pre-vote, a vote and a barrier, and for the last heartbeat's way. */
+/* The limit allows for a pre-vote, a vote and a barrier, and for the last heartbeat's travel
+ * time. */
 static void replace_silent_leaders(uint64_t distance) {
     set_distance(distance);
     for (int i = 0; i < ROUNDS; i++) {
@@ -178,7 +179,8 @@ static void a_leader_that_hears_nobody_is_replaced_after_one_timeout(void **fixt
     }
 }
 
-/* As when large packets vanish: heartbeats pass on each new connection, and an entry never does. */
+/* Simulates a network that drops large packets: heartbeats pass on each new connection, but entries
+ * never do. */
 static void a_leader_whose_entries_never_arrive_is_replaced(void **fixture) {
     Raftkv__V1__Request *put = requests_put(1, 0, 200 * 1000);
 
@@ -235,7 +237,7 @@ static void one_broken_link_does_not_depose_the_leader(void **fixture) {
 enum { DISTANCE = 100 * MS };
 
 struct timed_read {
-    uint64_t sent, took; /* took is 0 unless it has read the state */
+    uint64_t sent, took; /* `took` stays 0 unless the read reaches the state */
 };
 
 static void note_read(void *data, const Raftkv__V1__Response *response) {
@@ -260,7 +262,7 @@ static void start_read(struct machine *machine, struct timed_read *read) {
 static uint64_t read_twice(struct machine *machine) {
     struct timed_read reads[3];
 
-    start_read(machine, &reads[0]); /* shows that the network is slow */
+    start_read(machine, &reads[0]); /* teaches the node that the network is slow */
     run_for(SECOND);
     start_read(machine, &reads[1]);
     run_for(DISTANCE / 2);

@@ -54,7 +54,7 @@ static struct round {
 
 static uint64_t first_seed = 1, last_seed = 10;
 
-/* Sends the request to any member. Without one, told() gets NULL, as after a crash. */
+/* Sends the request to any member. If none is available, told() gets NULL, as after a crash. */
 static void ask(const Raftkv__V1__Request *request, bool as_guest, service_reply told, void *data) {
     struct machine *machine = admin_any_member();
 
@@ -291,7 +291,7 @@ static void run_seed(uint64_t seed) {
     must(admin_voters() == machine_count, "the invited node is no voter");
 }
 
-/* Each seed needs a process. Returns whether it has passed, and the end of its output. */
+/* Runs a seed in a process of its own. Returns whether it passed, and the end of its output. */
 static bool passes(uint64_t seed, char ret_output[static BUFSIZ]) {
     FILE *output = tmpfile();
     int status;
@@ -330,7 +330,8 @@ static void a_token_that_works_twice_is_found(void **fixture) {
 
     (void)fixture;
     assert_true(defects_choose("token-works-twice"));
-    /* A seed may fail earlier, when the second key has displaced the first. */
+    /* Try several seeds, because one may fail another check first, when the second key has
+     * displaced the first. */
     for (uint64_t seed = 1; passes(seed, output) || !strstr(output, "worked twice"); seed++)
         assert_true(seed < 10);
     defects_turn_off();

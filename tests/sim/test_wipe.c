@@ -1,6 +1,6 @@
 /*
- * Whose disk may be wiped: the loss of one voter must leave a majority, by the configuration that
- * counts.
+ * Tests admin_may_wipe(): the loss of one voter's disk must leave a majority of the current
+ * configuration.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -36,7 +36,7 @@ static bool has_looked(void) {
     return looked;
 }
 
-/* The pause is over, and the leader still takes itself for one. */
+/* Runs when the pause is over, and the old leader still considers itself the leader. */
 static void look(struct happening *happening) {
     (void)happening;
     assert_ptr_equal(oracle_leader(), paused);
@@ -84,7 +84,8 @@ static void no_disk_is_lost_until_the_configuration_has_all_new_addresses(void *
     assert_true(admin_may_wipe(leader));
 }
 
-/* It may not know that the others have removed a voter, and need all that are left. */
+/* A deposed leader may not know that the others have removed a voter, and need all remaining
+ * voters. */
 static void a_deposed_leader_does_not_know_whose_disk_may_be_wiped(void **fixture) {
     static struct happening happening;
     const uint64_t pause = 20 * (uint64_t)SECOND;
@@ -114,7 +115,7 @@ int main(int argc, char **argv) {
     world_fix_addresses(argv);
     store_hooks_init();
     failed = cmocka_run_group_tests(tests, begin, NULL);
-    /* Nodes that crash leave the memory of Berkeley DB behind: nothing may look for leaks. */
+    /* Crashed nodes leave Berkeley DB's memory behind, so skip the leak check. */
     fflush(NULL);
     _exit(failed);
 }

@@ -6,7 +6,7 @@
 
 static struct {
     bool stopped;
-    unsigned to; /* 0: all links are as usual */
+    unsigned to; /* the machine whose links are slow; 0: none */
     struct happening happening;
 } trickles;
 

@@ -40,7 +40,7 @@ static void check_verdicts(const Raftkv__V1__VerifyResponse *result) {
 
 static void next(struct happening *happening);
 
-/* NULL: the node has died. */
+/* `response` is NULL if the node has crashed. */
 static void told(void *data, const Raftkv__V1__Response *response) {
     (void)data;
     if (response && response->body_case == RAFTKV__V1__RESPONSE__BODY_VERIFY)

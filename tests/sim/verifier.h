@@ -6,7 +6,7 @@
 
 #include "machine.h"
 
-/* Before the first machine starts. */
+/* Call it before the first machine starts. */
 void verifier_start(uint64_t seed);
 void verifier_stop(void);
 /* Configures a node that has just been opened. */

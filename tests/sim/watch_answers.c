@@ -21,14 +21,14 @@ void watch_answers_expect(struct watched *watched, Raftkv__V1__Request *request)
             model_keys_in(watch->ranges[i]->prefix, watch->ranges[i]->from, watch->ranges[i]->to);
 }
 
-/* ---- what has to come ---- */
+/* ---- expected events ---- */
 
-/* The keys of whose changes at this revision the watch wants to hear. */
+/* The keys for which the watch must get an event at this revision. */
 static uint64_t wanted_at(const struct watched *watched, uint64_t revision) {
     const Raftkv__V1__WatchRequest *watch = watched->request->watch;
     struct changes changes = model_changes(revision);
 
-    /* A put may be all that is told of the delete before it. */
+    /* A put may also stand for an earlier delete of its key that has not been reported yet. */
     return watched->keys & ((watch->without_puts ? changes.put_removed : changes.put) |
                             (watch->without_deletes ? 0 : changes.removed));
 }
@@ -37,7 +37,7 @@ static uint64_t missing(const struct watched *watched) {
     return wanted_at(watched, watched->next) & ~watched->came;
 }
 
-/* Everything before this revision has to have come. */
+/* Advances the watch to `revision`, and checks that all earlier events have arrived. */
 static void come_to(struct watched *watched, uint64_t revision) {
     must(revision <= model_last() + 1, "watch #%" PRIu64 " is past revision %" PRIu64,
          id_of(watched), model_last());

@@ -1,6 +1,7 @@
 /*
- * watch_answers: holds what a watch is sent against the model: each committed change of its keys,
- * once, in the order of the revisions, and none left out up to each revision that it was told.
+ * watch_answers: compares a watch's responses with the model. The watch must get each committed
+ * change of its keys once, in the order of revisions, with no gap up to the revision that a
+ * response reports.
  */
 #pragma once
 
@@ -11,22 +12,22 @@
 struct watched {
     Raftkv__V1__Request *request;
     uint64_t keys;
-    bool under_way, begun; /* begun: it had its first answer */
-    /* The first revision of which not everything has come; 0: nobody knows before it begins. */
+    bool under_way, begun; /* begun: the first response has arrived */
+    /* The first revision whose events have not all arrived; 0: unknown until the first response. */
     uint64_t next;
-    uint64_t came;        /* those keys of that revision that have */
-    bool no_leader;       /* as of its last answer */
-    unsigned misinformed; /* checks in a row at which that was wrong */
-    uint64_t shown;       /* the node had shown this revision before */
+    uint64_t came;        /* the keys of revision `next` whose events have arrived */
+    bool no_leader;       /* as reported by the last response */
+    unsigned misinformed; /* consecutive checks at which `no_leader` was wrong */
+    uint64_t shown;       /* the node's highest shown revision when the watch started */
 };
 
 void watch_answers_expect(struct watched *watched, Raftkv__V1__Request *request);
 void watch_answers_check(struct watched *watched, const struct machine *machine,
                          const Raftkv__V1__WatchResponse *answer);
-/* The watch has ended, and can go on from `resume`; 0: it has to begin anew. */
+/* Checks the revision from which the node says that the watch can be resumed. */
 void watch_answers_check_resume(struct watched *watched, const struct machine *machine,
                                 uint64_t resume);
 void watch_answers_check_error(struct watched *watched, const struct machine *machine,
                                const Raftkv__V1__Error *error);
-/* Whether all that was committed has come. */
+/* Whether the watch has received all committed changes of its keys. */
 bool watch_answers_complete(const struct watched *watched);

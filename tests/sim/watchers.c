@@ -22,7 +22,7 @@ struct reader {
     bool starts_late; /* `late_start` is scheduled */
     struct machine *machine;
     struct watcher *connection; /* NULL: none */
-    uint64_t capacity;          /* for so many answers, until it reads again */
+    uint64_t capacity;          /* the number of responses that it takes before it stops reading */
     struct watched watches[WATCHES_OF_READER_MAX];
     size_t count;
     struct watched *unwatching;
@@ -111,9 +111,10 @@ static bool takes_more(void *data) {
     return ((const struct reader *)data)->capacity > 0;
 }
 
-/* ---- what they do ---- */
+/* ---- actions of the readers ---- */
 
-/* Other keys, from now on or from any revision; one more than there are has to be waited for. */
+/* Chooses new keys for the watch, and a start: now, or any revision. The start may be a revision
+ * that does not exist yet, for which the watch has to wait. */
 static void choose(struct watched *watched) {
     if (watched->request)
         requests_free(watched->request);
@@ -129,7 +130,7 @@ static void begin(struct reader *reader, struct watched *watched) {
         choose(watched);
         request = watched->request;
     }
-    /* No further writes come, for which it would have to wait. */
+    /* No more writes will come, so the watch must not wait for a future revision. */
     if (all.stopping && watched->next > model_last() + 1)
         watched->next = model_last() + 1;
     request->id = ++all.last_id;
@@ -147,7 +148,8 @@ static void begin(struct reader *reader, struct watched *watched) {
 
 static void begin_late(struct happening *happening);
 
-/* Some start a little later, and find what the node has read for the others. */
+/* Restarts the watches that have ended. Some start a little later, so that they find the history
+ * that the node has already read for the others. */
 static void begin_ended(struct reader *reader) {
     for (size_t i = 0; i < reader->count; i++) {
         if (reader->watches[i].under_way)
@@ -171,7 +173,7 @@ static void begin_late(struct happening *happening) {
     machine_turn(reader->machine);
 }
 
-/* A slow reader takes a few answers at a time. */
+/* Resumes reading. One time in four, the reader is slow, and takes only a few responses. */
 static void read_on(struct reader *reader) {
     reader->capacity = all.stopping || !chance_one_in(4) ? UINT64_MAX : chance_between(1, 5);
     watcher_resume(reader->connection);
@@ -187,7 +189,8 @@ static void connect_to(struct reader *reader, struct machine *machine) {
     begin_ended(reader);
 }
 
-/* What has come stays true, and the next connection goes on behind it. */
+/* Closes the connection. Each watch keeps its position, and resumes there on the next
+ * connection. */
 static void disconnect(struct reader *reader) {
     reader->connection = watcher_free(reader->connection);
     reader->progress_wanted = 0;
@@ -243,7 +246,7 @@ static void compact(struct reader *reader) {
     service_handle_for(node_service(reader->machine->node), requests_copy(&request), &caller);
 }
 
-/* A removed node is sent nothing any more. */
+/* Whether the machine is still a member. A removed node receives no more changes. */
 static bool is_member(const struct machine *machine) {
     const struct machine *leader = oracle_leader();
 

@@ -1,6 +1,6 @@
 /*
- * watchers: clients that watch. Each has one connection with a few watches, to any node, and keeps
- * them going: from where they have ended, on the same node or another one. Now and then one stops
+ * watchers: clients that watch keys. Each has one connection to any node, with a few watches. When
+ * a watch ends, the client resumes it on the same node or another one. Now and then a client stops
  * reading for a while.
  */
 #pragma once
@@ -9,11 +9,11 @@
 #include "requests.h"
 
 void watchers_start(const struct requests_options *options);
-/* From now on they only read, and leave nodes that are no longer members. */
+/* From now on, the clients only read events, and leave nodes that are no longer members. */
 void watchers_stop(void);
-/* All watches were sent all that was committed. */
+/* Whether all watches have received all committed changes. */
 bool watchers_complete(void);
-/* The machine has died, and its connections with it. */
+/* Closes the connections to a machine that has crashed. */
 void watchers_lose(struct machine *machine);
 
 struct watchers_figures {

@@ -10,7 +10,7 @@ struct authority;
 struct wanted {
     const char *name;         /* common name */
     const char *usage;        /* extended key usage, as openssl's configuration has it */
-    const char *alternatives; /* NULL: none */
+    const char *alternatives; /* subject alternative names; NULL: none */
     long begin, end;          /* in seconds from now; both 0: an hour around now */
 };
 
@@ -19,15 +19,15 @@ struct wanted {
 
 struct authority *authority_new(const char *name);
 struct authority *authority_free(struct authority *authority);
-/* The SHA-256 hash of its certificate. */
+/* The SHA-256 hash of the CA's certificate. */
 void authority_fingerprint(const struct authority *authority, uint8_t ret[static 32]);
 
 /* Writes ca.crt, tls.crt and tls.key into a directory. */
 void authority_sign(const struct authority *authority, const char *directory,
                     const struct wanted *wanted);
-/* The same as credentials. */
+/* Like authority_sign(), but returns loaded credentials instead of writing files. */
 struct tls_credentials *authority_credentials(const struct authority *authority,
                                               const struct wanted *wanted);
-/* The files of a directory; free with files_free(). */
+/* Reads the TLS files in a directory. Free the result with files_free(). */
 struct tls_files files_of(const char *directory);
 void files_free(struct tls_files *files);

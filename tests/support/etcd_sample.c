@@ -67,7 +67,7 @@ static void encode_leaf(struct buffer *node, const struct rows *rows, size_t fir
     }
 }
 
-/* Frees the node, and returns the number of its page. */
+/* Appends the node to the file and frees it. Returns the number of its page. */
 static uint64_t append_page(struct buffer *file, struct buffer *node) {
     const uint64_t number = file->size / SAMPLE_PAGE_SIZE;
 

@@ -10,19 +10,22 @@ enum {
     SAMPLE_LARGE_VALUE = 700,
 };
 
-/* "secret", with the lowest cost. */
+/* The bcrypt hash of "secret", with the lowest cost. */
 #define SAMPLE_PASSWORD_HASH "$2a$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW"
 
 /*
- * It has the keys "a" (version 2), "large", "leased" and "orphan" (whose lease is missing), a key
- * that was deleted, the user "root", and the user "app" with the role "app". Authentication is on.
+ * Options for the sample database. The database has the keys "a" (version 2), "large", "leased" and
+ * "orphan" (whose lease is missing), a key that was deleted, the user "root", and the user "app"
+ * with the role "app". Authentication is on.
  */
 struct etcd_sample {
     const char *storage_version; /* NULL: none, as before etcd 3.6 */
     const char *app_password;    /* NULL: SAMPLE_PASSWORD_HASH */
-    unsigned app_permissions;    /* of single keys, besides a prefix and one that allows nothing */
-    bool bumped;                 /* its last change is empty, as after --bump-revision */
-    bool corrupt;                /* it has that alarm */
+    /* The number of the role's permissions for single keys. It also has one for a prefix, and one
+     * that allows nothing. */
+    unsigned app_permissions;
+    bool bumped;  /* its last change is empty, as after --bump-revision */
+    bool corrupt; /* it has etcd's alarm CORRUPT */
 };
 
 struct buffer etcd_sample_write(const struct etcd_sample *sample);

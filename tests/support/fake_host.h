@@ -25,7 +25,7 @@ struct fake_lane {
 
 struct fake_host {
     struct host base;
-    const uint64_t *clock;    /* ms; the owner's, which several hosts may share */
+    const uint64_t *clock;    /* ms; belongs to the owner, and hosts may share it */
     uint64_t clock_ahead;     /* ms; added to the monotonic time of this host */
     int64_t wall_clock_error; /* ms */
     int64_t clock_gain;       /* ms */
@@ -33,10 +33,10 @@ struct fake_host {
     uint64_t *random;         /* the generator's state; the owner's, like the clock */
     unsigned allowed_lanes;
     struct fake_lane lanes[LANE_COUNT];
-    size_t backlog;         /* of every link */
+    size_t backlog;         /* the backlog that every link reports */
     bool unlinked;          /* all links are down */
     unsigned fatal;         /* calls of fatal() */
-    char fatal_reason[512]; /* of the first */
+    char fatal_reason[512]; /* the reason of the first fatal() */
 };
 
 /* `clock` and `random` may be NULL if the functions that use them are replaced or never called. A
@@ -71,7 +71,7 @@ static inline struct job *fake_lane_take(struct fake_lane *lane) {
     return lane->running;
 }
 
-/* Takes a job and calls its run(). Returns whether there was one. */
+/* Takes the first queued job and calls its run(). Returns whether there was a job. */
 static inline bool fake_lane_run(struct fake_lane *lane) {
     struct job *job = fake_lane_take(lane);
 

@@ -9,7 +9,7 @@ AS_SHOP = ["raftkvctl", f"--config={SHOP}/client.conf", "--timeout=60"]
 
 
 class Load:
-    """The application, which opens a new connection for each write; as a context."""
+    """The application, which opens a new connection for each write. Use it as a context manager."""
 
     def __init__(self, host, *options):
         self.command = [*AS_SHOP, *options]

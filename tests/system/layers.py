@@ -7,7 +7,7 @@ import tempfile
 
 from hosts import Host
 
-# What must differ between the hosts that share a layer.
+# The files that must differ between the hosts that share a layer.
 IDENTITY = "etc/machine-id var/lib/dbus/machine-id var/log/journal etc/systemd/system/{,*/}host0.service"
 
 

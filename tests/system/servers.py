@@ -64,7 +64,8 @@ class Observer:
     def watch(self):
         while not self.ended.wait(0.05):
             seen, now = set(self.look()), time.monotonic()
-            # A look takes time. What two looks have both seen has existed at the moment between them.
+            # A scan is not atomic. But two processes that two scans in a row have both seen existed together
+            # at the moment between the scans.
             for a, b in itertools.combinations(seen & self.seen, 2):
                 if a[0] == b[0] and a[1] != b[1]:
                     self.overlaps.add((a[0], *sorted([a[1], b[1]])))
@@ -77,7 +78,7 @@ class Observer:
                     self.last[subject] = host.name, now
 
     def host_of(self, subject):
-        """None unless it is on exactly one host."""
+        """The host on which the subject runs, or None unless there is exactly one."""
         names = {name for seen, name, _ in self.seen if seen == subject}
         return self.hosts[names.pop()] if len(names) == 1 else None
 

@@ -65,7 +65,7 @@ def form_cluster(hosts):
 
 
 def addresses(host):
-    """They are read from the kernel, which is cheap, and works while the host is busy."""
+    """The host's IPv4 addresses, from /proc, which is cheap and works while the host is busy."""
     return set(re.findall(r"(\S+)\n\s+/32 host LOCAL", Path(f"/proc/{host.pid}/net/fib_trie").read_text()))
 
 
@@ -80,7 +80,7 @@ def guide_section(heading):
 
 
 def words_of(output):
-    """Revisions differ from run to run."""
+    """Splits the output into words, and masks revisions, which differ from run to run."""
     return re.sub(r"(revision |--to=)\d+", r"\1N", output).split()
 
 
@@ -144,7 +144,7 @@ class Singleton:
         return self
 
     def set(self, host, behaviour, on=True):
-        """The program "lingers" after SIGTERM, or "fails"."""
+        """Turns a behaviour of the program on or off: it "lingers" after SIGTERM, or it "fails"."""
         file = on_disk(host, f"/var/lib/runs/{self.name}.{behaviour}")
         if on:
             file.touch()

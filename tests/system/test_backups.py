@@ -20,7 +20,7 @@ ARCHIVER, ARCHIVE = "raftkv-archive@nodeA.service", f"{PLACE}.archive"
 
 @pytest.fixture
 def host(work, root, bare_hosts, packages, secure):
-    """The secure one runs the latest Debian release."""
+    """A host with one node. With `secure`, it has TLS and runs the latest Debian release."""
     host = Host(work, pristine_root(suites()[-1]) if secure else root, 15 if secure else 14)
     host.boot()
     packages.install(host)
@@ -46,7 +46,7 @@ def backups(host, place=PLACE):
 
 
 def drop_in(host, unit, text):
-    """The test starts the units more often than systemd allows by default."""
+    """Writes a drop-in that also lifts the start limit, which the test would otherwise exceed."""
     host.write(f"/etc/systemd/system/{unit}.d/override.conf", "[Unit]\nStartLimitIntervalSec=0\n" + text)
     host.run("systemctl", "daemon-reload")
 

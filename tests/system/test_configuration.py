@@ -44,7 +44,7 @@ def machines(work, root, bare_hosts, packages):
     form_cluster(hosts[:3])
     hosts[0].write("/root/sites/.git/HEAD", "ref: refs/heads/main\n")
     follow("## Sites for nginx", hosts)
-    address = [f"{NETWORK}.250/24", "dev", BRIDGE]  # from which the tests reach nginx
+    address = [f"{NETWORK}.250/24", "dev", BRIDGE]  # the tests reach nginx from this address
     subprocess.run(["ip", "address", "add", *address], check=True)
     yield hosts
     subprocess.run(["ip", "address", "delete", *address], check=True)
@@ -55,7 +55,7 @@ def machines(work, root, bare_hosts, packages):
 
 
 def push_site(member, answer, directive="return"):
-    """The two files are valid only together, so nginx would refuse a mixture."""
+    """Pushes two files that are valid only together, so nginx would refuse a mixture of versions."""
     files = {
         "shop.conf": f"server {{ listen 8080; {directive} 200 $v_{answer}; }}\n",
         "variable.conf": f"geo $v_{answer} {{ default {answer}; }}\n",

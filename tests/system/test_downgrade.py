@@ -32,7 +32,8 @@ def machines(work, root, bare_hosts):
 
 
 def change_release(unit, packages):
-    """The unit stays where it is. Its singleton is then restarted, and meets the other release."""
+    """Installs the packages on each host, which must not move the unit. Then restarts the unit's singleton,
+    which meets the other release."""
     version = packages.files[0].name.split("_")[1]
     for host in unit.hosts:
         active, run = unit.settled(), unit.running()

@@ -65,7 +65,7 @@ def play(site, directory, *options):
 
 
 def interrupt(host, words, after):
-    """The command dies of SIGPIPE at the first step that it reports after that line."""
+    """Runs a command that dies of SIGPIPE at the first step that it reports after the line `after`."""
     script = f"set -o pipefail; {shlex.join(words)} | grep -q {shlex.quote(after)}"
     assert host.fails("bash", "-c", script).status == 141
 

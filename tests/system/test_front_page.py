@@ -73,7 +73,7 @@ def check_rollout(reader, block):
 
 
 def check_python_package(reader):
-    """Its metadata is found, and its removal leaves nothing that Python could import."""
+    """Checks that Python finds the package's metadata, and cannot import it after its removal."""
     web = reader.hosts["web"]
     version = web.run("python3", "-c", "import raftkv, importlib.metadata as m; print(m.version('raftkv'))")
     assert version.strip() in web.run("raftkvctl", "--version").split()

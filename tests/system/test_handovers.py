@@ -21,7 +21,8 @@ DOWNLOAD = r"exec 3<> /dev/tcp/127.0.0.1/80; printf 'GET /large HTTP/1.0\r\n\r\n
 
 
 class Site:
-    """Each event strikes a host and some of its subjects. It yields while they move, and is then undone."""
+    """The hosts and the events. Each event is a generator that strikes a host and some of its subjects,
+    yields while they move, and then undoes its fault."""
 
     CLEAN = ["stop", "reboot", "enable_and_reboot"]
     FAULTS = ["power_loss", "partition", "freeze", "kill", "partition_and_freeze"]
@@ -84,7 +85,7 @@ class Site:
         host.boot()
 
     def enable_and_reboot(self, host, subjects):
-        """As configuration management does, which knows nothing of singletons."""
+        """Enables the servers and reboots, as configuration management would that knows no singletons."""
         servers = [self.units[subject] for subject in ("nginx", "postgres", "redis")]
         host.run("systemctl", "enable", *servers)
         yield from self.reboot(host, subjects)
@@ -126,10 +127,11 @@ class Site:
 
     def crash(self, host, subjects):
         host.run("systemctl", "kill", "--signal=KILL", *map(self.units.get, subjects), ok=(0, 1))
-        yield [subject for subject in subjects if subject in ("nginx", "postgres")]  # they have no Restart=
+        # These units have no Restart=.
+        yield [subject for subject in subjects if subject in ("nginx", "postgres")]
 
     def upgrade(self, *_):
-        """Any host installs the same versions again, which runs the scripts of an upgrade."""
+        """Reinstalls the same versions on a random host, which runs the package scripts of an upgrade."""
         host = self.random.choice(self.hosts)
         show = ["systemctl", "show", "-pMainPID", *self.singletons(self.units)]
         before = host.run(*show)
@@ -141,7 +143,7 @@ class Site:
         yield []
 
     def strike(self, event, subject=None):
-        """Strikes the host of the subject, by default of any."""
+        """Applies the event to the host that runs the subject, by default a random subject."""
         self.settle()
         subject = subject or self.random.choice(list(self.units))
         host = wait_until(f"{subject} runs", lambda: self.observer.host_of(subject))
@@ -206,7 +208,7 @@ def test_200_handovers(machines, packages):
 @pytest.mark.long
 def test_the_same_events_find_an_overlap_with_0_5_0(machines):
     site = Site(machines, in_directory(build_release("8426d4df", "packages")))
-    site.ALL = [event for event in Site.ALL if event != "upgrade"]  # it would fail for another reason
+    site.ALL = [event for event in Site.ALL if event != "upgrade"]  # an upgrade would fail for another reason
     with site.observer, pytest.raises(AssertionError, match="on two hosts at once") as found:
         site.strike_until(200)
     print(found.value)

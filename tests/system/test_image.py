@@ -35,7 +35,7 @@ def is_ready(container):
 
 
 def make_pod(bundle, **volumes):
-    """With a root file system that is read-only, and without capabilities."""
+    """Configures the bundle as a Pod with a read-only root file system and no capabilities."""
     file = bundle / "config.json"
     pod = json.loads(file.read_text())
     assert pod["process"]["args"] == ["etcd"]

@@ -20,7 +20,8 @@ ETCD = " --etcd-port=2379"
 OPTIONS = {"raftkvctl init": f"{ETCD} --lifetime={LIFETIME}s", "raftkvctl join TOKEN": ETCD}
 # The guides do not show this line, because their cluster has the default lifetime.
 COPIED = f"raftkvctl: Copied the cluster's settings: CertificateLifetimeSec={LIFETIME}s.\n"
-# Only for a valid certificate. That of db-1 expires while it is off, and a removed node soon stops renewing.
+# raftkvctl prints this only if the old certificate is still valid. That of db-1 expires while db-1 is off,
+# and a removed node soon stops renewing its own.
 REVOKED = "raftkvctl: Revoked the old certificate of admin, and with it any copies.\n"
 # What Patroni's etcd3 driver does to hold the leader key. Prints when the node's certificate expires.
 PATRONI = """

@@ -49,7 +49,7 @@ class Site:
         return next(host for host in self.members if host != self.active())
 
     def take_part(self, host):
-        """nginx stays enabled, as Debian has installed it."""
+        """Enables the host's units. nginx itself stays enabled, as Debian has installed it."""
         backups = f"raftkv-backup@{host.name}.timer", f"raftkv-archive@{host.name}.service"
         host.write("/etc/raftkv/pull/days.conf", "PREFIX=days/\nDIRECTORY=/srv/days\n")
         host.run("systemctl", "enable", "--now", NGINX, PULL, *backups)
@@ -68,7 +68,8 @@ class Site:
         self.members[0].run("raftkvctl", "put", f"days/{day}", "done")
 
     def check(self, day):
-        """The journal also has the errors and failures that did not last."""
+        """Checks the site at the end of a day. The journal also shows errors and failures that did not
+        last."""
         self.settle()
         self.observer.check()
         self.record(day)
@@ -141,7 +142,8 @@ class Site:
         assert state(old, "nginx") == "inactive"
 
     def rehearse(self):
-        """Configuration management has enabled the singleton on the retired machine again."""
+        """Rehearses on the retired machine, where configuration management has enabled the singleton
+        again."""
         host = self.retired
         restore = f'raftkvctl init --restore="$(ls /var/backups/raftkv/{host.name}/* | tail -n 1)"'
         host.run("mount", "--types=tmpfs", "--options=mode=755", "data", "/var/lib/raftkv")

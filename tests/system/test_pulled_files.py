@@ -10,7 +10,7 @@ NAMES = ["a", "b", "c"]
 # After these pushes, "a" has never changed, "b" has changed once, and "c" each time.
 VERSIONS = [["a1", "b1", "c1"], ["a1", "b2", "c2"], ["a1", "b2", "c3"]]
 LAST = VERSIONS[-1]
-# Reads its file, and has started once /run/NAME.go exists.
+# A service that reads its file, and finishes starting once /run/NAME.go exists.
 SLOW = """[Service]
 Type=oneshot
 RemainAfterExit=yes

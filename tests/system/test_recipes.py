@@ -42,7 +42,7 @@ def test_a_service_that_hangs_moves(site):
     report = Singleton(members, "report")
     report.install(f"ExecStart={report.program}", "Restart=always")
     for host in members:
-        # It blocks while the service is stopped by a signal, as a request would.
+        # The check blocks while the service is stopped by a signal, as a request would.
         check = "#!/bin/sh\n! pgrep --runstates=T -x report || exec sleep 999\n"
         host.write("/usr/local/bin/check-report", check)
         host.run("chmod", "+x", "/usr/local/bin/check-report")

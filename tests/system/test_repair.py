@@ -11,7 +11,8 @@ from hosts import Failed, Host, wait_until
 SHOP = "/etc/shop/raftkv"
 AS_SHOP = ["raftkvctl", f"--config={SHOP}/client.conf", "--timeout=60"]
 FINISHED = "The repair has finished"
-# The log goes while the node runs. A merge might replace a missing file of the state, so there it is stopped.
+# Commands that destroy a node's files. The log is removed while the node runs. For the state's files the node
+# is stopped, because a merge might replace a missing file.
 LOSSES = [
     "systemctl stop {unit} && rm {data}/state/*/*.keys && systemctl start {unit}",
     "rm {data}/log/log.*",

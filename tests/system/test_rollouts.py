@@ -15,7 +15,8 @@ from servers import fetch, root_with_servers
 from singletons import UNITS, each, follow, form_cluster, on_disk
 
 INCOMPLETE, BUSY_PORT = 6, 8099
-# Both pass nginx -t. With the first, nginx keeps its old files; with the second, it serves only errors.
+# Two bad configurations that pass nginx -t. With the first, nginx keeps its old files; with the second, it
+# serves only errors.
 FAULTS = [
     (f"listen {BUSY_PORT}; return 200 refused;", "nginx has refused the reload"),
     ("return 500;", "returned error: 500"),
@@ -60,7 +61,7 @@ def machines(work, root, bare_hosts, packages):
     push(member, "return 200 first;")
     follow("## Reload one machine at a time", [member] * 3 + webs)
     wait_until("all have the site", lambda: states(member) == ["current"] * 3)
-    address = [f"{NETWORK}.249/24", "dev", BRIDGE]  # from which the tests reach nginx
+    address = [f"{NETWORK}.249/24", "dev", BRIDGE]  # the tests reach nginx from this address
     subprocess.run(["ip", "address", "add", *address], check=True)
     yield hosts
     subprocess.run(["ip", "address", "delete", *address], check=True)

@@ -144,7 +144,7 @@ def test_a_failed_fix_stays_stopped_when_the_broken_machine_restarts_or_stops(ho
     assert trial() == stop
 
 
-# Its first run dies, its second one hangs, and the later ones are slow.
+# A job whose first run fails, whose second run hangs, and whose later runs are slow.
 JOB = """#!/bin/sh
 echo run >> /run/job.runs
 case $(wc -l < /run/job.runs) in

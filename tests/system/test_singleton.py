@@ -43,7 +43,7 @@ def all_machines(work, root, bare_hosts, packages):
 
 @pytest.fixture
 def machines(all_machines):
-    """Those with a node. The singletons of a test are gone afterwards."""
+    """Yields the three machines that have a node. After the test, it stops and disables all singletons."""
 
     def clean(host):
         print(host.journal("--lines=40", "--output=short-precise", "--unit=raftkv-[sg]*"))
@@ -55,7 +55,7 @@ def machines(all_machines):
 
 
 def start(*singletons):
-    """They become active on the first host."""
+    """Starts the singletons on one host after another, so that they become active on the first."""
     for host in singletons[0].hosts:
         host.run("systemctl", "start", *(singleton.supervisor for singleton in singletons))
 
@@ -123,7 +123,7 @@ def test_the_units_of_the_guide_leave_a_machine_that_is_cut_off(machines, all_ma
 
 
 def test_the_floating_address_leaves_a_link_without_a_carrier(machines):
-    """The link is not that of the cluster, so the machine could keep its lock."""
+    """The cluster uses another link, so the machine could keep its lock without this one."""
     first, second = pair = machines[:2]
     singleton = "raftkv-singleton@front"
     for host in pair:
@@ -290,7 +290,7 @@ def wait_for_status(host, name, pattern):
 
 
 def start_services(host, services):
-    """Takes the settings of each service by its name."""
+    """Writes and starts singleton services. `services` maps each name to the lines of its [Service]."""
     for name, settings in services.items():
         host.write(f"{UNITS}/{name}.service", f"[Service]\n{settings}\n")
     host.run("systemctl", "start", *(f"raftkv-singleton@{name}.service" for name in services))
@@ -367,7 +367,7 @@ def test_a_timer_that_gets_another_service_says_how_to_cover_it(machines):
 
 @pytest.mark.parametrize("number", [0, 1], ids=["this release", "latest release"])
 def test_the_kill_spares_what_undoes_something_and_nothing_else(machines, number):
-    """Each undoing command goes on only when its worker is dead. The D-Bus daemon may hang meanwhile."""
+    """Each cleanup command continues only when its worker is dead. The D-Bus daemon may hang meanwhile."""
     host = machines[number]
     host.write("/run/undo", "while pgrep -x $1-worker; do sleep 0.2; done; sleep 0.5; touch /run/$1.undone")
     work, undo = "sh -c '(trap \"\" TERM; exec %%N-worker 999) & %s'", "sh /run/undo %N"
@@ -390,7 +390,8 @@ def test_the_kill_spares_what_undoes_something_and_nothing_else(machines, number
     finally:
         host.freeze("dbus.service", False)
         for unit in frozen[:3]:
-            os.kill(host.main_process(unit), signal.SIGTERM)  # or it would start its unit again
+            # Otherwise the singleton would start its unit again.
+            os.kill(host.main_process(unit), signal.SIGTERM)
             host.freeze(unit, False)
 
 
@@ -447,7 +448,7 @@ def test_a_unit_that_is_down_is_not_called_active(machines):
     start_services(host, services)
     for name in services:
         wait_for_status(host, name, "active here")
-    # The signals must still arrive after these.
+    # systemd's signals must still reach the singletons after a re-execution and a reload.
     host.run("systemctl", "daemon-reexec")
     host.run("systemctl", "daemon-reload")
     host.run("sh", "-c", f"touch /run/broken; systemctl kill {' '.join(services)}")
@@ -472,10 +473,12 @@ def test_a_unit_that_stops_for_lack_of_room_in_run_says_so_and_comes_back(machin
             return re.search("new deadlines.*No space left", host.journal("--unit=raftkv-singleton@cramped"))
 
         def fill():
-            """A renewal that was in progress frees the room of the previous file."""
+            """Fills the file system. A renewal that was in progress may have freed its previous file's
+            space."""
             return host.fails("sh", "-c", f"cat /dev/zero >> {directory}/filler")
 
-        wait_until("the journal gives the reason", is_reported)  # the lease may be lost for another one
+        # The lease may also be lost for another reason.
+        wait_until("the journal gives the reason", is_reported)
         host.run("rm", f"{directory}/filler")
         wait_for_status(host, "cramped", "active here")
     finally:
@@ -504,7 +507,7 @@ def test_many_addresses_leave_a_machine_that_is_cut_off_before_their_leases_end(
     wait_until("all are up", lambda: [s["state"] for s in overview(host).values()] == ["active"] * count)
     wait_until("none is connected to systemd", lambda: "/run/systemd/private" not in host.run("ss", "-x"))
     before, since = cost(host)[0], time.monotonic()
-    time.sleep(count / 10)  # only for the figure
+    time.sleep(count / 10)  # the period over which CPU time is measured
     seconds, memory = cost(host)
     share = (seconds - before) / (time.monotonic() - since)
     print(f"{count} singletons: {memory:.0f} MB, {share:.1%} of a core")

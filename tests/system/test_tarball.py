@@ -74,7 +74,7 @@ def use_the_installation(host):
 
 
 def use_the_wheel(host):
-    """The host has no pip."""
+    """Unpacks the wheel and imports it from there, because the host has no pip."""
     shell(host, "python3 -m zipfile --extract raftkv-*.whl wheel")
     program = "import raftkv; print(raftkv.Client().get('greeting'))"
     assert host.run("env", "PYTHONPATH=/root/wheel", "python3", "-c", program) == "hello\n"
@@ -128,7 +128,7 @@ def test_the_archive_installs_upgrades_and_leaves_the_data(host):
 
 
 def libraries_in(bill):
-    """As NAME=VERSION, from the package URLs, which scanners look up."""
+    """The libraries in a bill of materials as NAME=VERSION, from the package URLs that scanners use."""
     urls = [part["purl"] for part in json.loads(bill)["components"] if part["type"] == "library"]
     return [unquote(re.fullmatch(r"pkg:deb/debian/(.+)\?.*", url)[1]).replace("@", "=") for url in urls]
 

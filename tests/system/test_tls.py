@@ -18,7 +18,7 @@ ALL_MAY_READ = """polkit.addRule(function(action) {
 
 
 def follow(block, host, hosts, second="db2"):
-    """Passes data between the hosts in place of ssh."""
+    """Runs the commands of a block, and passes data between the hosts directly where they use ssh."""
     for _, command, _ in commands(block):
         command = command.replace("db2", second)
         if SIGN in command:

@@ -64,8 +64,8 @@ static int make_temporary(struct target *target) {
     return r;
 }
 
-/* Gives the file that a path means: a symbolic link stays, and what it leads to, which need not be
- * there yet, is replaced. */
+/* Follows symbolic links from `path`, and sets *ret to the final path (malloc'd), which need not
+ * exist yet. The backup then replaces the link's target, and not the link itself. */
 static int resolve(const char *path, char **ret) {
     _cleanup_free_ char *at = xstrdup(path);
 

@@ -324,7 +324,8 @@ static int delete_files(struct leaving *leaving) {
     int r =
         lock_data(task, node->options.data_directory, node->survey.cluster != CLUSTER_ALONE, &lock);
 
-    /* Before the marker, since a repeated command does not look for other copies. */
+    /* Copy the CA's files before creating the marker. Once the marker exists, a repeated leave no
+     * longer checks whether another member has the CA's key, and so would skip this copy. */
     if (r == 0 && (node->plan.steps & STEP_COPY_AUTHORITY) && !task->arguments->force)
         r = former_copy_credentials(task, authority, &copy);
     /* Scripts may rely on the steps of leave, which do not include this one. */

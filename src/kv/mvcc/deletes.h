@@ -36,7 +36,8 @@ void deletes_advance(Raftkv__V1__StoredDelete *stored, struct bytes from);
 /* Adds the markers for a put. `old_revision` is the key's previous modify revision, or 0. */
 int deletes_note_put(struct state *state, const struct deletes *deletes, struct bytes key,
                      uint64_t old_revision);
-/* Removes the markers of a key with this modify revision, which is being deleted. */
+/* Call it when a key is deleted. Removes the markers that the key got when it was put into the
+ * range of an unfinished range delete. `modify_revision` is the revision of the key's last put. */
 int deletes_note_removal(struct state *state, const struct deletes *deletes, struct bytes key,
                          uint64_t modify_revision);
 /* Removes the marker of a key that the delete has passed. */

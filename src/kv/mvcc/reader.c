@@ -87,7 +87,9 @@ static bool visit_rest(void *data, const uint8_t *key, size_t key_size,
     return reading->options->with_total || is_measuring(reading);
 }
 
-/* The scan starts at the first key of the next page, which the first page has examined too. */
+/* Prepares the scan of the keys that follow the first page. That scan starts at the first key of
+ * the next page. The first page has already examined this key, so it is subtracted from the total
+ * here, to be counted only once. */
 static void start_rest(const struct kv_list_options *options, struct kv_page *page) {
     struct kv_list *list = &page->list;
 

@@ -41,9 +41,9 @@ struct kv_slice kv_slice_latest(struct state *state);
  */
 int kv_slice_rewind(struct kv_slice *slice, uint64_t revision, bool logged);
 
-/* Keeps this revision and later ones readable when the floor rises, for slices that are `pinned`
- * and for events `with_pinned`; 0 releases it. It replaces the previous revision (kv/mvcc/pins.h).
- */
+/* Pins `revision`: it and all later revisions stay readable even after history compaction has
+ * passed them. Only slices with `pinned` and event reads with `with_pinned` see such revisions. The
+ * state has one pin, which each call replaces; 0 releases it. See kv/mvcc/pins.h. */
 void kv_retain_from(struct state *state, uint64_t revision);
 /* Changes when another member's state replaces this one, which then retains nothing. */
 uint64_t kv_generation(const struct state *state);

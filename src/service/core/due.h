@@ -8,7 +8,8 @@
 
 enum { DUE_MS = 5000, DUE_STEP_MS = 1000, DUE_MARKS = DUE_MS / DUE_STEP_MS + 2 };
 
-/* The recent ends of the log. Valid when zeroed. */
+/* Samples of the log's last index over the past few seconds, about one for each DUE_STEP_MS. Valid
+ * when zeroed. */
 struct due {
     uint64_t term;
     uint64_t step_end; /* host time until which marks[0] is updated in place */

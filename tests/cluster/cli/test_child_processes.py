@@ -17,7 +17,7 @@ DAEMON = 'setsid --fork sh -c "echo $PPID \\$\\$; exec sleep 600"'
 
 
 def state(pid):
-    """As in proc_pid_stat(5); X: it is gone."""
+    """The state of a process, as in proc_pid_stat(5); "X" if the process is gone."""
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
     except (FileNotFoundError, ProcessLookupError):

@@ -32,7 +32,7 @@ def parsed(result):
 
 
 def listed(*items):
-    """In the format that import reads."""
+    """Returns the items as JSON, in the format that import reads."""
     return json.dumps({"items": items}, indent=1)
 
 
@@ -262,7 +262,7 @@ def test_a_file_with_a_mistake_is_refused_before_anything_is_written(ctl, tmp_pa
 
 
 def test_an_import_leaves_out_what_belongs_to_a_lease(ctl):
-    """Otherwise a lock that was held during the export would never be released."""
+    """If leased keys were imported, a lock that was held during the export would never be released."""
     lease = done(ctl("lease", "grant", "1h")).strip()
     for key, options in (("a", []), ("b", [f"--lease={lease}"]), ("c", [])):
         done(ctl("put", f"owned/{key}", key, *options))

@@ -16,7 +16,7 @@ def cluster(make_cluster):
 
 
 def queue(cluster, places):
-    """Later places get lower leases, so that the order of the keys is not that of the queue."""
+    """Puts the keys of a queue. Later places get lower lease IDs, so key order is not queue order."""
     with cluster.leader().client() as client:
         for number, (key, value) in enumerate(places):
             lease = 9000 - number

@@ -56,7 +56,7 @@ def test_the_command_of_a_lost_holder_is_dead_before_the_next_one_starts(
 ) -> None:
     """The process that writes ignores SIGTERM, and is a grandchild in another session."""
     proxy = Proxy()
-    cluster = make_cluster(1, (f"AdvertiseClients={proxy.address}",))  # so the holder has no other way
+    cluster = make_cluster(1, (f"AdvertiseClients={proxy.address}",))  # clients must use the proxy
     proxy.target = cluster.nodes[0].client_port
     through = f"--endpoints={proxy.address}"
     script = "trap '' TERM; while :; do date +%s%N > beat~; mv beat~ beat; done & wait"

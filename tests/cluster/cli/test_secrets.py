@@ -49,7 +49,7 @@ def test_a_value_that_starts_with_a_dash_is_not_repeated(refuses, value):
 
 
 def test_a_value_that_an_option_has_swallowed_is_not_repeated(refuses):
-    """As when the variable in "--lease $LEASE" is empty."""
+    """The option takes the value as its argument, as when the variable in "--lease $LEASE" is empty."""
     for option in ("--lease", "--if-revision", "--timeout", "-o", "--endpoints", "--user=a --password-file"):
         refuses(f"put k {option} @", BODY)
 

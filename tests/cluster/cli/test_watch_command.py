@@ -36,7 +36,7 @@ class Watching:
         return self.output.read_text().splitlines()
 
     def end(self, number=SIGTERM):
-        """Ends it by a signal; returns its exit status."""
+        """Ends the watch with a signal, and returns its exit status."""
         self.process.send_signal(number)
         return self.wait()
 
@@ -92,7 +92,7 @@ def test_a_watch_ends_when_nobody_reads_it(cluster):
     pipe = subprocess.PIPE
     with subprocess.Popen(command, stdout=pipe, stderr=pipe, env=environment()) as process:
         assert process.stdout.readline()
-        process.stdout.close()  # and no further change comes
+        process.stdout.close()  # the watch must end without a further change
         assert process.wait(LIMIT) == 0 and not process.stderr.read()
 
 

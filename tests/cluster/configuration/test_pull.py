@@ -85,7 +85,7 @@ def test_a_check_that_hangs_is_killed_with_its_children(site):
 
 
 def what_the_check_sees(site, *wrapper):
-    """Updates a file from "old" to "new"."""
+    """Pulls a file's change from "old" to "new", and returns what the --prepare command printed."""
     prepare = f"--prepare=echo relative: $(cat a), absolute: $(cat {site.target}/a)"
     for value in ("old", "new"):
         site.push({"a": value})

@@ -108,7 +108,8 @@ class Model:
             self.settle()
 
     def observe(self, ended, views):
-        """A view counts if no switch has happened meanwhile: a later update deletes the old version."""
+        """Collects views of the directory. A view counts only if no switch happened while it was read,
+        because a later update deletes the old version."""
         while not ended.wait(0.002):
             with suppress(FileNotFoundError):
                 before, files, after = self.site.target.stat(), self.site.files(), self.site.target.stat()
@@ -182,7 +183,7 @@ def test_a_fault_at_every_call(cluster, directory, fault, status):
 
 
 def test_a_manifest_whose_sync_has_failed_is_removed(cluster, directory):
-    """Otherwise the next pull could rely on a file that is only in memory."""
+    """If the manifest stayed, the next pull could rely on a file that is only in memory."""
     site = Site(cluster, directory)
     site.push({"a": "old"})
     site.pull()

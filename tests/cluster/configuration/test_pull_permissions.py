@@ -27,7 +27,7 @@ def described(path):
 
 
 def acl(user, mask):
-    """The owner, one more user and the mask have access; the group has none."""
+    """An encoded ACL in which the owner, one more user and the mask have access, and the group has none."""
     entries = [(1, mask | 2, -1), (2, 5, user), (4, 0, -1), (16, mask, -1), (32, 0, -1)]
     return struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in entries)
 
@@ -72,7 +72,7 @@ def readers(top, name):
 @needs_namespaces
 @pytest.mark.parametrize("seed", [1, 2, 3, *(pytest.param(n, marks=pytest.mark.long) for n in range(4, 60))])
 def test_no_file_ever_gains_a_reader(site, seed):
-    """Not by a new version, by one that lacks it for a while, or by the deletion of the directory."""
+    """Neither a new version, nor a version that lacks the file, nor a deleted directory adds a reader."""
     generator, names, known = random.Random(seed), ["a", "b", "d/a", "d/b", "d/e/a", "f/a"], {}
     for step in range(15):
         site.push({name: str(generator.randrange(2)) for name in generator.sample(names, 4)})

@@ -251,5 +251,5 @@ def test_a_key_with_a_ttl_lives_while_the_put_is_repeated(site):
     site.ctl("put", key, "up", "--ttl=1h", f"--lease={lease}", status=USAGE)
     wait_until("it is put", lambda: not run(RAFTKVCTL, *site.ctl.where, "put", key, "x", "--ttl=1").stderr)
     wait_until("the key has expired", lambda: not site.keys())
-    site.ctl("put", key, "up", "--t=30")  # still an abbreviation of --timeout
+    site.ctl("put", key, "up", "--t=30")  # --t still abbreviates --timeout, not --ttl
     assert not site.items()["web-1"].get("lease")

@@ -20,7 +20,7 @@ from lib.waiting import LIMIT, wait_until
 
 INVALID, COMPARE_FAILED = 10 + raftkv.ERROR_CODE_INVALID_ARGUMENT, 10 + raftkv.ERROR_CODE_COMPARE_FAILED
 NO_SPACE = 10 + raftkv.ERROR_CODE_NO_SPACE
-FILE_SIZE = 1500000  # a transaction holds two
+FILE_SIZE = 1500000  # a transaction holds two such files
 SMALL = {name: "old" for name in ("a", "d/b", "d/c", "e")}
 LARGE = {name: "x" * FILE_SIZE for name in SMALL}
 
@@ -71,12 +71,12 @@ def halted_push(site, *words):
 
 def assert_pulled(site, files):
     site.pull()
-    is_equal = site.files() == files  # too large for pytest to show
+    is_equal = site.files() == files  # the files are too large for pytest to show a diff
     assert is_equal
 
 
 def test_an_interrupted_push_is_rejected_until_it_is_finished(site):
-    exclude = "--exclude=*-push"  # which must not protect the marker
+    exclude = "--exclude=*-push"  # this pattern must not protect the push's marker
     with halted_push(site, exclude) as resume:
         resume(signal.SIGKILL, -signal.SIGKILL)
     for folder in ("", "d/"):
@@ -125,7 +125,7 @@ def test_an_interrupted_revert_is_rejected_until_it_is_finished(site, pushed, op
 
 
 def test_a_large_push_is_undone_over_the_bus(site):
-    """Root on a member takes that route. Over 1,000 keys, the conditions are on ranges."""
+    """Root on a member uses D-Bus. With over 1,000 keys, the revert's conditions are on ranges."""
     bus = Ctl(f"--bus={site.cluster.bus.address}", "--node=nodeA")
     site.push(SMALL)
     output = site.push({f"d/{n}": "" for n in range(1100)}).stdout

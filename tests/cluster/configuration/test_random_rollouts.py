@@ -23,7 +23,7 @@ SEEDS = [1, *(pytest.param(n, marks=pytest.mark.long) for n in range(2, 21))]
 
 
 class Model:
-    """It judges by what the services were started with. Each version has a name of its own."""
+    """Judges a fleet by the versions that its services were started with. Each version has a unique name."""
 
     def __init__(self, fleet, seed, program=RAFTKVCTL, recovery_seconds=RECOVERY_SECONDS):
         self.program, self.recovery_seconds = program, recovery_seconds
@@ -308,7 +308,7 @@ class Model:
         self.expect_recovery(self.good_version)
 
     def visitor(self):
-        """A new machine never works, and leaves for good."""
+        """Adds a new machine that never works, and then leaves for good."""
         name = f"visitor-{next(self.numbers)}"
         (self.fleet.directory / f"{name}.broken").touch()
         visitor = self.fleet.add(name, "--one-at-a-time", program=self.program)
@@ -329,7 +329,7 @@ class Model:
         self.expect_recovery(version)
 
     def restore(self):
-        """The backup has a running trial, a full queue, and reports that are out of date."""
+        """Restores a backup that has a running trial, a full queue, and reports that are out of date."""
         off = self.random.choice(self.machines)
         off.stop()
         version, _ = self.hold_turn()

@@ -310,7 +310,8 @@ def test_a_version_that_is_undone_during_a_turn_reaches_no_other_machine(fleet):
     push = fleet.deploy("slow")
     taker = first_taker(fleet, "slow")
     wait_until("the others wait", lambda: len(fleet.records("queue/")) == 3)
-    fleet.ctl("rollout", fleet.prefix, "--retry", status=NOT_FOUND)  # a running turn is no stop
+    # --retry finds no stop while a turn is running.
+    fleet.ctl("rollout", fleet.prefix, "--retry", status=NOT_FOUND)
     fleet.undo(push)
     fleet.release("slow")
     wait_until("it is undone", lambda: taker.starts()[-1] == "first")
@@ -534,7 +535,7 @@ def test_a_broken_machine_stays_failed_and_holds_the_others_until_its_pull_is_st
     broken.stop()
     broken.start()
     fleet.wait_for_states(**{broken.name: "failed"})
-    (broken.directory / "stray").touch()  # so it cannot try the next version
+    (broken.directory / "stray").touch()  # so that this machine cannot try the next version
     fleet.deploy("second", "--wait", status=INCOMPLETE)
     wait_until("the other waits", lambda: "because its rollback has failed" in other.said())
     assert other.version() == "first" and fleet.states()[other.name] == "stopped"

@@ -179,7 +179,7 @@ def test_go_clients_write_elsewhere_while_a_restarted_member_reaches_no_peer(clu
     cluster.wait_until_all_are_equal()
     alone.stop()
     cluster.kill_all_at_once()
-    serving = Member(cluster.directory, "serving")  # stands for the members that it cannot reach
+    serving = Member(cluster.directory, "serving")  # stands for members that `alone` cannot reach
     cluster.outsiders.append(serving)
     serving.start()
     alone.start()
@@ -266,7 +266,7 @@ def test_etcd_fails_on_the_directory(alone):
     # kubespray runs a backup for v2 if this exists.
     assert not (alone.data / "member").exists()
 
-    (alone.data / "proxy").unlink()  # as 0.3.0 leaves it
+    (alone.data / "proxy").unlink()  # 0.3.0 does not create this file
     (alone.data / "member/wal").mkdir(parents=True)
     status, said = alone.fails_to_start()
     assert status == 78 and "move `member` out" in said and "restore" not in said

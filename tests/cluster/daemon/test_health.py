@@ -97,7 +97,7 @@ def start_released(make_cluster, release):
 
 
 def upgrade(node):
-    """Returns the port of its probes."""
+    """Restarts the node with the current raftkvd, and returns the port of its probes."""
     node.stop()
     node.program = RAFTKVD
     port = listen(node)

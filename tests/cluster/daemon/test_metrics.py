@@ -94,7 +94,7 @@ def test_scrapes_take_little_cpu_and_no_disk_io_and_ignore_slow_clients(make_nod
             stack.enter_context(socket.create_connection(("127.0.0.1", port))).sendall(b"GET /met")
         wait_until("the work of the start is over", scrapes_without_io)
     cpu = [scrape(port)["process_cpu_seconds_total"] for _ in range(51)]
-    # Half a percent at one scrape a second.
+    # A scrape takes under 5 ms of CPU time, which is half a percent at one scrape a second.
     assert SANITIZED or (cpu[-1] - cpu[0]) / 50 < 0.005
 
 
@@ -177,7 +177,8 @@ def problems(node, **options):
 
 def test_strict_health_names_an_alarm(secured):
     node = secured.make_node(bootstrap=True)
-    secured.authority.sign(secured.files(node), node.name, days=3650)  # by that measure the CA expires soon
+    # The CA expires long before this certificate.
+    secured.authority.sign(secured.files(node), node.name, days=3650)
     node.start()
     problem = "nodeA has the alarm certificate-ends (certificate expires soon)"
     wait_until("it fails", lambda: problems(node, bus=True) == problem)

@@ -29,7 +29,7 @@ class Administrator(GuideReader):
 
     @contextmanager
     def obeying(self, *names):
-        """Afterwards, the data is there, and the application and root have their access."""
+        """A block that obeys these hints. Afterwards, the data and all access must be intact."""
         assert set(names) <= self.advice
         yield
         self.obeyed |= set(names)

@@ -49,12 +49,12 @@ def with_programs(cluster, directory, **scripts):
 
 
 def send_backup(cluster, directory, place, node=None):
-    """Keeps one copy. tests/system/test_recipes.py has the real age and ssh."""
+    """Runs examples/send-backup with KEEP=1. tests/system/test_recipes.py uses the real age and ssh."""
     unprivileged = "setpriv --bounding-set=-all --inh-caps=-all" if os.geteuid() == 0 else ""
     variables = with_programs(
         cluster, directory, age="cat", ssh=f'{unprivileged} sh -c "${{@: -1}}"',
         tar='[[ $* = *authority ]] || command -p tar "$@"',
-        date='command -p date "${@//%3N/%N}"',  # as in Ubuntu 26.04, which ignores that width
+        date='command -p date "${@//%3N/%N}"',  # Ubuntu 26.04's date ignores the width in %3N
     )  # fmt: skip
     node = node or cluster.nodes[0]
     variables.update(KEEP="1", TMPDIR=str(directory), XDG_STATE_HOME=str(directory / node.name))

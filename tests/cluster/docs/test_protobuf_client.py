@@ -96,7 +96,7 @@ def test_an_endpoint_without_a_port_is_explained(endpoint):
 
 
 def test_a_connection_ignores_white_space_after_the_port(cluster):
-    """As in an endpoint that a program has read from a file."""
+    """An endpoint that a program has read from a file may end with a newline."""
     node = cluster.nodes[0]
     with MODULE["Connection"](f"{node.client_address}\n", None, LIMIT).socket as connected:
         assert connected.getpeername()[1] == node.client_port

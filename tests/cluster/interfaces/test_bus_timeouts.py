@@ -67,7 +67,7 @@ def test_a_node_starts_and_stops_while_the_bus_hangs_and_joins_it_later(make_clu
 
 
 def test_commands_wait_longer_than_the_node_does(make_cluster, tmp_path):
-    """One node has no leader. The other leads, but cannot commit. They share the long wait."""
+    """One node has no leader, and another leads but cannot commit. One test covers both, to wait once."""
     alone, killed = make_cluster(2).nodes
     stuck, paused = make_cluster(2, ("[Raft]", "ElectionTimeoutSec=1min")).nodes
     killed.kill()

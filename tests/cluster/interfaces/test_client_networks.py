@@ -131,7 +131,8 @@ def a_node_hangs_and_the_name_server_fails(world):
 
 
 def handshakes_are_slow(world):
-    """Only the first attempt ever gets its turn, after the program has been told that it has no node."""
+    """Admits only the client's first connection attempt, after the client has reported that it has no
+    node."""
     world.node_in_use()
     before = len(world.network.links)
     world.network.admits = False

@@ -88,7 +88,7 @@ def test_a_lock_is_renewed_twice_within_a_third_of_its_ttl(make_cluster, directo
     (node,) = cluster.nodes
 
     def renews_twice():
-        time.sleep(1)  # of the 2 s between renewals
+        time.sleep(1)  # half of the 2 s between renewals
         began = time.monotonic()
         wait_for_renewal(node, holder)
         wait_for_renewal(node, holder)

@@ -40,7 +40,7 @@ def refusal(connection):
 
 
 def frames(connection):
-    """Without the state machine of h2, which accepts nothing after GOAWAY."""
+    """Yields the raw frames. It bypasses the state machine of h2, which accepts nothing after GOAWAY."""
     with connection.makefile("rb") as stream:
         while header := stream.read(9):
             frame, size = Frame.parse_frame_header(memoryview(header))
@@ -103,7 +103,7 @@ CHUNKED, CHUNKS = b"Transfer-Encoding: chunked\r\n", b"2\r\n{}\r\n0\r\n\r\n"
 
 @pytest.mark.parametrize("start, early", [(b"POST /v3/echo", 400), (b"GET /counts", 200)])
 def test_ambiguous_framing_ends_the_connection(server, start, early):
-    """A page is served before its body is read."""
+    """`early` is the status for a bad body. It is 200 for a page, which is served before the body is read."""
     line = start + b" HTTP/1.1\r\n"
     for rest in [
         b"Content-Length : 2\r\n\r\n{}",

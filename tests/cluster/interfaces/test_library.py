@@ -208,7 +208,7 @@ def test_a_program_outlives_the_node_that_it_was_given(make_cluster: Callable[[i
             old, new = cluster.running()[0], cluster.make_node()
             new.start()
             cluster.add(new)
-            due = time.monotonic() + 1  # it asks for the members at most once a second
+            due = time.monotonic() + 1  # the library asks for the members at most once a second
             wait_until("it may ask again", lambda: time.monotonic() > due)
             assert program.prompt().startswith("ok ")
             cluster.change("remove_server", through=new, name=old.name)
@@ -237,7 +237,7 @@ def test_another_cluster_at_a_known_address_gets_no_request(make_cluster: Callab
 def test_a_mirror_is_exact_while_others_write_and_nodes_fail(make_cluster: Callable[[], Cluster]) -> None:
     cluster = make_cluster()
     with cluster.nodes[0].client() as client:
-        for start in range(0, 1280, 128):  # two pages
+        for start in range(0, 1280, 128):  # enough keys for two pages
             keys = [b"mirror/%d" % i for i in range(start, start + 128)]
             puts = [raftkv.PutRequest(key=key, value=b"before") for key in keys]
             client.call("transaction", operations=[raftkv.TransactionOperation(put=put) for put in puts])

@@ -90,7 +90,7 @@ def test_requests_may_be_compressed_with_gzip(client):
         ("metadata", largest, 0),
         ("metadata", gzip.compress(field(VALUE, bytes(8 * MIB - 4))), 8),
         ("chat", largest, 8),
-        ("echo", largest[:-4] + packed[-4:], 13),  # claims to be small
+        ("echo", largest[:-4] + packed[-4:], 13),  # the gzip trailer claims a small size
         ("echo", packed[:-4] + largest[-4:], 13),
         ("echo", packed[:-8] + bytes(4) + packed[-4:], 13),
         ("echo", packed * 2, 13),
@@ -106,7 +106,7 @@ def test_large_requests_are_executed_in_turn(server, client):
     streams = [client.start("/test/hold", body, headers=[("grpc-encoding", "gzip")]) for _ in range(5)]
     assert client.call("/test/echo")["grpc-status"] == "0"
     server.wait_for_calls(3)
-    client.h2.reset_stream(streams.pop())  # one that waits
+    client.h2.reset_stream(streams.pop())  # cancels a call that is still waiting to start
     client.h2.reset_stream(streams.pop(0))
     client.call("/test/echo")
     server.wait_for_calls(3)
@@ -201,7 +201,7 @@ def test_web_pages_are_refused(server, client):
         ("OPTIONS", {"Origin": "https://page.example"}, 403),
         ("GET", {"Connection": "Upgrade", "Upgrade": "websocket"}, 405),
         ("GET", {"X-HTTP-Method-Override": "POST"}, 405),
-        ("POST", {"Sec-Fetch-Mode": "cors"}, 200),  # Node.js
+        ("POST", {"Sec-Fetch-Mode": "cors"}, 200),  # as Node.js sends it
     ]:
         assert server.request(method, "/v3/echo", "{}", headers)[0] == status, headers
     assert client.call("/test/echo", headers=[("origin", "https://test")])[":status"] == "403"

@@ -24,7 +24,7 @@ from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
 
 CODES = {name[11:].title().replace("_", ""): code for name, code in raftkv.ErrorCode.items() if code}
-CODES["Unknown"] = 99  # from a later release
+CODES["Unknown"] = 99  # a code from a later release
 RESULTS = {"InvalidArgument", "NotFound", "AlreadyExists", "CompareFailed", "TooLarge", "Compacted"}
 REFUSALS = sorted(CODES.keys() - RESULTS)
 CODES_OF_DOUBT = {CODES[name] for name in ("Timeout", "Unavailable", "Internal", "SessionEnded")}
@@ -42,7 +42,8 @@ def assert_doubt(code, outcome_unknown, text):
 
 def meet(node, fates, write, **options):
     """Returns the result of write(address, timeout) through a relay. Some refusals are retried until the
-    timeout, so that starts short, and grows if the machine is too slow for the write to meet each fate."""
+    timeout, so the timeout starts short, and grows if the machine is too slow for the write to meet each
+    fate."""
     for seconds in 1, 4, 16, LIMIT:
         with Relay(node.client_port, *fates, **options) as relay:
             result = write(relay.address, seconds)
@@ -203,8 +204,8 @@ def test_a_lock_deletes_a_key_that_it_may_have_put(node):
 
 # ---- every kind of request ----
 
-# With an empty body, these change nothing that a caller has to know about. Every other kind, and so each
-# new one, must report a doubt.
+# The requests that, with an empty body, change nothing that a caller has to know about. Every other kind,
+# including any new one, must report an unknown outcome.
 WITHOUT_EFFECT = """get list transaction history revision_time renew_leases leases status members snapshot
     backup changes stats metrics clients barrier verify_leader operation operations pending access
     authenticate who_am_i renew_certificate rotate_authority invitations hash verify usage watch unwatch
@@ -234,7 +235,7 @@ def kinds_in_doubt(node, bodies):
 
 def test_exactly_the_requests_with_an_effect_are_in_doubt_after_a_timeout(node):
     kinds = [field.name for field in raftkv.Request.DESCRIPTOR.oneofs_by_name["body"].fields]
-    kinds.sort(key=lambda kind: kind == "authenticate")  # later requests would wait for its answer
+    kinds.sort(key=lambda kind: kind == "authenticate")  # last, because later requests would wait for it
     assert kinds_in_doubt(node, dict.fromkeys(kinds, {})) == set(kinds) - set(WITHOUT_EFFECT)
     assert kinds_in_doubt(node, BODIES_WITH_EFFECT) == BODIES_WITH_EFFECT.keys()
 
@@ -319,8 +320,9 @@ def test_a_repeated_import_does_not_count_its_own_keys_as_kept(node):
 def test_join_does_not_deny_that_it_has_used_its_token(network):
     first, second = form_cluster(network, 2, with_bus=False)
     user, token = network.add(with_bus=False), first.ok("invite", "--user=alice", "--role=app")["token"]
-    second.ok("invitation", "list")  # waits until it has applied the invitation
-    resource.prlimit(second.nodes[second.name].pid, resource.RLIMIT_FSIZE, (0, 0))  # its next write fails
+    second.ok("invitation", "list")  # waits until this node has applied the invitation
+    # Make the node's next write to a file fail.
+    resource.prlimit(second.nodes[second.name].pid, resource.RLIMIT_FSIZE, (0, 0))
     result = user.ctl("--timeout=10", "join", token)
     stop(second)
     second.launch(second.name)

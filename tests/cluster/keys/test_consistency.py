@@ -66,7 +66,7 @@ def test_a_client_waits_for_a_watch_until_its_timeout_and_misses_nothing(cluster
         watch.client.socket.settimeout(0.05)
         with pytest.raises(TimeoutError):
             while True:
-                watch.receive()  # it may report progress
+                watch.receive()  # the watch may report progress
         assert not watch.events
         watch.client.socket.settimeout(limit)
         with cluster.nodes[0].client() as client:

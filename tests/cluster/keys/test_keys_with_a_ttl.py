@@ -41,7 +41,7 @@ class Site:
         return self.stack.enter_context(python_package.load().Client(self.node.client_address, **options))
 
     def leases(self):
-        """Without the sessions of the clients, whose TTLs are shorter."""
+        """The leases by ID, except for the clients' sessions, whose TTLs are shorter."""
         return {lease.id: lease for lease in self.admin.call("leases").leases if lease.ttl_ms >= HOUR * 1000}
 
     def lease_of(self, key):

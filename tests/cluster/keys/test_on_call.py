@@ -220,7 +220,8 @@ def test_clients_names_the_costliest_machine_of_a_user(make_cluster):
         return row["address"], row["address_cost_microseconds"] / row["cost_microseconds"]
 
     ctl = over_tcp(asked)
-    # On no single member is 127.0.0.6 the costliest. 127.0.0.1 is another machine on each.
+    # 127.0.0.6 causes the most load in total, but not on any single member. 127.0.0.1 counts as a different
+    # machine on each member.
     for node in others:
         poll(node, "127.0.0.6", 10)
         poll(node, "127.0.0.1", 15)

@@ -25,7 +25,7 @@ def value(number, version=0):
 
 
 def start_cold(make_cluster, fault, *settings):
-    """Returns a node whose keys are all in files, the revision of the first, and the switch."""
+    """Returns a node whose keys are all in files, the first key's revision, and the fault's switch file."""
     cluster = make_cluster(1, ["StateCacheBytes=4M", *settings])
     node = cluster.nodes[0]
     with node.client() as client:
@@ -116,7 +116,7 @@ def test_cold_reads_are_consistent_beside_writes_merges_and_compactions(make_clu
 
     def watch(client):
         revision = client.call("get", LONG_MS, key=b"other").revision
-        with suppress(Ended):  # its first response follows the first slice of the history
+        with suppress(Ended):  # a watch's first response follows the first slice of the history
             Watch(node.client_port, [key(n) for n in range(100)], from_revision=revision - 50).client.close()
 
     def repeat(read):

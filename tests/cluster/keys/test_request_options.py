@@ -174,7 +174,7 @@ def test_a_consistent_list_ignores_writes_between_its_pages(cluster, client):
 
 
 def test_a_small_transaction_cannot_make_every_member_do_unbounded_work(make_cluster):
-    """It uses one node. Under sanitizers the comparisons can take so long that leadership would move."""
+    """The test uses one node, as under sanitizers the comparisons are slow enough to move leadership."""
     compares = [{"range": {"prefix": b"heavy/"}, "value": b"", "relation": "RELATION_GREATER"}] * 43
     copies = [put(b"heavy/a", ignore_value=True), put(b"heavy/b", ignore_value=True)]
     too_large = ("TOO_LARGE", "RESULT_TOO_LARGE")

@@ -23,7 +23,7 @@ def test_each_write_of_a_script_takes_one_sync_and_leaves_no_lease(make_cluster)
     leader = cluster.leader()
 
     def takes_one_sync_each(ctl):
-        """A client that gets no CPU for half a second takes more."""
+        """Whether three writes take three syncs. A client that gets no CPU for half a second needs more."""
         before = syncs_of(leader)
         ctl("put", "key", "value")
         ctl("delete", "key")
@@ -41,7 +41,8 @@ def test_a_put_takes_effect_once_if_the_leader_dies(make_cluster, is_applied):
     cluster = make_cluster(3)
 
     def meets_the_case():
-        """Before the put, the grant is lost unless the leader has tired of waiting."""
+        """Whether this attempt hit the intended case. If the put was not applied, its lease's grant is lost
+        too, unless the leader had stopped waiting for the put."""
         leader = cluster.leader()
         with interrupted_put(cluster, is_applied) as put:
             leader.kill()

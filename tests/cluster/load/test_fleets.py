@@ -32,7 +32,7 @@ def node(make_cluster):
 
 
 def test_a_fleet_comes_back_after_restarts(directory):
-    """The benchmark's other goals depend on the load of the machine."""
+    """Checks only the benchmark's goals that do not depend on the load of the machine."""
     record = directory / "rows"
     record.touch()
     result = run(
@@ -102,13 +102,13 @@ def test_many_roles_can_be_created_and_listed(node):
 def test_one_port_may_use_most_of_the_descriptors(make_node):
     port = free_port()
     node = make_node(bootstrap=True, settings=[f"ListenEtcd=127.0.0.1:{port}"])
-    node.start(wrapper=["prlimit", "--nofile=592"])  # 80 are left for clients
+    node.start(wrapper=["prlimit", "--nofile=592"])  # leaves 80 descriptors for clients
     with ExitStack() as stack:
-        for _ in range(63):  # the port has 70, and keeps a tenth for other users
+        for _ in range(63):  # the etcd port may use 70, and keeps a tenth for other users
             connection = stack.enter_context(socket.create_connection(("127.0.0.1", port), LIMIT))
             connection.sendall(b"POST /v3/lease/leases HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n{}")
             assert connection.recv(4096).startswith(b"HTTP/1.1 200")
-        for _ in range(10):  # of 17, with the same reserve
+        for _ in range(10):  # the client port may use the other 17, less the same reserve
             stack.enter_context(node.client()).status()
         with pytest.raises(Refused, match="BUSY"), node.client() as client:
             client.status()

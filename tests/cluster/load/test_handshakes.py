@@ -74,7 +74,7 @@ def test_no_signature_is_spent_on_a_client_that_has_gone(crowd):
 
 
 def hello_of_a_watcher(secured, directory):
-    """What raftkvctl sends to its next endpoint when it has lost its node."""
+    """The ClientHello that raftkvctl watch sends to its next endpoint when it has lost its node."""
     output, node = directory / "watch", secured.make_node(bootstrap=True)
     node.start()
     with socket.create_server(("127.0.0.1", 0)) as server:

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="needs root for a netwo
 
 QUICK = ["[Raft]", "ElectionTimeoutSec=200ms", "HeartbeatSec=40ms"]
 
-# As Debian's installer writes it.
+# /etc/hosts as Debian's installer writes it.
 HOSTS = """127.0.0.1 localhost
 127.0.1.1 here.example here
 ::1 localhost ip6-localhost ip6-loopback
@@ -115,7 +115,7 @@ def listening_at(host):
 
 
 def test_nodes_join_through_one_name_for_all_machines(machine, make_node):
-    """Each finds itself or the other empty node first."""
+    """Each joining node first reaches itself or the other empty node under that name."""
     hosts = "127.0.0.1", "127.0.0.2", "127.0.0.13"
     machine.add_names(*(f"{host} all.example" for host in hosts))
     joiners = [make_node(name) for name in ("nodeB", "nodeC")]

@@ -50,7 +50,7 @@ def test_the_cluster_returns_at_new_addresses(make_cluster):
 
 
 def test_members_that_have_abandoned_each_other_in_error_are_linked_again(make_cluster):
-    """Releases up to 0.9.0 wrote such files if the members started while their names did not resolve."""
+    """Writes the files that releases up to 0.9.0 wrote if the members' names did not resolve at start."""
     cluster = make_cluster(3, QUICK)
     ids = {node: node.status().id for node in cluster.nodes}
     cluster.kill_all_at_once()
@@ -73,7 +73,7 @@ def test_clones_stop_beside_their_originals_or_else_never_link_to_them(make_clus
     tell_addresses(beside)
     tell_addresses(apart)
 
-    # Two clones that find no original take themselves for the cluster.
+    # Two clones that find no original consider themselves the cluster.
     for node in apart:
         node.launch()
     for node in apart:
@@ -83,7 +83,7 @@ def test_clones_stop_beside_their_originals_or_else_never_link_to_them(make_clus
         node.kill()
         node.start()
 
-    # The third original would take them for members that have moved.
+    # The third original must not mistake the clones for members that have moved.
     third = cluster.nodes[2]
     before = len(third.said())
     third.start()

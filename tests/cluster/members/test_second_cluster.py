@@ -24,7 +24,7 @@ def assert_stops(node):
 
 
 def assert_goes_on(node):
-    """Waits until it has refused another call of the old cluster."""
+    """Starts the node, waits until it has refused the old cluster again, and checks that it takes writes."""
     start = len(node.said())
     node.start()
     wait_until("it is called", lambda: "it has a different data directory" in node.said()[start:])

@@ -43,7 +43,7 @@ def test_unusable_tls_files_and_a_wrong_clock_end_no_watch_or_registration(secur
         proxy.cut()
         for program in programs.values():
             program.send("timeout 200")
-            assert program.put("k") != "ok"  # it has no connection from now on
+            assert program.put("k") != "ok"  # the program has no connection from now on
             program.send("timeout 7000", "put late")  # longer than a refusal takes
         for name, program in programs.items():
             result = program.next("late")
@@ -93,7 +93,7 @@ def test_a_lock_starts_its_command_once_it_has_descriptors_again(cluster, direct
 @pytest.mark.parametrize("error, status", [("ENFILE", 1), ("ENOMEM", 1), ("EISDIR", 2)])
 @pytest.mark.parametrize("unreadable", ["client.conf", "client.conf.d"])
 def test_a_shortage_at_the_start_is_no_wrong_usage(directory, unreadable, error, status):
-    """The units do not restart after status 2."""
+    """A shortage must not cause exit status 2, after which systemd does not restart the units."""
     (directory / "client.conf").write_text(f"[Client]\nEndpoints=127.0.0.1:{free_port()}\n")
     strace = ["strace", "--output=/dev/null", f"--trace-path={directory / unreadable}"]
     strace.append(f"--inject=openat:error={error}")

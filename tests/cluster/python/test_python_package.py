@@ -18,7 +18,7 @@ from lib.ctl import over_tcp
 from lib.python_package import ALLOW_INTERRUPTION, GUIDE, examples_of, output_of
 from lib.waiting import LIMIT, wait_until
 
-STATUS_HELD = 5  # of raftkvctl --nonblock
+STATUS_HELD = 5  # the exit status of raftkvctl --nonblock if the lock is held
 
 pytestmark = pytest.mark.filterwarnings(ALLOW_INTERRUPTION)
 

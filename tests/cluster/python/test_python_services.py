@@ -278,7 +278,7 @@ def test_the_updates_of_several_clients_back_off(raftkv, store, address, monkeyp
         await asyncio.gather(*(client.close() for client in clients))
 
     asyncio.run(main())
-    assert store.get("rivals") == "40" and len(add.attempts) < 400  # 820 without a backoff
+    assert store.get("rivals") == "40" and len(add.attempts) < 400  # 820 attempts without a backoff
 
 
 def test_the_function_of_an_update_may_wait_for_another_update_of_its_key(store):

@@ -35,7 +35,7 @@ def restored_revision(node, place, *until):
 
 
 def assert_refused(node, place, point, cause, nearest):
-    """The refusal names these revisions. They work, and so do the times that it names."""
+    """Checks that the point is refused, and that the nearest revisions and times in the error restore."""
     said = raftkvd(node, f"--restore={place}", *([f"--until={point}"] if point else []), status=1)
     assert f"cannot be restored: {cause}." in said and not node.data.exists()
     named = re.findall(r"revision (\d+)(?: \((.*?)\))?", said.partition("The nearest")[2])
@@ -176,7 +176,7 @@ def test_the_archive_is_at_most_two_seconds_behind(make_cluster, make_node, dire
         archiver.wait_until_it_says("Saved a base")
         revision = cluster.put(node, b"key", b"old").revision
         archiver.wait_until_it_has(revision)
-        assert ctl(node, "compact", str(revision)).returncode == 0  # as after a long idle time
+        assert ctl(node, "compact", str(revision)).returncode == 0  # as the node does after a long idle time
         current_since = time.time() + idle
         wait_until("the cluster has been idle", lambda: time.time() > current_since, limit=idle + LIMIT)
         wait_until("the archive stays current", stays_current)

@@ -154,12 +154,12 @@ class Writer:
         self.write("transaction", compares=[], operations=[{"put": item} for item in items], otherwise=[])
 
     def many_keys(self):
-        """Enough for a range delete to leave a tombstone."""
+        """Puts enough keys for a range delete to leave a tombstone."""
         start = self.key()
         self.put_together(self.item(start + b"/%d" % i) for i in range(128))
 
     def large_values(self):
-        """More than a page of changes in one revision."""
+        """Puts more than a page of changes in one revision."""
         self.put_together({"key": b"k/0/x%d" % i, "value": self.random.randbytes(900000)} for i in range(3))
 
     def grant_or_revoke(self):
@@ -256,7 +256,7 @@ def restore(node, archiver, until):
 
 
 def assert_node_has(node, start, state, access_is_sure):
-    """A short lease may expire at any time after the start, so the keys are read at that revision."""
+    """Compares the node with the model at revision `start`, because a short lease may expire after it."""
     node.start()
     with node.client() as client:
         page = wait_until("the node serves", lambda: client.list(revision=start))

@@ -116,7 +116,7 @@ def test_an_archive_of_several_clusters_keeps_them_and_their_leases_apart(make_c
         archiver.stop()
         old_id = node.status().cluster_id
 
-        # It has lost its data, and grants leases that agree in everything.
+        # The node loses its data, and then grants leases that are identical to the old ones.
         node.stop()
         node.wipe()
         node.start()

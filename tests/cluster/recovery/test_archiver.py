@@ -141,7 +141,7 @@ def test_each_break_in_the_history_is_a_gap_with_a_new_base(make_cluster, make_n
         assert_gap(1, "history has only the changes after")
         assert "several timelines" in ctl(node, "import", archiver.place, "--dry-run").stderr
 
-        # The revision of the archive's last put is that of the election after the rollback.
+        # Roll the node back so that the election afterwards reuses the revision of the archive's last put.
         node.pause()
         shutil.copytree(node.data, image)
         node.resume()
@@ -360,7 +360,7 @@ def test_files_expire_while_the_disk_is_full(make_cluster, directory):
         revision = cluster.put(node, b"too large for the rest", os.urandom(250_000)).revision
         archiver.wait_until_it_says("add space or shorten the retention")
         archiver.kill()
-        archiver.start("--retention=6s")  # which is longer than it took to fill the disk
+        archiver.start("--retention=6s")  # longer than it took to fill the disk
         archiver.wait_until_it_has(revision)
 
 

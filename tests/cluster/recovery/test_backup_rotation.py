@@ -101,7 +101,7 @@ def test_a_scheduled_backup_leaves_its_node_the_space_that_it_needs(make_cluster
                 client.put(b"large/%d" % number, os.urandom(MIB))
 
         def is_measured(free):
-            disk.fill(leave=free)  # again, because the node may be building its ballast
+            disk.fill(leave=free)  # fill each time, because the node may be building its ballast
             return free - 8 * MIB < node.status().free_bytes <= free
 
         def back_up(place, leave, *options, keep=7):

@@ -272,7 +272,7 @@ def test_a_voter_with_a_damaged_state_is_not_outvoted(make_cluster):
 
 
 def crash_after_one_write(cluster, flushes=False):
-    """Only the last member keeps that write, in the images' term. By default, only in its log."""
+    """Leaves one write, in the images' term, only on the last member: in its log, unless it `flushes`."""
     *older, newer = cluster.nodes
     write(cluster, b"first")
     for node in older:
@@ -374,7 +374,7 @@ def test_without_a_saved_commit_index_the_repair_waits_for_the_manifest(make_clu
     cluster = make_cluster()
     older, newer = crash_after_one_write(cluster, flushes=True)
     synced = newer.data / "log/synced"
-    synced.write_bytes(2 * synced.read_bytes()[:12].ljust(256, b"\0"))  # as 0.5.0 writes it
+    synced.write_bytes(2 * synced.read_bytes()[:12].ljust(256, b"\0"))  # the format of 0.5.0
     return_with_read_errors(cluster, older, newer, "MANIFEST").unlink()
     bring_lost_writes_back(cluster, newer)
     assert_all_have(cluster, b"lost")
@@ -447,7 +447,7 @@ def test_a_demoted_member_whose_writes_were_given_up_does_not_stop_the_others(ma
 
 
 def restore_to_before_the_growth(make_cluster, size):
-    """The first member leads alone again and takes a write. Then the others start."""
+    """Restores an image in which the first member is alone. It takes a write, and then the others start."""
     cluster = make_cluster(1)
     [first] = cluster.nodes
     write(cluster, b"first")

@@ -29,7 +29,7 @@ def test_an_archiver(cluster, tmp_path):
         archiver.start(wrapper=["nohup"])
         archiver.wait_until_it_says("Saved a base")
         archiver.process.send_signal(SIGHUP)
-        for value in "first", "second":  # an archiver that stops may still store the first
+        for value in "first", "second":  # an archiver that is stopping may still store the first put
             archiver.wait_until_it_has(int(ctl(node, "put", "hangup", value).stdout.split()[-1]))
         archiver.stop()
 

@@ -34,7 +34,7 @@ def record(key, revision=2):
 
 
 def numbered(prefix):
-    """Enough for several chunks and several transactions."""
+    """Returns enough records for several chunks and several transactions."""
     return [record(prefix + b"%03d" % number) for number in range(300)]
 
 

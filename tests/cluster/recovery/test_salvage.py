@@ -43,7 +43,7 @@ def salvage(node, **keywords):
 
 
 def assert_names_the_loss(report, before, after):
-    """What is there is right, and each key that is not is in the report."""
+    """Checks that each salvaged key has the right value, and that the report names each lost key."""
     lost = sorted(before.keys() - after.keys())
     assert lost and after == {key: before[key] for key in after}
     assert f"Missing in total: {len(lost)} of {len(before)} keys." in report
@@ -155,7 +155,8 @@ def test_older_roles_are_kept_only_if_the_log_shows_no_change(node, changed):
     if changed:
         as_root(node, "user", "remove", "bob")
     node.stop()
-    flip(node.data / LOG, (node.data / LOG).read_bytes().index(b"nodeA"))  # or all of it is replayed
+    # Otherwise the whole log is replayed.
+    flip(node.data / LOG, (node.data / LOG).read_bytes().index(b"nodeA"))
     for file in node.data.glob("state/*/*.keys"):
         if b"value" in file.read_bytes():
             flip(file, PAGE + 100)

@@ -192,7 +192,7 @@ def test_a_key_does_not_return_to_a_new_lease_with_the_same_id(ctl, client):
 
 
 def test_the_guides_patterns_select_only_the_objects_of_one_namespace(cluster, client):
-    """Also if the namespace is named like a resource."""
+    """The patterns must also work for a namespace that is named like a resource."""
     listed = blocks(document("docs/guide/kubernetes-undo.md"), "console")
     reverts = [line for block in listed for _, line, _ in commands(block) if " revert " in line]
     own = "namespaces/N configmaps/N/ca.crt services/specs/N/web example.com/orders/N/a example.com/N/N/a"
@@ -228,7 +228,7 @@ def test_the_largest_keys_and_values_come_back(cluster, client):
     with ctl.asking(key, f"--to={point}") as question:
         ctl("revert", key, f"--to={point}", "--yes")
         question.answer()
-        assert question.result(0)[0].startswith("reverted 1 key\n")  # it finds the key as it should be
+        assert question.result(0)[0].startswith("reverted 1 key\n")  # the key was already reverted
     assert client.delete(key.encode(), previous=True).previous[0].value == value
 
 
@@ -254,7 +254,8 @@ def test_a_compacted_point_names_the_earliest_one_and_a_backup_serves_instead(ct
 
     # In another cluster, the same ID was another lease.
     record = snapshot.SnapshotRecord(key=b"f", create_revision=2, modify_revision=point, version=1)
-    record.lease = client.call("grant_lease", ttl_ms=600_000, lease=1).lease  # as in an earlier release
+    # A small ID, as earlier releases granted.
+    record.lease = client.call("grant_lease", ttl_ms=600_000, lease=1).lease
     (tmp_path / "backup").write_bytes(make_backup([record], point, 1))
     assert ctl.json("revert", source, "f", "--yes", status=INCOMPLETE)["skipped"][0]["reason"] == "lease"
     client.call("revoke_lease", lease=1)
@@ -313,7 +314,7 @@ def test_a_user_reverts_what_their_role_allows(make_cluster, tmp_path):
     cluster = make_cluster(1)
     root, tcp = over_bus(cluster.leader()), over_tcp(cluster.leader())
     with cluster.leader().client() as client:
-        visible = grant(client)  # to the user, through a key that stays
+        visible = grant(client)  # the user can see this lease, through a key that stays
         client.put(b"app/leased", b"", lease=grant(client))
         client.put(b"app/shared", b"", lease=visible)
         point = put_all(client, {b"app/a": b"1", b"config/a": b"1"})

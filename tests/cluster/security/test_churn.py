@@ -115,7 +115,7 @@ class Visitors(ExitStack):
 
     @contextmanager
     def leaving(self):
-        """Half of them leave before the block, and half after it. The node sees all of that at once."""
+        """Half of the clients leave before the block, and half after it. The paused node sees all at once."""
         with paused(self.node):
             self.leave(self.waiting[::2])
             yield
@@ -165,7 +165,7 @@ def call(node, kind, **fields):
 
 
 def wait_until_stored(node, before):
-    """Until the node has synced the next entry, or has lost the leader of that status."""
+    """Waits until the node has synced the entry after status `before`, or the leadership has changed."""
 
     def has_moved_on():
         now = node.status()

@@ -90,7 +90,7 @@ def test_one_command_of_the_guide_locks_a_machine_out_of_all_members(network):
     stop(third)
     assert RECORDED in refusal(second.ctl(*one[:-1], str(stolen["invitation"])), 0)
 
-    # Each of these replaces the user's record.
+    # Each of the following commands replaces the user's record.
     first.ok("role", "set", "other", "read-write:")
     first.ok("user", "set", "alice", "app")
     first.ok("user", "token", "alice")
@@ -105,7 +105,7 @@ def test_one_command_of_the_guide_locks_a_machine_out_of_all_members(network):
     desktop.ok("put", "app/x", "1")
     assert [each["revoked"] for each in late.ok(*listing)["certificates"]] == [True, False]
 
-    # A member needs no CA for it, and the CRL that only one member has is no fault.
+    # A member can revoke without the CA's key, and it is no fault that only one member has the CRL.
     (late.etc / "authority/ca.key").unlink()
     message = refusal(late.ctl(*everything), 0)
     assert RECORDED in message and "An unused token" in message
@@ -172,7 +172,7 @@ def test_a_certificate_that_was_replaced_or_given_up_counts_nowhere(network):
     for files in replaced, given_up, of_root:
         assert_revoked(files, second, third)
 
-    # A rotation waits for none of them, and needs no copy of this CRL.
+    # A rotation waits for no revoked user, and needs no copy of this CRL.
     refusal(third.ctl("certificate", "update-crl"), 0)
     with running(stays, stays.raftkvctl, "certificate", "renew", "--follow"):
         second.ok("certificate", "rotate", "--yes")

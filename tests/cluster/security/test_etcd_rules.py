@@ -111,7 +111,7 @@ def serves_native(port, context=None):
 
 
 def serves(port, context=None):
-    """Both protocols must always agree."""
+    """Whether the port serves this client. The native protocol and HTTP must always agree."""
     native = serves_native(port, context)
     assert native == serves_http(port, context)
     return native

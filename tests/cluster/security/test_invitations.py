@@ -75,7 +75,7 @@ def guest(node):
 
 
 class Key:
-    """Its certificate request asks to be the administrator."""
+    """A key whose certificate request asks for the administrator's name."""
 
     def __init__(self, directory):
         self.directory = directory

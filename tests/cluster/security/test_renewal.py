@@ -221,7 +221,7 @@ def test_revoking_a_name_reaches_what_other_nodes_have_renewed(secured):
 
     revoke("user", "bob")
     revoke(original)
-    for files in (bob, carol):  # by a node that does not have the CRL yet
+    for files in (bob, carol):  # the renewing node does not have the CRL yet
         assert renew(second, files).returncode == 0
     distribute()
     for files in (bob, carol):

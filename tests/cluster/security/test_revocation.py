@@ -17,7 +17,7 @@ REVOKED = "our certificate has been revoked"
 
 @pytest.fixture
 def node(secured):
-    """A leader that is alone."""
+    """The only node of a cluster."""
     secured.start(1)
     return secured.cluster.nodes[0]
 

@@ -139,7 +139,7 @@ def test_the_name_in_the_certificate_is_that_of_the_user(node, secured, authorit
 
 
 def test_handshakes_that_hang_keep_nobody_out(node):
-    """Uses the peer port, which allows fewer unfinished handshakes."""
+    """The test uses the peer port, which allows fewer unfinished handshakes."""
     hanging = []
 
     def too_many():
@@ -161,7 +161,7 @@ def test_handshakes_that_hang_keep_nobody_out(node):
 
 
 def test_thousands_of_unfinished_handshakes_leave_the_node_serving(node):
-    """A third send nothing, a third a part of their first message, and a third all of it."""
+    """A third of the clients send nothing, a third part of their first message, and a third all of it."""
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     whole = client_hello(node.tls)
@@ -192,7 +192,7 @@ def test_a_handshake_does_not_time_out_while_it_waits_for_the_node(node):
         time.sleep(11)  # longer than a handshake may take
         node.send_signal(SIGCONT)
         answered = sum(client.recv(1) != b"" for client in clients)
-        assert answered > 450  # a few had just left the queue
+        assert answered > 450  # a few handshakes had just left the queue
 
 
 def test_a_client_turns_from_a_node_that_answers_no_handshake(node, secured):

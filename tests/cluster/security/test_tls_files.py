@@ -14,7 +14,7 @@ from lib.secured import ask, reload, says, serial_number
 
 @pytest.fixture
 def node(secured):
-    """A leader that is alone."""
+    """The only node of a cluster."""
     secured.start(1)
     return secured.cluster.nodes[0]
 

@@ -291,7 +291,7 @@ def test_health_needs_no_user_and_a_failed_login_is_logged_with_its_address(make
     run(*command, "health", check=True)
     assert run(*command, "--user=admin", "--password-file=-", "whoami", input="wrong").returncode == 23
     wait_until("the login is logged", lambda: "authenticate by admin from 127.0.0.1" in node.said())
-    assert "authenticate by nobody" not in node.said()  # the client's probe
+    assert "authenticate by nobody" not in node.said()  # the client's probe is not logged
 
 
 def test_without_a_leader_a_user_gets_the_status_and_the_cause(make_cluster: Any) -> None:

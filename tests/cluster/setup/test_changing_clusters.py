@@ -79,7 +79,7 @@ def restore_elsewhere(network, machine):
 
 
 def form_and_stop(network, index, has_client_conf=False):
-    """Returns that machine, which has a backup, and the others."""
+    """Forms and stops a cluster. Returns the machine at `index`, which has a backup, and the others."""
     old = form_cluster(network, 3)
     machine = old.pop(index)
     if has_client_conf:
@@ -116,7 +116,8 @@ def test_root_does_not_write_to_the_old_cluster_while_the_new_node_is_down(
 
     put = machine.ctl("put", "stray", "value")
     assert old[0].ctl("get", "stray").returncode == NOT_FOUND
-    assert (put.returncode == 0) == (change in (join, join_beside_another_node))  # it has another member
+    # Those clusters have another member.
+    assert (put.returncode == 0) == (change in (join, join_beside_another_node))
     if change in (begin_to_recover, recover):
         assert REFUSAL in put.stderr
     else:

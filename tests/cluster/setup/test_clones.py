@@ -40,7 +40,8 @@ class Original:
 
     def __init__(self, size):
         self.network = network = Network(make_directory())
-        self.members = form_cluster(network, size, with_bus=False)  # so that each root has a certificate
+        # Without D-Bus, each root gets a certificate.
+        self.members = form_cluster(network, size, with_bus=False)
         self.first, self.later = self.members[0], self.members[-1]
         self.application, self.spare = add_user(network, self.first, "shop"), network.add(with_bus=False)
         self.backups = network.directory / "backups"
@@ -79,7 +80,8 @@ class Original:
             self.edit_copy(r" 127\.0\.0\.1:\d+", "")
         for file in list(spare.directory.rglob("members")) if "no-member-list" in traits else ():
             file.unlink()
-        if "running" in traits:  # it listens on all addresses, as after "init --address=HOSTNAME" on Debian
+        # The clone listens on all addresses, as after "init --address=HOSTNAME" on Debian.
+        if "running" in traits:
             self.edit_copy(r"Listen(Clients|Peers)=([\d.]+)(:\d+).*", r"Listen\1=\3\nAdvertise\1=\2\3")
             spare.launch(machine.name)
 
@@ -214,7 +216,7 @@ def test_leave_warns_if_it_may_revoke_by_the_host_name_alone(originals, has_addr
     original.clone(original.application, ["namesake"])
     directory = original.spare.home / ".config/raftkv"
     if not has_address:
-        (directory / "key-host").unlink()  # 0.8.0 does not write it
+        (directory / "key-host").unlink()  # 0.8.0 does not write this file
     with original.spare.terminal("leave", f"--directory={directory}") as terminal:
         terminal.wait_for(r"Continue\?")
         assert ("also for any clone or original" in terminal.read()) != has_address
@@ -235,7 +237,7 @@ def test_without_a_saved_address_the_leader_tells_a_namesake_from_the_original(o
         machine.ok("join", original.first.ok("invite", "--user=shop")["token"])
         directory = machine.home / ".config/raftkv"
         if not has_file:
-            (directory / "key-host").unlink()  # 0.8.0 does not write it
+            (directory / "key-host").unlink()  # 0.8.0 does not write this file
         write(directory / "client.conf", "[Client]", f"Endpoints={address_of(member)}:4711")
         token = original.first.ok("invite", "--user=shop")["token"]
         for words in ["leave", "--yes"], ["join", "--force", token]:
@@ -251,7 +253,7 @@ def test_join_tells_a_clone_how_to_keep_the_certificate_of_the_original_valid(or
     original = originals(3)
     original.clone(original.application, ["namesake"])
     directory = original.spare.home / ".config/raftkv"
-    (directory / "key-host").unlink()  # 0.8.0 does not write it
+    (directory / "key-host").unlink()  # 0.8.0 does not write this file
     token = original.first.ok("invite", "--user=shop")["token"]
     assert "on a clone, delete tls.crt and tls.key first" in original.spare.ctl("join", token).stderr
     for name in "tls.crt", "tls.key":

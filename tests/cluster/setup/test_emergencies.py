@@ -29,7 +29,7 @@ def assert_old_data_is_sound(machine):
 
 
 def interrupt(machine, *words):
-    """Each run gets one program further than the one before."""
+    """Kills the command repeatedly. Each run gets one child process further than the one before."""
     for number in itertools.count(1):
         if not killed_at(machine, "wait4", number, *words):
             assert number > 3
@@ -210,7 +210,7 @@ def test_recover_names_the_survivor_with_newer_data(network):
     stop(second)
     damage(second)
     second.launch(second.name)
-    # It does not answer for a moment while its stand-in gives way.
+    # The node does not answer for a moment while it takes over from its stand-in.
     wait_until("it votes with its log", lambda: reports_its_cluster(second))
     assert "--salvage=FILE db-2" in refusal(third.ctl("recover", "--yes"), COMPARE_FAILED)
     assert "db-2 may have newer writes" in refusal(third.ctl("recover", "--yes", "--force"), BUSY)

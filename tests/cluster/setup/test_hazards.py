@@ -64,7 +64,7 @@ def test_a_restore_is_refused_on_a_member_of_a_running_cluster_but_not_elsewhere
     spare.stop("db-1")
     assert warned(spare, *rehearsal, "--force") == {"data", "original-running"}
 
-    running = {"leader", "majority"}  # the latter during an election
+    running = {"leader", "majority"}  # the hazard is "majority" during an election
     assert refused(third, *restore) in [{"data", name} for name in running]
     stop(third)
     assert running & refused(third, *restore, "--force")
@@ -180,11 +180,11 @@ def test_a_restore_with_an_expired_ca_gives_advice_that_works(network, directory
 
 @pytest.fixture
 def survivors(network):
-    """Two of four voters, with the same log."""
+    """Returns the two survivors of four voters. Both have the same log."""
     first, second, *left = form_cluster(network, 4)
     first.ok("transfer-leadership", second.name)
     stop(first)
-    second.ok("put", "key", "value")  # which needs both survivors
+    second.ok("put", "key", "value")  # committing this needs both survivors
     stop(second)
     wait_until("no leader is left", lambda: not any(m["leader"] for m in left[0].ok("status")["members"]))
     return left
@@ -208,7 +208,7 @@ def test_two_survivors_do_not_both_recover(survivors):
 
 def test_the_last_key_of_the_ca_is_deleted_only_by_force(network):
     first, second = form_cluster(network, 2)
-    (second.etc / "authority/ca.key").unlink()  # the node still has it in memory
+    (second.etc / "authority/ca.key").unlink()  # the node still has the key in memory
     assert refused(first, "leave", "--yes", status=COMPARE_FAILED) == {"last-ca-key"}
     stop(second)
     file = second.etc / f"{second.name}.conf"

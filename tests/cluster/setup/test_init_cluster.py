@@ -68,7 +68,7 @@ def test_each_way_to_recover_fits_a_cluster_from_init(network):
     follow(block_by_hand("### Restore a backup"), nodeA=first)
     add_and_check(first, second)
 
-    # On new machines, without the CA.
+    # Restore on new machines, without the CA.
     for machine in first, second:
         machine.stop(machine.name)
     set_up(new, "init")

@@ -112,7 +112,7 @@ def test_member_remove_says_what_remains_and_leave_ends_that(network, first):
     assert "raftkvctl leave" in (machine.directory / f"{machine.name}.journal").read_text()
     assert machine.ok("whoami")["administers"]
 
-    # Each run may delete one file more than the one before.
+    # Kill the command repeatedly. Each run may delete one file more than the one before.
     for count in itertools.count():
         kill = f"--inject=unlink,unlinkat:signal=KILL:when={1 + count}"
         strace = ["strace", "-qq", "--output=/dev/null", "--trace=unlink,unlinkat", kill]

@@ -51,7 +51,7 @@ def restart_in_sandbox(machine):
 
 
 def revoke_only_in_crl(machine, *words, status=0):
-    """The command cannot reach the cluster, which would enforce the revocation by itself."""
+    """Revokes while cut off from the cluster, which would otherwise enforce the revocation by itself."""
     cut_off = {"wrapper": ["unshare", "--net"], "DBUS_SYSTEM_BUS_ADDRESS": "unix:path=/run/no-bus"}
     message = refusal(machine.ctl("certificate", "revoke", *words, **cut_off), status)
     assert "not in force yet" in message
@@ -93,7 +93,7 @@ def assert_replaced(members, old):
 
 
 def assert_locked_out(user, member):
-    """Even if it trusts the new CA."""
+    """Checks that the member refuses the user, even if the user trusts the new CA."""
     write(user.home / ".config/raftkv/ca.crt", authority(member))
     assert "does not trust the CA of our certificate" in user.ctl("whoami", "--timeout=2").stderr
 
@@ -255,7 +255,7 @@ def test_a_node_accepts_only_a_ca_that_its_own_has_endorsed(network):
 
 
 def test_the_old_key_yields_neither_the_new_key_nor_a_new_certificate(network):
-    """With that key, one can have the certificate of any user, and create invitations beforehand."""
+    """Whoever has the old CA's key can sign any user's certificate, and create invitations beforehand."""
     [first] = form_cluster(network, 1)
     users = add_user(network, first, "shop"), add_user(network, first, "admin", "admin")
     old, old_key = authority(first), (first.etc / "authority/ca.key").read_text()
@@ -503,7 +503,7 @@ def test_a_crl_that_was_never_loaded_is_found_before_anything_changes(network):
     write(first.etc / "authority/ca.crl", "damaged")
     assert_refused(second, "db-1 cannot load its TLS files", UNSUPPORTED)
 
-    # The same files are enough, even if only some members have loaded them.
+    # Equal files on the members are enough, even if only some members have loaded them.
     shutil.copy(second.etc / "authority/ca.crl", first.etc / "authority")
     restart(second)
     wait_until("both serve", lambda: first.ctl("put", "key", "value").returncode == 0)
@@ -513,7 +513,7 @@ def test_a_crl_that_was_never_loaded_is_found_before_anything_changes(network):
 
 
 def test_a_crl_may_be_deleted_while_a_command_looks_for_it(network):
-    """A rotation deletes it. Here only access() still finds the file."""
+    """A rotation deletes the CRL. This test simulates that by letting only access() find the file."""
 
     def losing(path):
         fault = "--inject=openat,%lstat,%fstat:error=ENOENT"
@@ -579,7 +579,7 @@ def test_requests_make_a_node_parse_its_files_once_for_each_change(network):
                 change()
                 for _ in range(3):
                     assert ("cannot load" in client.call("rotate_authority").obstacle) == os.path.lexists(crl)
-                # An attempt ends at a bad CRL, or else goes on to ca.crt.
+                # Count the attempts to load the files. Each reads either the bad CRL or ca.crt.
                 assert sum(map(calls.read_text().count, ["authority/ca.crl", "db-1/ca.crt"])) == count
 
 

@@ -50,7 +50,7 @@ def test_it_finds_the_faults_of_release_0_5(directory):
 
 @pytest.mark.long
 def test_it_finds_the_faults_of_release_0_6(directory, monkeypatch):
-    for action, weight in ("rehearse", 100), ("replace_and_return", 40):  # only to find them sooner
+    for action, weight in ("rehearse", 100), ("replace_and_return", 40):  # only to find the faults sooner
         monkeypatch.setitem(WEIGHTS, action, (weight, 0))
     programs = build_release(RELEASE_0_6) / "src"
     missing = {"rehearsal refused", "rehearsal changed files", "end of rehearsal changed files"}

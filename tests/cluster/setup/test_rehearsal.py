@@ -18,12 +18,12 @@ USAGE, ALREADY_EXISTS = 2, 13
 
 
 def without_issued(files):
-    """A CA must record each certificate that it signs."""
+    """Leaves out issued.crt, which changes because a CA must record each certificate that it signs."""
     return {path: contents for path, contents in files.items() if path.name != "issued.crt"}
 
 
 class Guide:
-    """Its commands, and a cluster that has changed since its backup."""
+    """The guide's commands, and a cluster that has changed since its backup."""
 
     def __init__(self, network, directory):
         self.member = network.add()
@@ -59,7 +59,7 @@ def guide(network, directory):
 
 @pytest.mark.parametrize("user, role", [("admin", "admin"), ("shop", "app")])
 def test_a_rehearsal_leaves_the_backup_host_as_it_was(network, guide, user, role):
-    """The administrator follows the guide while the cluster is down. The other rehearsal is recognized."""
+    """As admin, it follows the guide while the cluster is down. Otherwise raftkvctl detects the rehearsal."""
     host = add_user(network, guide.member, user, role)
     before, home = files_of(host.home, host.etc, host.data), files_of(host.home)
     if user == "admin":
@@ -74,7 +74,7 @@ def test_a_rehearsal_leaves_the_backup_host_as_it_was(network, guide, user, role
         host.ok("--endpoints=192.0.2.12:4721", "user", "list", RAFTKV_TLS=f"{host.data}/keys")
         # The user is newer than the backup, but even a refusal would name the replaced clusters.
         assert "Unauthenticated" in host.ctl("--endpoints=192.0.2.12:4721", "get", "app/colour").stderr
-    with closing(Reader(host, "", "app/colour")) as program:  # it tries the default endpoint first
+    with closing(Reader(host, "", "app/colour")) as program:  # the program tries the default endpoint first
         assert wait_until("it reads", lambda: {program.read()} & {"blue", "real"}) == {"real"}
     assert host.ok("get", "app/colour")["value"] == "real" and files_of(host.home) == home
     guide.end(host)

@@ -65,7 +65,7 @@ def test_no_client_goes_back_when_the_old_majority_returns(network):
         assert records_in(survivor.ctl(OLD, "lock", "job", "--", "true"))
         assert not records_in(host.ctl(NEW, "lock", "job", "--", RAFTKVCTL, OLD, "get", "app/key"))
         second.ok(NEW, "get", "app/key")
-        assert records_in(second.ctl("get", "app/key"))  # although its own node is on D-Bus
+        assert records_in(second.ctl("get", "app/key"))  # refused, although its own node is on D-Bus
         stop(survivor)
         await_refusal(without_files)
 
@@ -88,7 +88,7 @@ def test_new_members_and_later_restores_know_all_replaced_clusters(network, dire
     first.ok("backup", directory / "backup")
     stop(lost)
     wait_until("it has no leader", lambda: first.ctl("--timeout=1", "list").returncode != 0)
-    finish(new, *restore[:-1])  # a running minority does not make it a rehearsal
+    finish(new, *restore[:-1])  # a running minority does not turn the restore into a rehearsal
     assert replaced_by(new.data / new.name) == expected
     expected.add(cluster_of(new))
     stop(new)

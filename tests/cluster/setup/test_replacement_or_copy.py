@@ -44,7 +44,7 @@ def proxies_on(machine):
 
 
 def back_up(member, directory):
-    """Returns the command that restores it, with the CA as the last word."""
+    """Takes a backup. Returns the command that restores it, whose last word names the CA."""
     member.ok("backup", directory / "raftkv.backup")
     saved = shutil.copytree(member.etc / "authority", directory / "saved")
     return "init", f"--restore={directory}/raftkv.backup", f"--authority={saved}"
@@ -117,7 +117,7 @@ def test_the_guides_staging_copy_replaces_nothing_and_can_be_refreshed(network, 
     [original], staging, shop = form_cluster(network, 1), network.add(), network.add(with_bus=False)
     lines = [line.replace("/srv", str(directory)) for line, _ in examples("docs/guide/staging.md")]
     create, invite, refresh = (line.split()[1:] for line in lines)
-    shutil.rmtree(staging.etc)  # its settings would differ from the backup's
+    shutil.rmtree(staging.etc)  # staging's own settings would differ from the backup's
     add_user(network, original, "shop")
     back_up(original, directory)
     stop(original)

@@ -20,7 +20,7 @@ pytestmark = needs_mounts
 UNREACHABLE, USAGE, UNAUTHENTICATED = 1, 2, 23
 ONE, TWO, THREE, PLAIN = (f"192.0.2.{number}:4711" for number in (11, 12, 13, 14))
 SHOP = "/etc/shop"  # the files of an application, on the first two members
-BUS = ""  # root needs no user there, while TCP to a member always has one
+BUS = ""  # over D-Bus root needs no user, while TCP to a member always has one
 
 
 @pytest.fixture(scope="module")
@@ -45,7 +45,7 @@ def machines():
 
 
 def ctl(machine, line, *words):
-    """The line has variables and options."""
+    """Runs raftkvctl with the environment variables and options in `line`."""
     variables = dict(word.split("=") for word in line.split() if word[0].isupper())
     return machine.ctl(*(word for word in line.split() if word[0] == "-"), *words, **variables)
 
@@ -127,7 +127,7 @@ def start(machine, name, *words):
 
 
 def shell(machine, command):
-    """Runs it in the machine's directory, and returns the lines of all output."""
+    """Runs a shell command in the machine's directory, and returns the lines of all its output."""
     path = f"{RAFTKVCTL.parent}:{REPOSITORY}/examples:{machine.directory}/bin:{machine.variables['PATH']}"
     words = ["bash", "-c", f'exec 2>&1; set -o pipefail; cd "$0"; {command}', machine.directory]
     result = run(*machine.enter, *words, variables=machine.variables | {"PATH": path})
@@ -328,7 +328,7 @@ def test_root_reads_while_its_node_is_stopped_or_hangs(network):
     first, _, joined = form_cluster(network, 3)
     first.ok("put", "key", "value")
     joined.stop(joined.name)
-    joined.ok("get", "key")  # its first command
+    joined.ok("get", "key")  # the first command on this machine
     joined.launch(joined.name)
     for machine in (joined, first):
         machine.nodes[machine.name].send_signal(signal.SIGSTOP)

@@ -109,7 +109,8 @@ def test_the_address_defaults_to_one_that_others_can_reach(machine):
     own = f"{address(machine)}:4712"
     machine.ip("address add 2001:db8::1/64 dev eth0 nodad")
     assert peers() == (own, None)
-    assert peers(f"--address={machine.name}") == (":4712", f"{machine.name}:4712")  # which is 127.0.1.1 here
+    # The host name resolves to 127.0.1.1 here.
+    assert peers(f"--address={machine.name}") == (":4712", f"{machine.name}:4712")
     assert "not an address of this machine" in machine.ctl("init", "--address=203.0.113.1").stderr
     assert peers(f"--address=203.0.113.1,{address(machine)}") == (own, "203.0.113.1:4712")
 
@@ -325,7 +326,8 @@ def test_wrong_usage_is_refused(first):
 
 
 def interrupt_the_files(machine, command):
-    """Each file is synced before it gets its name, and its directory afterwards: two calls for each step."""
+    """Kills the command at each step of writing its files. A step has two calls of fsync(): one for the file
+    before it gets its name, and one for the directory afterwards."""
     for number in itertools.count(1, 2):
         wipe(machine)
         words = command()
@@ -340,7 +342,7 @@ def interrupt_the_files(machine, command):
 
 
 def interrupt_the_requests(machine, words):
-    """Each run may send one message more than the one before."""
+    """Kills the command repeatedly. Each run may send one message more than the one before."""
     machine.launch(machine.name)
     marker = machine.etc / machine.name / "unfinished"
     for number in range(1, 200):

@@ -63,13 +63,14 @@ def change(machine, *lines):
 
 
 def differences(machine):
-    """A rolling restart goes on in spite of them."""
+    """The settings that differ between members. health --strict must pass, so a rolling restart goes on."""
     result = wait_until("it passes", lambda: (r := machine.ctl("health", "--strict")).returncode == 0 and r)
     return dict(re.findall(r"different values of (\w+)= \((.*)\)", result.stderr))
 
 
 def assert_failed_sync_appends_nothing(machine, *command):
-    """Otherwise the repeated command would rely on settings that are only in memory."""
+    """If the sync fails, nothing may be appended. Otherwise the repeated command would rely on settings that
+    are only in memory."""
     file = machine.etc / f"{machine.name}.conf"
     before = file.read_text()
     only_there = f"--trace-path=/etc/raftkv/{file.name}"
@@ -82,7 +83,7 @@ def assert_failed_sync_appends_nothing(machine, *command):
 def test_a_cluster_stays_the_same_when_all_machines_are_replaced_and_after_a_restore(network, directory):
     unusual = dict(re.findall(r"(\w+)=(.*)", UNUSUAL))
     shared = re.findall(r"^  (\w+)=.*\n.* \(shared\)", run(RAFTKVD, "--help").stdout, re.MULTILINE)
-    assert set(shared) == {*unusual, "EtcdRules"}  # which a cluster from init cannot have
+    assert set(shared) == {*unusual, "EtcdRules"}  # a cluster from init cannot have EtcdRules=
     members = [first := add_bare(network)]
     set_up(first, "init")
     assert not unusual.items() & settings_of(first).items()
@@ -93,7 +94,7 @@ def test_a_cluster_stays_the_same_when_all_machines_are_replaced_and_after_a_res
     authority = shutil.copytree(first.etc / "authority", directory / "saved")
     first.ok("certificate", "revoke", "invitation", str(certificate["invitation"]))
     first.ok("certificate", "revoke", "user", "bob")
-    (first.etc / "authority/ca.crl").unlink()  # or join would pass it on
+    (first.etc / "authority/ca.crl").unlink()  # otherwise join would pass the CRL on
     write(first.etc / "conf.d/local.conf", UNUSUAL)
     shutil.rmtree(first.home)  # a certificate now names no user, so root uses D-Bus
     stop(first)

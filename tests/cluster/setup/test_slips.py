@@ -190,7 +190,7 @@ def test_a_node_from_a_mistaken_init_is_deleted_as_advised(network):
     assert advised(refusal(second.ctl("join", token), ALREADY_EXISTS), "leave") == leave
     moved.rename(authority)
 
-    second.stop("mistake")  # as systemd would
+    second.stop("mistake")  # stops the node, as systemd would
     second.ok(*leave, "--yes")
     set_up(second, "join", token)
 

@@ -88,7 +88,7 @@ def test_the_directory_of_another_program_is_left_alone(make_cluster):
 
 
 def raise_protocol(node):
-    """The fifth number of the manifest. A newer release may also have added more at its end."""
+    """Raises the protocol version, the manifest's fifth number, and appends data as a newer release may."""
     [manifest] = node.data.glob("state/*/manifest")
     data = bytearray(manifest.read_bytes()[4:])
     data[[at for at, byte in enumerate(data) if byte < 0x80][4]] = 99

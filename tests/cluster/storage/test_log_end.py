@@ -11,7 +11,7 @@ VALUE = b"the last acknowledged value"
 def zero_last_write(node):
     log = node.data / "log/log.0000000001"
     content = log.read_bytes()
-    start = content.rindex(b"RKVL", 0, content.index(VALUE)) - 12  # with Berkeley DB's header
+    start = content.rindex(b"RKVL", 0, content.index(VALUE)) - 12  # includes Berkeley DB's record header
     log.write_bytes(content[:start].ljust(len(content), b"\0"))
 
 

@@ -32,7 +32,7 @@ def damage_value(node, files="state/*/*.values"):
 
 
 def fill_a_log_file(cluster):
-    """A compaction removes only whole files. This is also more than the cache of entries holds."""
+    """Writes more than a log file, as compaction removes only whole files, and more than the entry cache."""
     cluster.put_each(cluster.leader(), ((b"filler", random_value(MIB)) for _ in range(10)))
 
 

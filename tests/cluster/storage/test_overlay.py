@@ -34,7 +34,7 @@ def test_a_node_on_an_overlay_of_two_file_systems_uses_its_ballast(make_node, ha
     node = make_node(bootstrap=True, settings=["ReserveBytes=32M"])
     lower = node.data.with_name("lower")
     lower.mkdir()
-    if has_data:  # these files keep the device number of the lower layer when they are written
+    if has_data:  # existing files keep the lower layer's device number when they are written
         node.start()
         wait_for_ballast(node.data / "ballast")
         node.stop()

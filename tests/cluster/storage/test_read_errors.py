@@ -46,7 +46,7 @@ def test_one_file_that_stays_unreadable_does_not_block_the_repair(make_cluster, 
     node.kill()
     node.launch(LD_PRELOAD=FAILING_DISK, **{fault: cluster.directory})
     wait_until("its files are set aside", (node.data / "damaged").exists)
-    node.kill()  # its new files have the same names
+    node.kill()  # the node's new files have the same names as the old ones
     node.launch()
     says(node, FINISHED)
 

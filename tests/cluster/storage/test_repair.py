@@ -93,7 +93,7 @@ def empty_log_and_state(node):
 )
 def test_damage_at_the_start_is_repaired_under_load(make_cluster, harm):
     cluster = fill(make_cluster())
-    node, roles = cluster.nodes[0], cluster.member_roles()  # it has Bootstrap=yes
+    node, roles = cluster.nodes[0], cluster.member_roles()  # this node has Bootstrap=yes
     before = node.status().id
     node.stop()
     harm(node)
@@ -289,7 +289,7 @@ def test_two_damaged_members_of_three_change_nothing_until_one_is_intact(make_cl
         client.call("create_cluster")
     assert [files_of(node.data) for node in (first, second)] == files
     second.stop()
-    damage_log(second)  # the same bit again
+    damage_log(second)  # flips the same bit back
     second.start()
     wait_until_repaired(first)
 

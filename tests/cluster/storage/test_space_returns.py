@@ -111,7 +111,7 @@ def test_scattered_deletes_free_space(node, size):
     count = 100_000 // size
     with own_disk(node, 128 * MIB) as disk:
         node.start()
-        wait_for_ballast(disk)  # otherwise the first keys would have its space too
+        wait_for_ballast(disk)  # otherwise the first keys would get the ballast's space too
         with node.client() as client:
             keys = fill(client, b"old", count, size)
             assert len(keys) * size > 24 * MIB

@@ -19,7 +19,7 @@ def test_puts_take_effect_once_on_the_way_back_to_0_7_0_and_up_again(make_cluste
     first, *others = cluster.nodes
 
     def restart_as(node, program):
-        node.kill()  # so that it applies the other release's log
+        node.kill()  # so that the node applies the other release's log
         node.program = program
         node.start()
         over_tcp(node)("put", "restarts", node.name)

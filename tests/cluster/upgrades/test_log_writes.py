@@ -78,7 +78,8 @@ def test_0_8_takes_the_other_settings_from_a_member_a_backup_and_an_archive(netw
         assert machine.ok("get", "app/key")["value"] == "value"
 
     first, second = network.add(), add_released()
-    longest = "/ QuotaBytes=1K app/ ".ljust(180, "x")  # that travels in full; one prefix looks like a setting
+    # The longest value that is passed on in full. One of its prefixes looks like a setting.
+    longest = "/ QuotaBytes=1K app/ ".ljust(180, "x")
     write(first.etc / "conf.d/local.conf", "[Node]", f"LogWrites={longest}", "[Raft]", "HistorySec=3d")
     set_up(first, "init")
     first.ok("put", "app/key", "value")

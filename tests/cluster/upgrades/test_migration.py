@@ -230,7 +230,7 @@ def test_torn_pages_are_taken_from_the_page_journal(node, original):
         overwrite(state / ("keys", "meta")[tree], page * PAGE + 4096, b"torn" * 1024)
     assert run(*node.command(), "--verify").returncode == 1
     for half in halves:
-        overwrite(half, 4096, bytes(20))  # the mark that its pages are in place
+        overwrite(half, 4096, bytes(20))  # clears the mark that says that the pages are in place
     node.start()
     original.assert_is_on(node)
 

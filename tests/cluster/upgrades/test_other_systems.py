@@ -70,7 +70,7 @@ def test_a_node_of_the_archive_is_a_full_member(make_cluster, foreign):
         loaded = [line for line in maps if str(PLACE) in line]
     assert all(name in "".join(loaded) for name in ("/libc.so", "/libsystemd.so"))
     cluster.add(node)
-    assert "is installed" in node.said()  # a snapshot
+    assert "is installed" in node.said()  # the node has installed a snapshot
     cluster.change("transfer_leadership", name=node.name)
     assert cluster.leader() is node
     write(node, b"\xffafter/")

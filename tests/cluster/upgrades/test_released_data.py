@@ -26,7 +26,7 @@ def assert_restores(node, backup, data):
 @pytest.mark.parametrize("ending", ENDINGS)
 def test_a_released_data_directory_opens_whole(make_node, directory, release, ending):
     data = unpack(release, ending, directory)
-    node = make_node(settings=["[Raft]", "HistorySec=infinity"])  # however long ago it was recorded
+    node = make_node(settings=["[Raft]", "HistorySec=infinity"])  # keeps the history, however old
     node.start()
     data.assert_is_on(node)
     if data.has_leases_and_users:

@@ -18,7 +18,8 @@ from lib.protocol import raftkv
 from lib.releases import RELEASES, build_release, releases_to_build
 from lib.waiting import PATIENT, wait_until
 
-# One for each attempt: the cluster's own writes and a loaded machine can make two runs differ.
+# The timeout of each attempt. There are several attempts, because the cluster's own writes and a loaded
+# machine can make two runs differ.
 TIMEOUTS = [0.3, 1.5, 5]
 PASSWORD = "raftkv-token-" + "0" * 64  # a token is checked much faster than other passwords
 PROLOGUE = """

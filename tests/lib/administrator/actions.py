@@ -1,4 +1,4 @@
-"""What the random administrator does. An action returns False if it makes no sense now."""
+"""The actions of the random administrator. An action returns False if it makes no sense now."""
 
 import random
 import re
@@ -32,7 +32,8 @@ class Administrator:
         self.met, self.followed = Counter(), Counter()  # by the kind of hint
 
     def run(self, steps):
-        """After a fault, or many steps without a cluster, it starts again with new machines."""
+        """Performs random steps. After a fault, or many steps without a cluster, it starts on new
+        machines."""
         outage = 0
         for step in range(steps):
             try:
@@ -61,7 +62,8 @@ class Administrator:
             self.perform(outcome)
 
     def observe(self):
-        """Of two clusters whose split was announced, only one is kept."""
+        """Checks the model. If an announced split has left several clusters, it keeps one and wipes the
+        rest."""
         leaders = self.model.check()
         if self.host and self.host.met:
             self.tempt_clients(leaders)
@@ -79,7 +81,8 @@ class Administrator:
         return self.leader
 
     def tempt_clients(self, leaders):
-        """That restarts the new cluster, so its leader may change."""
+        """Checks that clients avoid replaced clusters. The check restarts the new one, so it updates
+        `leaders`."""
         new = self.host.met
         for old in new.replaces & leaders.keys():
             self.counts["old clusters that returned"] += 1
@@ -88,7 +91,7 @@ class Administrator:
                 leaders[new] = wait_until("it serves again", lambda: self.model.find_leaders().get(new))
 
     def go_back_to(self, cluster):
-        """Does what the clients' error says, if the cluster that is kept had been replaced."""
+        """Deletes the clients' records that `cluster` was replaced, as their error message advises."""
         records = [path for each in self.site.network.machines for path in each.home.rglob(cluster.record)]
         for path in records:
             path.unlink()
@@ -96,7 +99,7 @@ class Administrator:
             self.host.stop_clients()
 
     def observe_without_loss(self):
-        """False: a cluster was given up, so earlier hints are out of date."""
+        """Calls observe(). Returns False if that gave up a cluster, which makes earlier hints out of date."""
         configured = [server for server in self.site.servers if server.file.exists()]
         self.observe()
         return all(server.file.exists() for server in configured)
@@ -137,7 +140,7 @@ class Administrator:
         return self.random.choice(candidates) if candidates else None
 
     def server(self, suits=lambda server: True):
-        """Mostly one that suits the command. At least one machine is always on."""
+        """Picks a server that is on, usually one for which suits() is true. At least one is always on."""
         on = [server for server in self.site.servers if not server.is_off]
         return self.chance(0.85) and self.pick(filter(suits, on)) or self.pick(on)
 
@@ -171,7 +174,7 @@ class Administrator:
 
         def use_the_cluster():
             for each in joined:
-                if each is stubborn:  # a program without raftkv-renew@.service
+                if each is stubborn:  # acts as a program without raftkv-renew@.service
                     self.leader.admits(each.context())
                 else:
                     each.machine.ctl("put", "app/key", "x", "--timeout=1")
@@ -224,7 +227,7 @@ class Administrator:
         return self.host.rehearse(self.model.current, self.leader.authority, options, killed_at)
 
     def replace_and_return(self):
-        """All members but one are lost, and return when the clients have used the new cluster."""
+        """Loses all members but one, and brings them back after the clients have used the new cluster."""
         old, running = self.model.current, [server for server in self.members if server.runs]
         if len(running) - 1 <= len(old.members) // 2:
             return False

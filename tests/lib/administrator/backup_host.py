@@ -1,4 +1,4 @@
-"""A machine of the random administrator that is no member. It has long-running clients, and rehearses."""
+"""The random administrator's machine outside the cluster. It runs long-lived clients and rehearsals."""
 
 import shutil
 from contextlib import suppress
@@ -31,7 +31,8 @@ class BackupHost:
         return cluster.id in self.machine.ctl("--timeout=2", *options, "get", CLUSTER_KEY).stdout
 
     def use(self, cluster, invite):
-        """Lets its clients meet the only cluster that serves. It joins again if it has no access."""
+        """Connects this host's clients to the only serving cluster. The host joins again if it has no
+        access."""
         if self.met is cluster and self.reader.read() == cluster.id:
             return
         if not self.reaches(cluster, f"--endpoints={self.endpoints}"):
@@ -52,7 +53,7 @@ class BackupHost:
         return ["program"] * (self.reader.read() == cluster.id) + ["archiver"] * is_archived
 
     def check_it_avoids(self, old, leader, new_servers):
-        """The new cluster is stopped for a while, so that the clients look for another node."""
+        """Checks that the clients do not return to `old`, even while the new cluster is stopped."""
         named = f"--endpoints={leader.address}:4711"
         strays = ["command"] * self.reaches(old, named)
         strays += ["lock"] * (self.machine.ctl(named, TIMEOUT, "lock", "job", "--", "true").returncode == 0)
@@ -67,7 +68,7 @@ class BackupHost:
             raise Fault("client went back", " ".join(strays))
 
     def rehearse(self, cluster, authority, options, killed_at):
-        """Returns False if it cannot take a backup."""
+        """Rehearses a restore. Returns False if no backup could be taken."""
         server, backup = self.server, self.machine.directory / "backup"
         if not self.reaches(cluster) or self.machine.ctl(TIMEOUT, "backup", backup).returncode != 0:
             return False

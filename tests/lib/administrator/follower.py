@@ -47,7 +47,7 @@ class Follower:
         require(condition, "hint fails", f"{self.hint.kind}: {self.hint.line}")
 
     def eventually(self, condition):
-        """An election or a change of members may be in progress."""
+        """Waits for the condition, because an election or a membership change may be in progress."""
         try:
             return wait_until("the hint works", condition, interval=2)
         except GaveUp:
@@ -93,7 +93,7 @@ class Follower:
         return next(server for server in self.site.servers if server.name == name)
 
     def working_members(self, but=None):
-        """All members, if they all work."""
+        """Returns the members other than `but`. The hint is inapplicable unless all of them work."""
         others = [each for each in self.members if each is not but and each.runs and not each.is_unfinished]
         names = {each.name for each in others}
         given(self.model.leader and names == self.model.current.members - {but and but.name})
@@ -171,7 +171,7 @@ class Follower:
         self.check_cause_is_gone(server=self.named_server())
 
     def stop_others(self):
-        """They are started again if another hazard prevents the restore."""
+        """Stops the other nodes. They are started again if another hazard prevents the restore."""
         forces = "--force" in self.hint.text
         given(not forces or "not override" not in self.command.result.stderr)
         others = [s for s in self.site.servers if s.runs and s is not self.server]
@@ -184,7 +184,7 @@ class Follower:
 
     def finish_other_command(self):
         if self.run(given(self.server.begun).again()).result.returncode != 0:
-            # The model needs the last words of a command that has created a cluster.
+            # The model needs the final output of any command that has created a cluster.
             given(not self.server.cluster_id)
             self.server.marker.unlink(missing_ok=True)
         self.check_cause_is_gone()
@@ -208,7 +208,7 @@ class Follower:
         self.check("has no ca.key" not in self.run(self.command.again(f"--authority={saved}")).result.stderr)
 
     def name_current_ca(self):
-        """Once several clusters have come from the same data, no CA is the current one."""
+        """Passes the current CA, or none if several clusters have come from the same data."""
         origin = self.command.backup.contents.origin
         if [c for c in self.model.clusters.values() if c.contents.origin == origin] != [self.model.current]:
             given(not self.server.ca_key)
@@ -302,7 +302,7 @@ class Follower:
     # ---- hints about certificates ----
 
     def renew_own(self):
-        """With --follow, it would wait for days."""
+        """Runs the hint's command without --follow, with which it would wait for days."""
         given(self.server is self.signer())
         words = [word for word in self.hint.commands()[0] if word != "--follow"]
         file = self.server.machine.home / ".config/raftkv/tls.crt"
@@ -333,7 +333,8 @@ class Follower:
         given(self.server in self.working_members())
         behind = [each for each in self.site.applications if each.user in self.hint.line]
         given(all(each.key in self.model.current.contents.admitted for each in behind))
-        endpoint = f"--endpoints={self.server.address}:4711"  # all members that it knows may be gone
+        # The application's saved members may all be gone.
+        endpoint = f"--endpoints={self.server.address}:4711"
         for each in behind:
             self.eventually(lambda: each.machine.ctl(endpoint, *self.hint.commands()[0]).returncode == 0)
         self.check_cause_is_gone("--timeout=20", without="--timeout=")

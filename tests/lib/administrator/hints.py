@@ -6,7 +6,8 @@ from dataclasses import dataclass
 COMMAND = r'raftkvctl [a-z%-]|"(raftkvd|(system|journal|bus)ctl|init|join|leave|recover|revoke)\b'
 OPTION = r"(?<![\w-])--[a-z]"
 
-# By the method of Follower. A * stands for any text without a command or an option.
+# Patterns of hints, by the method of Follower that follows them. A * stands for any text without a command or
+# an option.
 FOLLOWED = {
     "read_help": ['ee "raftkvctl help *"'],
     "show_status": ['"raftkvctl status" shows its cluster', 'ee "raftkvctl status"', 'in "raftkvctl status"'],
@@ -55,7 +56,8 @@ FOLLOWED = {
     "invite_users": ['need "raftkvctl invite --user=NAME", and "join --force" on their machines'],
 }  # fmt: skip
 
-# By the test that runs them. They need damage, clocks or files that the random administrator lacks.
+# Patterns of hints, by the test that follows them. These hints need damage, clocks or files that the random
+# administrator lacks.
 TESTED = {
     "test_root_outlasts_the_revocation_of_admin": [
         'run "raftkvctl invite --user=admin | raftkvctl join --force -"',

@@ -29,7 +29,7 @@ def require(condition, kind, detail):
 
 @dataclass
 class Contents:
-    """What a cluster owes its users. Backups and recoveries pass it on."""
+    """The keys and certificates that a cluster must keep. Backups and recoveries pass them on."""
 
     origin: str  # the ID of the cluster from init
     keys: set = field(default_factory=set)
@@ -45,11 +45,11 @@ class Cluster:
     id: str
     contents: Contents
     founder: object
-    said: list  # by the commands that have created it
-    absent: set  # the servers that those could not ask
+    said: list  # the output of the commands that created the cluster
+    absent: set  # the servers that those commands could not reach
     rivals: set  # the clusters that must not serve beside it
-    members: set = field(default_factory=set)  # their names, when it last served
-    revoked: list = field(default_factory=list)  # clients
+    members: set = field(default_factory=set)  # the members' names when the cluster last served
+    revoked: list = field(default_factory=list)  # the clients whose certificates were revoked
     has_served: bool = False
     replaces: set = field(default_factory=set)  # the clusters that its clients must refuse
 
@@ -105,7 +105,7 @@ class Model:
         return is_gentle and server.ca_key and server.cluster_id and not server.is_unfinished
 
     def find_source(self, command):
-        """The contents that a new cluster inherits, and its keys without those of other survivors."""
+        """Returns the contents that a new cluster inherits, and the keys that its founder itself had."""
         old = self.clusters.get(command.server.cluster_id)
         if command.backup:
             return command.backup.contents.copy(), command.backup.contents.keys
@@ -138,7 +138,7 @@ class Model:
                 cluster.replaces = {replaced} | replaced.replaces
             if cluster.was_told(r"newer (data|writes)|\[(node-silent|outsider|unverified-member)\]"):
                 contents.keys = set(own_keys or ())
-            # It records the old CA, although users may already have moved to the new one.
+            # The backup records the old CA, although users may already have moved to the new one.
             if command.backup and command.backup.is_of_rotation and cluster.was_told("CA was replaced later"):
                 contents.admitted = {}
         if cluster and cluster.said is server.said:
@@ -154,7 +154,8 @@ class Model:
         return command.server.name in other.members and (is_dialled or is_related)
 
     def are_strangers(self, old, other):
-        """One began as a rehearsal, and no member of the old one has joined the other to tell of it."""
+        """Whether neither cluster can know of the other: one began as a rehearsal, and no member of `old` has
+        joined `other`."""
         are_rivals = other is old or other in old.rivals or old in other.rivals
         return not are_rivals and not any(server.name in old.members for server in self.holders(other))
 
@@ -224,7 +225,8 @@ class Model:
         if cluster.was_told(OTHER_CA + "|The CA is new") and not cluster.has_served:
             contents.admitted, contents.replaced = {}, []
         for each in (each for each in self.site.applications if each.key):
-            # Meanwhile, it may have followed a rotation of another cluster.
+            # A cluster that has not served throughout may have missed a CA rotation that the application has
+            # followed in another cluster.
             is_continued = cluster is self.current and cluster.has_served
             if not is_continued and contents.admitted.get(each.key) != each.certificates:
                 contents.admitted.pop(each.key, None)

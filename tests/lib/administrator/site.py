@@ -46,10 +46,10 @@ class Server:
         self.is_off = False
         self.last = None  # the last Command
         self.begun = None  # the Command that has written the marker
-        self.said = []  # the output since the start of what is unfinished here
+        self.said = []  # the output since the unfinished command on this server began
 
     def start(self):
-        """The node may refuse to start, for example on half of its files."""
+        """Starts the node, which may refuse to run, for example if half of its files are missing."""
         self.stop()
         machine, journal = self.machine, write(self.machine.directory / f"{self.name}.journal")
         if not self.file.exists():
@@ -106,7 +106,8 @@ class Server:
         return listed and {item["key"] for item in listed["items"]}
 
     def files(self):
-        """What a refusal must leave as it is. In a rotation, the node changes TLS files by itself."""
+        """The files that a refused command must not change. Certificates are left out during a rotation, when
+        the node changes them by itself."""
         patterns = ["*.conf", "*/tls.key"] + ["*/ca.*", "*/tls.crt"] * (not self.is_rotating)
         contents = {path: text_of(path) for pattern in patterns for path in self.etc.glob(pattern)}
         return contents | {"data": (self.cluster_id, sorted(self.machine.data.glob("*/former/*")))}
@@ -142,7 +143,7 @@ class Application:
         return self.loaded[1]
 
     def copy(self):
-        """Its certificate and key as they are now, for a client that accepts any server."""
+        """Returns an SSL context with the current certificate and key, which accepts any server."""
         context = client_context(self.directory)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         return context
@@ -154,8 +155,8 @@ class Command:
 
     server: Server
     words: list
-    backup: object = None  # that it restores
-    killed_at: int = 0  # the fsync() of a run at which that is killed
+    backup: object = None  # the backup that the command restores
+    killed_at: int = 0  # each run is killed at its fsync() of this number; 0: never
     runs: list = field(default_factory=list)
     changed: set = field(default_factory=set)  # the files that the last run has changed
 
@@ -172,7 +173,7 @@ class Command:
 
     @property
     def hazards(self):
-        """Those that its refusal lists."""
+        """The names of the hazards that the command's refusal lists."""
         return set(re.findall(r"^raftkvctl: (?:[A-Z]\w+: )?\[([a-z-]+)\]", self.result.stderr, re.M))
 
     @property
@@ -181,7 +182,7 @@ class Command:
 
     @property
     def announced(self):
-        """What it has done or warned of, without the reasons for a refusal."""
+        """The command's output and warnings, without the reasons for a refusal."""
         warnings = re.findall("warning: .*", "".join(each.stderr for each in self.runs))
         return "\n".join([each.stdout for each in self.runs] + warnings)
 

@@ -35,7 +35,7 @@ def frozen(node):
 
 
 def cut_clients(site):
-    """A client needs files and descriptors only for a new connection."""
+    """Cuts the clients' connections, because a client needs files and descriptors only for a new one."""
     peer_ports = [node.peer_port for node in site.cluster.nodes]
     for proxy in site.proxies:
         if proxy.target not in peer_ports:
@@ -56,7 +56,7 @@ def frozen_node(site):
 
 @fault("power loss", leader=0)
 def power_loss(site):
-    """Unlike a frozen node, it never executes the requests that it has been sent meanwhile."""
+    """Pauses the node and then kills it, so that it never executes the requests sent meanwhile."""
     site.node.pause()
     yield
     site.kill(site.node)
@@ -123,7 +123,7 @@ def no_descriptor(site):
 
 @fault("one descriptor")
 def one_descriptor(site):
-    """A client can then connect, but not read its TLS files."""
+    """Leaves clients one free descriptor: enough to connect, but not to read their TLS files."""
 
     def leaving_one(pid):
         used = os.listdir(f"/proc/{pid}/fd")
@@ -154,7 +154,7 @@ def full(site, disk):
         status = os.statvfs(site.path(disk))
         return site.resize(disk, (status.f_blocks - status.f_bfree) * status.f_frsize)
 
-    wait_until("the disk is full", shrink)  # which fails if a file has just grown
+    wait_until("the disk is full", shrink)  # shrink() fails if a file has just grown
     yield
     assert site.resize(disk, "4G")
 

@@ -30,7 +30,7 @@ CLIENT_DISK = Path("/run")
 
 @contextmanager
 def in_network_of(pid):
-    """This also applies to the threads and processes that are started meanwhile."""
+    """Enters the network namespace of a process. Threads and processes started in the block inherit it."""
     setns = ctypes.CDLL(None).setns
     with open("/proc/thread-self/ns/net") as own, open(f"/proc/{pid}/ns/net") as other:
         assert setns(other.fileno(), 0) == 0
@@ -41,7 +41,7 @@ def in_network_of(pid):
 
 
 class NameServer:
-    """Every name has the address 127.0.0.1."""
+    """A name server that resolves every name to 127.0.0.1."""
 
     def __init__(self):
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -137,7 +137,7 @@ class Site(ExitStack):
         self.authority.sign(self.path(self.tls), "alice", "clientAuth")
         self.proxies = []
         self._start_nodes()
-        self.node = self.cluster.nodes[0]  # which the clients use first
+        self.node = self.cluster.nodes[0]  # the node that the clients use first
         self.endpoints = ",".join(node.advertised for node in self.cluster.nodes)
         self.variables = self.machine.variables | {"RAFTKV_TLS": self.tls, "RAFTKV_ENDPOINTS": self.endpoints}
 
@@ -149,7 +149,7 @@ class Site(ExitStack):
         return subprocess.run([*self.machine.enter, "mount", "--no-mtab", *words]).returncode == 0
 
     def resize(self, disk, size):
-        """Returns False if the file system holds more than that."""
+        """Resizes a file system. Returns False if its contents are larger than `size`."""
         return self._mount("-o", f"remount,size={size}", disk)
 
     # The nodes
@@ -215,7 +215,7 @@ class Site(ExitStack):
     # Requests of the test
 
     def call(self, kind, node=None, **fields):
-        """Tries once, and gives up soon."""
+        """Sends one request with a short timeout, and does not retry it."""
         awake = [node for node in self.cluster.running() if not node.paused]
         if not awake:
             raise ConnectionRefusedError("no node runs")
@@ -233,7 +233,7 @@ class Site(ExitStack):
         return wait_until(f"{kind} succeeds", lambda: self.call(kind, **fields))
 
     def attempt(self, kind, **fields):
-        """Returns None if it fails."""
+        """Like call(), but returns None if the request fails."""
         with suppress(OSError, EOFError, Refused):
             return self.call(kind, **fields)
 

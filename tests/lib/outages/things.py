@@ -1,4 +1,5 @@
-"""The long-lived things of the table. Each is judged by its effect, never by what it reports about itself."""
+"""The long-lived objects in the table of docs/reference/outages.md. Each is judged by its effect, never by
+what it reports about itself."""
 
 import re
 import sys
@@ -11,14 +12,15 @@ from lib.outages.site import CLIENT_DISK
 from lib.python_package import VARIABLES
 from lib.waiting import BUILD, wait_until
 
-BOUND = 10  # seconds
+BOUND = 10  # seconds within which a thing must work again after a fault
 PATIENCE = 20  # seconds for which raftkvctl's watches and waiting locks look for a node
 DAY = 24 * 3600
 EVENT = re.compile(r"events/\d+")
 
 
 class Thing:
-    """The constructor starts it. `events` are the items below events/, in the order of their writes."""
+    """A long-lived object, which the constructor starts. The methods' argument `events` has the items below
+    events/, in the order in which they were written."""
 
     name = None
     program = None
@@ -40,7 +42,7 @@ class Thing:
         raise NotImplementedError
 
     def expected_error(self, seconds):
-        """The pattern of the message with which a fault of this length may end it, or None."""
+        """The pattern of the error with which a fault of this length may end the program, or None."""
 
     def has_ended_with_error(self, seconds):
         error = self.expected_error(seconds)
@@ -58,7 +60,7 @@ def keys_of(events):
 
 
 def application(site):
-    """It is started only once."""
+    """Returns the process of application.py, which the first call starts."""
     words = [sys.executable, "-uP", Path(__file__).with_name("application.py")]
     return site.programs.get("application") or site.start("application", *words, **VARIABLES)
 
@@ -84,7 +86,7 @@ class Watch(Thing):
         return EVENT.findall(self.program.said())
 
     def works(self, events):
-        """It must have each event once, and in order."""
+        """Whether the watch has received each event once, and in order."""
         return self.seen()[:len(events)] == keys_of(events)
 
 
@@ -117,7 +119,7 @@ class EtcdWatch(Watch):
         self.program = site.start("etcdctl", *words, "watch", "--prefix", "--rev=1", "events/")
 
     def expected_error(self, seconds):
-        """etcdctl asks for this."""
+        """etcdctl asks the node to cancel its watch if there is no leader."""
         return "watch was canceled .etcdserver: no leader"
 
     def bound(self, fault, seconds):
@@ -160,7 +162,7 @@ class HeldLock(Thing):
         return self.lease
 
     def works(self, events):
-        """Its lease is renewed."""
+        """Whether the lock's lease has been renewed since the last call."""
         [lease] = self.site.call("leases", lease=self.lease).leases
         before, self.remaining_ms = self.remaining_ms, lease.remaining_ms
         return before and self.remaining_ms > before and self.program.process.poll() is None
@@ -170,7 +172,7 @@ class HeldLock(Thing):
 
 
 class WaitingLock(Thing):
-    """The test itself holds the lock, and releases it as soon as the fault lets it."""
+    """A waiter for a lock that the test itself holds, and releases as soon as the fault allows."""
 
     name, lock = "a waiting `raftkvctl lock`", "waiting"
 
@@ -208,7 +210,7 @@ class PythonWaitingLock(WaitingLock):
 
 
 class ReleasedLock(Thing):
-    """It is released during the fault, and has a TTL of ten minutes."""
+    """A lock with a TTL of ten minutes, which its program releases during the fault."""
 
     name, prefix = "a released lock", b"locks/released/"
 
@@ -227,7 +229,7 @@ class ClosedRegistration(ReleasedLock):
 
 
 class Registration(Thing):
-    """Its key is deleted after the fault, and must come back."""
+    """A registration whose key is deleted after the fault, and must come back."""
 
     name = "a registration"
 
@@ -253,7 +255,7 @@ class Pull(Thing):
         return pulled >= set(keys_of(events))
 
     def bound(self, fault, seconds):
-        """Its pause after a failed update doubles, up to a minute."""
+        """The pull's pause after a failed update doubles, up to a minute."""
         return BOUND + min(seconds, 60) if fault == "client's disk" else BOUND
 
 
@@ -283,7 +285,7 @@ class Archiver(Thing):
         site.start("archiver", *words, unit="raftkv-archive")
 
     def works(self, events):
-        """It has the last event, and no gap."""
+        """Whether the archive has the last event, and no gap."""
         place = self.site.path(self.place)
         revisions = [numbers_in(file.name)[-1] for file in (*place.glob("*.changes"), *place.glob("*.base"))]
         is_whole = any(place.glob("*.base")) and not any(place.glob("*.gap"))
@@ -291,7 +293,7 @@ class Archiver(Thing):
 
 
 class Renewal(Thing):
-    """It starts last, with a certificate that becomes due during the fault."""
+    """The renewal of a certificate that becomes due during the fault. This thing starts last."""
 
     name, place = "certificate renewal", CLIENT_DISK / "renewed"
 
@@ -309,7 +311,7 @@ class Renewal(Thing):
         return (self.site.path(self.place) / "tls.crt").read_text() != self.first
 
 
-# The lock in the application must be taken before that starts.
+# The order matters: the lock that the application waits for must be taken before the application starts.
 THINGS = [
     Links, HeldLock, WaitingLock, PythonWaitingLock, ReleasedLock, Registration, ClosedRegistration, TcpWatch,
     BusWatch, EtcdWatch, PythonWatch, Mirror, Pull, Singleton, Archiver, Renewal,

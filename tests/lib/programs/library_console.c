@@ -253,7 +253,7 @@ int main(int argc, char **argv) {
             client = raftkv_client_free(client);
         }
     }
-    /* LeakSanitizer reports only the objects to which nothing points. */
+    /* Clear the pointers, because LeakSanitizer reports only objects to which nothing points. */
     session = NULL;
     lock = NULL;
     registration = NULL;

@@ -273,7 +273,8 @@ static void lost_in_backlog(void) {
 
 /* ---- many locks ---- */
 
-/* The least CPU time of several rounds, which leaves out the turns that have work. */
+/* The CPU time of idle turns of the client. It is the least of several rounds, which leaves out the
+ * turns that have work. */
 static clock_t cost_of_turns(void) {
     clock_t least = 0;
 

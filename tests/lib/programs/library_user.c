@@ -155,7 +155,7 @@ static void check_transactions(void) {
 
     raftkv_request_if_value(request, raftkv_text("calls/0"), RAFTKV_EQUAL, raftkv_text("there"));
     for (int i = 0; i < 100; i++) {
-        snprintf(key, sizeof key, "calls/%d", i); /* the request has copies */
+        snprintf(key, sizeof key, "calls/%d", i); /* the request copies the key */
         raftkv_request_otherwise(request, raftkv_put(raftkv_text(key), raftkv_text("there")));
     }
     raftkv_request_otherwise(request, raftkv_get(raftkv_text("calls/7")));
@@ -285,7 +285,7 @@ static void *run_thread(void *data) {
     return NULL;
 }
 
-/* Each has a client of its own. */
+/* Runs four threads, each with a client of its own. */
 static void run_threads(char **words) {
     pthread_t threads[4];
 
@@ -408,7 +408,7 @@ static void run_count(char **words) {
     raftkv_session_free(session);
 }
 
-/* One write that waits for its session to start, and one after that has been decided. */
+/* Sends one write that has to wait for its session to start, and one after the start is decided. */
 static void run_early_writes(char **words) {
     struct raftkv_request *put = raftkv_put(raftkv_text("early"), raftkv_text(""));
     struct raftkv_request *delete = raftkv_delete(raftkv_text("early"));
@@ -481,7 +481,7 @@ static void run_locks(char **words) {
         must(raftkv_client_wait(client, -1) == 0);
     must(raftkv_lock_failure(second)->code == RAFTKV_ERROR_NOT_FOUND);
 
-    /* Freed at once, in either order, they leave nothing behind. */
+    /* A lock and its session that are freed at once, in either order, leave no key behind. */
     first = raftkv_lock_new(sessions[0], "locks/a", raftkv_text(""), NULL, NULL);
     twin = raftkv_lock_new(sessions[1], "locks/b", raftkv_text(""), NULL, NULL);
     raftkv_lock_free(first);

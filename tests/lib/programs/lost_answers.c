@@ -1,7 +1,7 @@
 /* For LD_PRELOAD in a client with TLS. After a request that contains the bytes $LOST_REQUEST (in
  * hex), the next data to arrive is replaced by a reset. This happens $LOST_ANSWERS times, and each
  * loss is reported on standard error. */
-#undef _FORTIFY_SOURCE /* which would define recv() itself */
+#undef _FORTIFY_SOURCE /* fortified headers would define recv() themselves */
 #include <dlfcn.h>
 #include <errno.h>
 #include <openssl/ssl.h>

@@ -54,7 +54,7 @@ static void fail(struct rpc_call *call, const ProtobufCMessage *request) {
     rpc_fail(call, RPC_NOT_FOUND, "100% \"gone\"\n\xc3\xa9");
 }
 
-/* The code is the request's version. */
+/* Fails the call, using the request's field `version` as the status code. */
 static void fail_with(struct rpc_call *call, const ProtobufCMessage *request) {
     rpc_fail(call, (enum rpc_code)((const Etcd__KeyValue *)request)->version, "failed");
 }
@@ -69,7 +69,7 @@ static void tell_metadata(struct rpc_call *call, const ProtobufCMessage *request
     rpc_reply(call, &response.base);
 }
 
-/* Echoes, and pauses after a request that has a lease. */
+/* Echoes each request, and pauses the call after a request that has a lease. */
 static void chat(struct rpc_call *call, const ProtobufCMessage *request) {
     rpc_send(call, request);
     if (((const Etcd__KeyValue *)request)->lease)
@@ -112,7 +112,8 @@ static void send_pieces(struct rpc_call *call) {
     }
 }
 
-/* As many as the request's version says. With a lease, it fails instead. */
+/* Sends a response in as many pieces as the request's field `version` says. If the request has a
+ * lease, the call fails instead. */
 static void start_pieces(struct rpc_call *call, const ProtobufCMessage *message) {
     const Etcd__KeyValue *request = (const Etcd__KeyValue *)message;
     Etcd__RangeResponse piece = make_piece(false), last = make_piece(true);

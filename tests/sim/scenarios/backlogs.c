@@ -20,7 +20,7 @@ enum {
 };
 
 static struct {
-    struct machine *leader, *laggard; /* at the start of the case */
+    struct machine *leader, *laggard; /* their roles at the start of the case */
     bool leader_is_slow, laggard_may_lead;
     uint64_t puts;
     bool is_answered;
@@ -61,7 +61,8 @@ static void put(size_t size) {
     must(world_now() - start < PROMPTLY, "a put waits for the member with a backlog");
 }
 
-/* It takes about so long to apply. At the return, it is too young to make a member unready. */
+/* Writes entries that the laggard needs about `seconds` to apply. When this returns, the backlog is
+ * still too recent to make a member unready. */
 static void build_backlog(unsigned seconds) {
     for (unsigned i = 0; i < seconds * SECOND / SLOW_APPLY; i++)
         put(LARGE_VALUE);
@@ -114,8 +115,8 @@ static void ask_for_demotion(void) {
     ask(REQUEST_OF(DEMOTE_VOTER, demote_voter, &body), 30);
 }
 
-/* Unlike a crash, which closes only some links, all followers notice this at the same time. Their
- * early election ends PROMPTLY after the return. */
+/* Pauses the leader. All followers notice a pause at the same time, whereas a crash closes only
+ * some links. Their early election ends within PROMPTLY after this returns. */
 static void lose_leader(void) {
     machine_pause(story.leader, 60 * SECOND);
     scenario_pass(700 * MS);

@@ -94,7 +94,9 @@ static bool finds_revision(uint64_t time) {
     return succeeds(&request);
 }
 
-/* Like raftkvctl, it does not believe a leader whose clock differs from its own. */
+/* Checks the revision that the cluster reports for `time`. Returns false if there is none, or if
+ * the leader's clock differs from the real time, in which case raftkvctl also rejects the
+ * answer. */
 static bool check_time(uint64_t time) {
     if (!finds_revision(time) || story.now + TOLERANCE_SEC < real_time() ||
         story.now > real_time() + TOLERANCE_SEC)
@@ -122,7 +124,8 @@ static void settle(void) {
     scenario_pass(3 * SECOND);
 }
 
-/* A member learns the leader's clock from the writes that it sees, so each fault ends with one. */
+/* Causes a random fault. Each fault ends with a write, from which members learn the leader's
+ * clock. */
 static void disturb(void) {
     struct machine *leader = oracle_leader() ?: any_machine();
 

@@ -9,7 +9,7 @@
 #include "scenario.h"
 
 static struct {
-    uint64_t cluster_id;          /* the first that any node had */
+    uint64_t cluster_id;          /* the first cluster ID that any node had */
     bool wiped[MACHINES_MAX + 1]; /* its present disk is not its first */
     bool changing;                /* a request of the administrator is in flight */
 } story;
@@ -30,7 +30,8 @@ void scenario_check(void) {
 
 /* ---- faults ---- */
 
-/* Within the guarantee: the disk has had no part yet, or a majority keeps the cluster. */
+/* Whether the guarantee covers wiping this disk: either the node has not yet taken part in forming
+ * the cluster, or a majority of other machines has the cluster. */
 static bool may_wipe(const struct machine *victim) {
     unsigned others = 0, wiped = 0;
 
@@ -56,7 +57,8 @@ static void inject_fault(bool wipes) {
     }
 }
 
-/* The agreement is at its most fragile when a node has just proposed, or learned the outcome. */
+/* Isolates a node that has just proposed the initial cluster, or has just learned the outcome. The
+ * agreement is most fragile at those moments. */
 static bool isolate_initial_member(bool at_proposal) {
     for (unsigned i = 1; i <= machine_count; i++) {
         const struct formation *own =
@@ -157,7 +159,8 @@ static bool all_are_voters(void) {
     return oracle_agree();
 }
 
-/* One member tells the empty ones, and they remember it when that member is gone too. */
+/* Wipes all disks but one. The survivor tells the empty nodes that the cluster exists, and they
+ * must remember that after the survivor is gone too. */
 static void lose_majority(void) {
     unsigned survivor = (unsigned)chance_between(1, machine_count);
 
@@ -185,7 +188,8 @@ static bool has_proposal(void) {
     return false;
 }
 
-/* The run ends with the first proposal, because the oracle knows only one cluster. */
+/* Wipes the machines one by one, and gives them a new cluster token. The run ends with the first
+ * proposal of a new cluster, because the oracle knows only one cluster. */
 static void rebuild_with_new_token(void) {
     for (unsigned i = 1; i <= machine_count; i++) {
         must(!has_proposal(), "a new cluster is proposed while a member of the old one runs");
@@ -199,7 +203,7 @@ static void rebuild_with_new_token(void) {
         must(world_step() && world_now() < deadline, "nodes with a new token form no cluster");
 }
 
-/* Each gets the line with the new addresses. */
+/* Moves all machines to new addresses, and gives each the updated InitialCluster=. */
 static void move_all(void) {
     for (unsigned i = 1; i <= machine_count; i++) {
         machine_move(&machines[i]);

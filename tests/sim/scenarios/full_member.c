@@ -14,11 +14,11 @@ void scenario_check(void) {
 
 static void configure(struct machine *machine) {
     machine->reserve_bytes = RESERVE;
-    machine->log_file_size = 16384; /* the reserve is at least two files */
+    machine->log_file_size = 16384; /* the reserve is at least two log files */
     machine->history_ms = 2000;
 }
 
-/* No disk is as large as this reserve. */
+/* Makes the disk count as full, by restarting the node with a reserve larger than any disk. */
 static void fill(struct machine *machine) {
     machine_crash(machine, "its settings change");
     machine->reserve_bytes = UINT64_C(1) << 50;

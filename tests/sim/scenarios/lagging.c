@@ -112,7 +112,7 @@ void scenario_run(void) {
         network_narrow(oracle_leader()->number, follower->number, SLOW_BYTES_PER_SECOND, 0);
     write_for(NOTICE_SECONDS, LARGE_VALUE);
     must(story.has_ended[follower->number], "%s stays behind, but keeps its watch", follower->name);
-    /* The leader's state may have brought it up to date again. */
+    /* A snapshot from the leader may have brought the follower up to date again. */
     must(!is_ready(follower) || (story.was_unready && follower->installs > installs),
          "%s stays behind, but is ready", follower->name);
 

@@ -110,7 +110,8 @@ static void return_to_minority(void) {
     write_for(WAIT_S);
 }
 
-/* Its links to two followers stay up, so it has only their old hellos. A third says hello again. */
+/* Cuts a follower off from the leader. Its links to two other followers stay up, so it has only
+ * their old hellos. A third follower restarts, and sends a new hello. */
 static void lose_link_to_leader(void) {
     form_cluster(5);
     network_block(oracle_leader()->number, follower(0)->number, true);
@@ -126,8 +127,9 @@ static bool has_leader(void) {
     return oracle_leader();
 }
 
-/* The images lack a non-voter. Either that is left over, and its list may have other voters too, or
- * one of the voters is. */
+/* Restores images that were taken before a non-voter was added, and then boots a machine that was
+ * not restored. With `is_voter`, that is a voter. Otherwise it is the non-voter, whose member list
+ * may have other voters. */
 static void boot_after_restore(bool is_voter) {
     struct machine *leftover;
     struct disk *images[VOTERS + 1];

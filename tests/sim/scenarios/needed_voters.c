@@ -54,7 +54,7 @@ static void put(unsigned number) {
     _cleanup_free_ uint8_t *value = model_value(++operation, VALUE_SIZE);
     char key[8];
 
-    /* Twice, because a page may end anywhere. */
+    /* Write the mark twice, because a page boundary may split one copy. */
     if (number == MARKED_KEY)
         memcpy(value + VALUE_SIZE / 2, MARK MARK, sizeof MARK MARK);
     body.key = (ProtobufCBinaryData){model_key(number, key, sizeof key), (uint8_t *)key};
@@ -94,7 +94,7 @@ static void repair_with_all(void) {
     await_repairs();
 }
 
-/* Empties the caches. From now on, the logs keep their entries. */
+/* Restarts all machines to empty their caches. From now on, the logs keep their entries. */
 static void restart_all(void) {
     for (unsigned i = 1; i <= machine_count; i++) {
         machine_crash(&machines[i], "it is restarted");
@@ -118,7 +118,7 @@ static void store_mark_in_states(void) {
     run_for(2); /* for the merges */
 }
 
-/* Afterwards, no log continues that of the absent member. */
+/* Stops `absent`, and compacts the other members' logs beyond the end of its log. */
 static void compact_without(struct machine *absent) {
     keep_down(absent);
     expect_writes();
@@ -144,7 +144,8 @@ static bool is_all_damage_known(void) {
     return true;
 }
 
-/* No repair may begin before all of them know. */
+/* Damages the state of each member except `intact`. The members are isolated until all have found
+ * their damage, so that no repair starts earlier. */
 static void damage_states_except(unsigned intact) {
     store_mark_in_states();
     for (unsigned i = 1; i <= machine_count; i++) {
@@ -217,7 +218,8 @@ void one_state_is_intact(void) {
     await_repairs();
 }
 
-/* Only a member without a state can win the first election. */
+/* The member with the intact state lags, so only a member without a state can win the first
+ * election. */
 void intact_state_is_behind(void) {
     restart_all();
     keep_down(&machines[1]);
@@ -240,7 +242,8 @@ static bool first_has_grant(void) {
     return has_grant(&machines[1]);
 }
 
-/* No state on any disk has the barrier, and the others cannot commit it again without n1. */
+/* The power fails after n1's repair is granted. No state on any disk has the repair's barrier, and
+ * the others cannot commit that entry again without n1. */
 void power_fails_after_the_grant(void) {
     restart_all();
     damage_remove(&machines[1], "state");

@@ -87,7 +87,8 @@ static void ask(Raftkv__V1__Request *request) {
     requests_free(request);
 }
 
-/* The figures are those of the time after the first `settle_seconds`. */
+/* Sends lists at a steady rate. The figures count only the time after the first
+ * `settle_seconds`. */
 static void offer(uint64_t lists_per_phase, unsigned settle_seconds) {
     uint64_t interval = PHASE_SECONDS * SECOND / lists_per_phase;
     uint64_t early = settle_seconds * SECOND / interval;

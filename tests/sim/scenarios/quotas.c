@@ -10,7 +10,7 @@
 #include "scenario.h"
 
 enum { VOTERS = 3, KEYS = 16, QUOTA_MAX = 6000, ROUNDS = 4, LEADERS = 6 };
-/* The key of a lock follows the others, and has the number of its lease. */
+/* The locks' keys follow the other keys. The ID of a lock's lease is the number of its key. */
 enum { LOCKS = 24, LOCK_SIZE = 4000, TTL_MS = 3600 * 1000 };
 _Static_assert(LOCKS / 2 * LOCK_SIZE > QUOTA_MAX + 2 * LOCK_RESERVE_MIN,
                "the locks would exceed the highest bound");
@@ -115,7 +115,7 @@ static void restart_with_quota(uint64_t bytes) {
     scenario_wait_for(oracle_agree, 120, "the members do not agree");
 }
 
-/* They are more than the highest bound allows. */
+/* Requests more locks than the largest quota and its reserve have room for. */
 static void request_locks(void) {
     for (unsigned key = KEYS; key < KEYS + LOCKS / 2 && oracle_leader(); key++) {
         Raftkv__V1__Request *request = new_lock(key, key);
@@ -142,8 +142,8 @@ void scenario_run(void) {
         request_locks();
         replace_leader();
     }
-    /* Only a leader with a smaller quota may find the data beyond its reserve, and start another.
-     */
+    /* A leader with a smaller quota finds the data beyond its reserve, and may grant one more
+     * reserve. */
     restart_with_quota(QUOTA_MAX / VOTERS);
     size_max += LOCK_RESERVE_MIN;
     request_locks();

@@ -1,4 +1,5 @@
-/* Moments that safety depends on, and that random seeds seldom reach. The oracle judges. */
+/* Situations that safety depends on, and that random seeds seldom reach. The oracle checks the
+ * results. */
 #include "node/parts.h"
 #include "oracle.h"
 #include "proto/requests.h"
@@ -30,7 +31,8 @@ static void write_often(unsigned count) {
     }
 }
 
-/* Returns in the event in which it wins. */
+/* Runs until another machine leads, and returns that machine right after the event in which it
+ * wins. */
 static struct machine *await_successor(const struct machine *leader) {
     for (uint64_t end = world_now() + 60 * SECOND;;) {
         must(world_step() && world_now() < end, "no leader is elected");
@@ -46,7 +48,7 @@ static void change_members_after_an_election(struct machine *leader) {
     scenario_pass(5 * SECOND);
 }
 
-/* Only the member that is being removed still acknowledges entries. */
+/* Removes a follower while it is the only one that still acknowledges entries. */
 static void remove_the_quickest_follower(struct machine *leader) {
     struct machine *removed = &machines[leader->number % VOTERS + 1];
 
@@ -72,12 +74,13 @@ static void restart_after_entries_were_replaced(struct machine *leader) {
     scenario_start_those_due();
 }
 
-/* machine_stop() would lose the node's last messages. */
+/* A callback for a stop that leaves the machine on. machine_stop() would lose the node's last
+ * messages. */
 static void keep_power(void *data) {
     (void)data;
 }
 
-/* The leader has sent out the write, but stops before it can answer. */
+/* Stops the leader after it has replicated a forwarded write, but before it can answer. */
 static void stop_with_a_forwarded_write(struct machine *leader) {
     Raftkv__V1__Request *put = requests_put(1, 0, 100);
 

@@ -32,7 +32,7 @@ static void write_and_wait(void) {
     scenario_pass(WRITE_INTERVAL);
 }
 
-/* No disk is as large as this reserve. */
+/* Makes the disk count as full, by restarting the node with a reserve larger than any disk. */
 static void fill_disk(struct machine *machine) {
     machine_crash(machine, "its disk fills up");
     machine->reserve_bytes = UINT64_C(1) << 50;

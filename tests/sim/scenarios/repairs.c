@@ -23,13 +23,14 @@
 static struct patient {
     unsigned blows;
     uint64_t struck_at;
-    uint64_t life, passes; /* of its scrub, when it was last damaged or started */
-    uint64_t id, applied;  /* the most that this member is known to have stored */
+    /* The machine's life and its number of scrub passes, when it was last damaged or started. */
+    uint64_t life, passes;
+    uint64_t id, applied; /* the most that this member is known to have stored */
     bool rolled_back;
     bool was_restored; /* at any time */
 } patients[MACHINES_MAX + 1];
 
-static struct machine *subject; /* of the special case */
+static struct machine *subject; /* the machine that the special case is about */
 static bool rolls_back;         /* this seed belongs to rollbacks.c */
 
 static struct member_view view_of(const struct machine *machine) {
@@ -96,7 +97,8 @@ static bool has_recovered(const struct machine *machine) {
            !node_is_in_repair(machine->node) && !has_alarm(machine, ALARM_DATA_DIFFERS);
 }
 
-/* The scrub finds it only once the file is full, which may be never. A start removes it. */
+/* Whether the last log file has damage after its durable end. The scrub finds such damage only once
+ * the file is full, which may be never. A restart removes it. */
 static bool has_latent_damage(const struct machine *machine) {
     const struct node *node = machine->node;
     struct log_rest rest;
@@ -155,7 +157,7 @@ static void strike(struct machine *machine) {
     damage_anything(machine);
 }
 
-/* All members but one at once. A minority may lose more than its state. */
+/* Damages all members but one at once. A minority of them may lose more than their state. */
 static void strike_most(void) {
     unsigned spared = (unsigned)chance_between(1, machine_count);
     uint64_t logs = chance_below((machine_count + 1) / 2);
@@ -172,7 +174,8 @@ static void strike_most(void) {
     }
 }
 
-/* Chance alone seldom crashes a machine while it moves its files. */
+/* Schedules crashes of stand-in nodes, because random faults seldom hit a machine while it moves
+ * its files. */
 static void aim_at_stand_ins(void) {
     for (unsigned i = 1; i <= machine_count; i++)
         if (machines[i].node && node_identity(machines[i].node)->repair.stands_in &&
@@ -209,7 +212,8 @@ static void expect_success(void *data, const Raftkv__V1__Response *response) {
     must(!response->error, "a request fails: %s", response->error->message);
 }
 
-/* As verify would, for the first machines. */
+/* Marks the data of the first `count` machines as different, or clears the marks, as verify
+ * would. */
 static void set_differs(unsigned count, bool differs) {
     Raftkv__V1__UpdateMembersRequest body = RAFTKV__V1__UPDATE_MEMBERS_REQUEST__INIT;
     Raftkv__V1__MemberUpdate updates[MACHINES_MAX], *pointers[MACHINES_MAX];
@@ -302,7 +306,7 @@ static void leader_fails_meanwhile(void) {
     struct machine *leader;
 
     damage_remove(subject, "state");
-    /* If it was the leader, it may first return to vote in the election. */
+    /* If the subject was the leader, it may first return to vote in the election. */
     scenario_wait_for(subject_has_grant, 10, "the repair does not begin");
     scenario_pass(5 * SECOND);
     machine_start(subject);
@@ -353,8 +357,8 @@ static void disk_is_rolled_back(void) {
     must(patients[subject->number].id != id, "%s runs on an old disk", subject->name);
 }
 
-/* A bare majority stores some writes and goes down. One of it returns with a damaged log, and meets
- * only the members that lack them. */
+/* A bare majority stores some writes and goes down. One of these members returns with a damaged
+ * log, and can reach only the members that lack the writes. */
 static void last_writes_are_damaged(void) {
     const unsigned majority = machine_count / 2 + 1;
     const bool power_fails = chance_one_in(2);
@@ -363,7 +367,7 @@ static void last_writes_are_damaged(void) {
     for (unsigned i = majority + 1; i <= machine_count; i++)
         machine_crash(&machines[i], "it is to miss writes");
     scenario_pass(10 * SECOND);
-    /* A state that has the writes would reveal their loss too. */
+    /* Keep the writes out of n1's state, which would otherwise reveal their loss too. */
     machines[1].lanes[LANE_MERGE].hangs_until = world_now() + 4 * SECOND;
     for (uint64_t count = chance_between(1, 5); count > 0; count--) {
         scenario_write();
@@ -419,7 +423,7 @@ static void administrator_removes_it(void) {
          "%s has returned after its removal", subject->name);
 }
 
-/* The earlier repairs no longer count. */
+/* Advances the clocks by a day, so that earlier repairs no longer count towards the limit. */
 static void skip_a_day(void) {
     for (unsigned i = 1; i <= machine_count; i++) {
         machine_crash(&machines[i], "a day passes");
@@ -430,7 +434,8 @@ static void skip_a_day(void) {
     run_for(1); /* until the leader has heard from all */
 }
 
-/* An intact state is of no use once it is behind the beginning of every log. */
+/* With `keeps_entries`, the logs keep their entries, because an intact state is of no use once it
+ * is older than the beginning of every log. */
 static void form_cluster(bool keeps_entries) {
     bool compacts = !chance_one_in(4);
 

@@ -6,10 +6,11 @@
 
 /* repairs.c */
 bool has_alarm(const struct machine *machine, enum alarm alarm);
-/* Whether it has set its files aside, and is about to be opened again. */
+/* Whether the machine's repair was granted: it has set its files aside, and is about to be
+ * reopened. */
 bool has_grant(const struct machine *machine);
 void await_repairs(void);
-/* Also starts the machines that are due. */
+/* Lets the time pass, and starts the machines that are due. */
 void run_for(unsigned seconds);
 
 /* needed_voters.c: special cases, each of which begins with a healthy cluster. */

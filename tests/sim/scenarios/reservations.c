@@ -63,7 +63,7 @@ static void answered(void *data, const Raftkv__V1__Response *response) {
     remark("change-member: %s", error);
 }
 
-/* Through any member, and without waiting for the outcome. */
+/* Requests a membership change through any member, without waiting for the outcome. */
 static void change(Raftkv__V1__MemberAction action, uint64_t id) {
     struct machine *machine = &machines[chance_between(1, machine_count)];
     Raftkv__V1__ChangeMemberRequest body;
@@ -81,7 +81,7 @@ static void change(Raftkv__V1__MemberAction action, uint64_t id) {
         scenario_ask(machine, &request, answered);
 }
 
-/* These three conditions also request the next step. */
+/* This condition and the next two also send the request that makes them true. */
 static bool is_reserved(void) {
     if (newcomer_at_leader())
         return true;
@@ -132,7 +132,7 @@ static bool is_being_filled(void) {
     return find_newcomer(&newest) && !server_is_vacant(find_newcomer(&newest));
 }
 
-/* It has answered the leader, and has not received any entry yet. */
+/* Crashes the new node after it has answered the leader, but before it has received any entry. */
 static void kill_while_it_is_added(void) {
     uint64_t deadline = world_now() + 60 * SECOND;
 

@@ -11,7 +11,7 @@
 #include "store/fs/files.h"
 
 static struct {
-    uint64_t cluster_id; /* the first that any node had */
+    uint64_t cluster_id; /* the first cluster ID that any node had */
     unsigned odd;        /* the machine with other data; 0: none */
 } story;
 
@@ -53,8 +53,8 @@ void scenario_check(void) {
     }
 }
 
-/* An initial member is about to make the initial state its own when it has asked to be opened
- * again. */
+/* Schedules crashes for some of the machines whose node is closed. An initial member that has asked
+ * to be reopened is about to adopt the initial state. */
 static void crash_initial_members_at_their_start(void) {
     for (unsigned i = 1; i <= machine_count; i++)
         if (!machines[i].node && chance_one_in(2))

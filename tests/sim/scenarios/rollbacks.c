@@ -29,13 +29,14 @@ enum { WRITES_MAX = 4096, KEY_SIZE = 16, STEP = 200 * MS };
 enum imaging { IMAGE_RUNNING, IMAGE_STOPPED, IMAGE_MIXED };
 
 static struct {
-    unsigned voters; /* the first machines */
+    unsigned voters; /* machines 1 to `voters` are the voters */
     struct disk *images[MACHINES_MAX + 1];
     /* The hardest order: a majority of older images runs until the later ones start. */
     bool oldest_first, is_late[MACHINES_MAX + 1];
-    bool must_exist[WRITES_MAX];    /* by key */
-    unsigned writes, imaged_writes; /* so far, and before the last image of a voter */
-    unsigned unanswered;            /* reads */
+    bool must_exist[WRITES_MAX]; /* by key */
+    /* The number of writes so far, and the number before the last image of a voter was taken. */
+    unsigned writes, imaged_writes;
+    unsigned unanswered; /* the number of reads in flight */
 } story;
 
 /* ---- requests ---- */
@@ -192,7 +193,8 @@ static void take_image(struct machine *machine, bool stopped) {
         settle();
 }
 
-/* The images then differ in their member lists. */
+/* Replaces the member by removing its log, so that earlier and later images have different member
+ * lists. */
 static void replace_member(struct machine *machine) {
     settle();
     damage_remove(machine, "log");
@@ -253,7 +255,8 @@ static void restore(enum imaging imaging) {
         story.must_exist[i] = false;
 }
 
-/* The pause lets the voters record that the leader's term is committed. */
+/* Crashes some or all machines. The delay first lets the voters record that the leader's term is
+ * committed. */
 static void crash_some(void) {
     bool all = chance_one_in(2);
 
@@ -290,7 +293,8 @@ static void run_restored(void) {
     network_heal();
 }
 
-/* They meet a leader, or else an election. */
+/* Starts the remaining restored machines. They find a leader or, after some crashes, an
+ * election. */
 static void start_late_images(void) {
     if (chance_one_in(2))
         crash_some();
@@ -298,7 +302,8 @@ static void start_late_images(void) {
         scenario_start_at[i] = 0;
 }
 
-/* The last fault may still cause an election. */
+/* Whether all keys can be read. The caller retries, because the last fault may still cause an
+ * election. */
 static bool reads_all_keys(void) {
     story.unanswered = 0;
     for (unsigned i = 0; i < story.writes; i++)

@@ -3,7 +3,8 @@
 
 #include <stdbool.h>
 
-/* Decides whether this seed is one of them. A defect gets only the seeds that can find it. */
+/* Decides whether this seed restores images. With a deliberate defect, only the seeds that can find
+ * the defect do. */
 bool rollbacks_choose(void);
 /* Like scenario_run(). */
 void rollbacks_run(void);

@@ -15,7 +15,7 @@
 #include "scenario.h"
 
 enum { VOTERS = 3, USERS = 3, KEYS = 6, VALUE_SIZE = 24, STEPS = 400, TTL_MS = 3600 * 1000 };
-enum { LEASES_IN_USE = 3 }; /* requests name only the newest ones */
+enum { LEASES_IN_USE = 3 }; /* requests name only the newest leases */
 
 struct question {
     const struct machine *asked;
@@ -125,7 +125,8 @@ void scenario_check(void) {
 
 /* ---- responses ---- */
 
-/* Renewals are not in the log. The outcome must be right at some revision during the request. */
+/* Checks a renewal's outcome. Renewals are not in the log, so the outcome only has to be right at
+ * some revision during the request. */
 static void check_renewal(const struct question *question, bool renewed) {
     uint64_t ended = model_lease(question->lease)->ended;
     bool owns = question->user == owner_of(question->lease);

@@ -17,7 +17,7 @@ enum { VOTERS = 3, SYNC = 20 * MS, TTL_MS = 600 * 1000, WRITES = 12 };
 
 static Raftkv__V1__Response *answer;
 static uint64_t last_operation;
-static bool compacts; /* the log, often; that takes syncs of its own */
+static bool compacts; /* whether the log is compacted often, which needs extra syncs */
 
 void scenario_check(void) {
 }
@@ -30,7 +30,7 @@ static uint64_t draw_sync_time(const struct machine *machine) {
 static void configure(struct machine *machine) {
     machine->sync_time = draw_sync_time;
     machine->lanes[LANE_LOG].latency_high = machine->lanes[LANE_STATE].latency_high = 200;
-    machine->state_table_size = 1024 * 1024; /* or writes would wait for merges */
+    machine->state_table_size = 1024 * 1024; /* otherwise writes would wait for merges */
     if (!compacts)
         return;
     machine->snapshot_entries = chance_between(5, 50);

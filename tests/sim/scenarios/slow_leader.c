@@ -13,7 +13,7 @@
 enum { FAST = 2 * MS, SLOW = 20 * MS, FAR = 15 * MS, BANDWIDTH = 100 * 1000 * 1000, SAMPLES = 31 };
 
 static struct {
-    struct machine *leader; /* at the start of the case */
+    struct machine *leader; /* the leader at the start of the case */
     uint64_t sync_times[MACHINES_MAX + 1];
     bool noisy, leading_slows, may_fail;
     uint64_t puts, answers;
@@ -38,7 +38,7 @@ static uint64_t draw_sync_time(const struct machine *machine) {
 
 static void configure(struct machine *machine) {
     story.sync_times[machine->number] = FAST;
-    machine->state_table_size = 1024 * 1024; /* or writes would wait for merges */
+    machine->state_table_size = 1024 * 1024; /* otherwise writes would wait for merges */
     machine->sync_time = draw_sync_time;
     machine->lanes[LANE_LOG].latency_high = machine->lanes[LANE_STATE].latency_high = 200;
 }

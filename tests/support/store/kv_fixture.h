@@ -21,7 +21,7 @@ struct command {
 
 void kv_fixture_init(struct kv_fixture *fixture);
 void kv_fixture_deinit(struct kv_fixture *fixture);
-/* The same as cmocka's setup and teardown. */
+/* kv_fixture_init() and kv_fixture_deinit() in the form of cmocka's setup and teardown. */
 int kv_setup(void **ret);
 int kv_teardown(void **data);
 

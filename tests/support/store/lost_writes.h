@@ -15,12 +15,14 @@ struct lost_blocks {
     off_t from, to;
 };
 
-/* In the process in which a sync fails, before the first call. */
+/* Starts recording. Call it in the process whose sync will fail, before its first system call on a
+ * file. */
 void lost_writes_record(struct lost_blocks *blocks);
 /* Notes a system call, and whether it fails. Does nothing in another process. */
 void lost_writes_note(const struct system_call *call, bool fails);
 
-/* In the next process, before it opens any file. Sets system_call_hook. */
+/* Call it in the process that follows the failed sync, before any file is opened. Sets
+ * system_call_hook. */
 void lost_writes_resume(const struct lost_blocks *blocks);
-/* The power fails, while no file is in use. */
+/* Simulates the power failure, which zeroes the lost blocks. No file may be in use. */
 void lost_writes_cut_power(void);

@@ -16,7 +16,7 @@ ssize_t pwritev(int fd, const struct iovec *pieces, int count, off_t offset) {
     for (int i = 0; i < count; i++)
         size += pieces[i].iov_len;
     data = malloc(size + 1);
-    if (!data) { /* as xmalloc() does, which tests of failing allocations expect */
+    if (!data) { /* abort as xmalloc() does; tests of failing allocations expect that */
         fputs("Out of memory, exiting.\n", stderr);
         abort();
     }

@@ -5,7 +5,7 @@
 
 extern uint64_t first_leader; /* the leader at the start of the test */
 
-/* Each fixture clears these. */
+/* Each fixture clears these proposals. */
 extern struct world_proposal proposals[4];
 extern struct world_change change;
 

@@ -70,7 +70,8 @@ static void a_bus_that_stops_reading_does_not_keep_a_node_from_ending(void **sta
     (void)state;
     for (int i = 0; i < MESSAGES; i++)
         emit(pair.node, MESSAGE_SIZE);
-    /* The other side reads until the socket is writable again, but not all messages. */
+    /* Let the other side read only until the socket is writable again, so that messages remain
+     * queued. */
     while (poll(&pollfd, 1, 0) == 0)
         assert_true(sd_bus_process(pair.other, NULL) >= 0);
     bus_flush(pair.node, 100);

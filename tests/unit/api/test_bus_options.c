@@ -266,7 +266,7 @@ static void fill(ProtobufCMessage *message) {
         char *value = (char *)message + field->offset,
              *count = (char *)message + field->quantifier_offset;
 
-        /* A Member is a tuple, which has all that a status sets in `latest_members`. */
+        /* A Member is sent as a tuple. Skip its other fields, which the tuple does not carry. */
         if (message->descriptor == &raftkv__v1__member__descriptor &&
             !names_contain(tuple_of(message->descriptor)->fields, field->name))
             continue;
@@ -326,7 +326,7 @@ static void keep_only_those_of(const struct mapped_method *method, Raftkv__V1__R
     if (method->body == RAFTKV__V1__REQUEST__BODY_INVITATIONS)
         clear_bytes(&request->invitations->secret_hash);
     if (method->body == RAFTKV__V1__REQUEST__BODY_TRANSACTION)
-        request->transaction->long_lists = false; /* for the etcd port; the bus limits its arrays */
+        request->transaction->long_lists = false; /* only for the etcd port */
     /* Early grants are for the sessions of raftkvctl, which has none over the bus. */
     if (method->body == RAFTKV__V1__REQUEST__BODY_GRANT_LEASE) {
         request->grant_lease->early = false;
@@ -384,7 +384,7 @@ static void all_that_tcp_answers_is_answered(void **state) {
         Raftkv__V1__Response *response, *read;
 
         if (!m->options || m->body == RAFTKV__V1__REQUEST__BODY_WATCH)
-            continue; /* Watch returns an object */
+            continue; /* Watch returns an object, not results */
         request = (Raftkv__V1__Request *)filled(&raftkv__v1__request__descriptor, m->body);
         response = (Raftkv__V1__Response *)filled(&raftkv__v1__response__descriptor, m->body);
         read = xmalloc(sizeof *read);

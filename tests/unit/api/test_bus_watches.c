@@ -34,7 +34,7 @@ static bool have_heard(void *data) {
     return heard->count >= heard->wanted;
 }
 
-/* Runs until the client has got one more, which the caller may read. */
+/* Runs until the client has received one more signal, and returns that signal. */
 static sd_bus_message *next_signal(struct fixture *f, struct heard *heard, const char *member) {
     run_until(f, NULL, have_heard, heard);
     assert_int_equal(heard->count, heard->wanted++);
@@ -56,7 +56,7 @@ static sd_bus_message *call_watch(struct fixture *f, sd_bus *client, const char 
     return call_message(f, client, message);
 }
 
-/* Makes a watch of the key "k"; its path is the reply's. */
+/* Creates a watch of the key "k". Returns its object path, which points into the reply *ret. */
 static const char *make_watch(struct fixture *f, sd_bus_message **ret) {
     const char *path;
 

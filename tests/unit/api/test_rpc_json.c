@@ -47,7 +47,7 @@ static void assert_decodes(const char *given, const char *expected) {
     assert_text(&output, expected);
 }
 
-/* Recent versions of json-c refuse it themselves, in their own words. */
+/* Recent versions of json-c refuse such a number themselves, with a different message. */
 static void a_number_below_the_range_is_refused(void **state) {
     _cleanup_(buffer_deinit) struct buffer output = decode("{`lease`:-9223372036854775809}");
 

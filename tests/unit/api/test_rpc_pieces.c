@@ -63,7 +63,8 @@ static int setup(void **fixture) {
     return 0;
 }
 
-/* The loop never runs, so the output stays in the connection. Returns whether there was any. */
+/* Exchanges data between the client and the server. The loop never runs, so the server's output
+ * stays in its connection. Returns whether there was any output. */
 static bool exchange(void) {
     _cleanup_(buffer_deinit) struct buffer input = BUFFER_NULL;
     struct buffer *output = &test.http.connection.output;

@@ -35,7 +35,7 @@ int fixture_teardown(void **state);
 #define WITH_ARCHIVE(test) cmocka_unit_test_setup_teardown(test, fixture_setup, fixture_teardown)
 
 void start_timeline(struct fixture *f, uint64_t cluster_id, struct archive_position after);
-/* Add to f->builder between these two. */
+/* Between begin_base() and end_base(), add the base's records to f->builder. */
 void begin_base(struct fixture *f, struct archive_position position);
 void end_base(struct fixture *f);
 /* A base with the one key "k", whose value is the revision. */

@@ -116,7 +116,7 @@ static void pasted_times_are_read_from_any_zone(void **state) {
     static const char *const formats[] = {
         "%a %b %e %T %Z %Y",        /* date */
         "%a %b %e %r %Z %Y",        /* in en_US */
-        "%a %d %b %Y %r %Z",        /* the same, with an older glibc */
+        "%a %d %b %Y %r %Z",        /* in en_US, with an older glibc */
         "%a %e %b %T %Z %Y",        /* in en_GB */
         "%a, %d %b %Y %T %z",       /* date -R */
         "%FT%T,123456789%z",        /* date -Ins */

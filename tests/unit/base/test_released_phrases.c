@@ -1,4 +1,5 @@
-/* Released programs contain these words, so this test never changes with the header. */
+/* The phrases that released programs look for in messages. This test must not be changed to match a
+ * change in the header. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -45,7 +45,7 @@ static int answer(sd_bus_message *m, void *userdata, sd_bus_error *error) {
                                       sd_bus_message_get_member(m));
 }
 
-/* Until the client closes its connection. */
+/* The node's thread: serves one client until it closes its connection. */
 static void *serve(void *data) {
     struct old_node *node = data;
     int fd = accept(node->listener, NULL, NULL);

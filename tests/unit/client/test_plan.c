@@ -32,13 +32,14 @@ struct outcome {
 };
 
 #define IMPLIES(condition, consequence) assert_true(!(condition) || (consequence))
-/* Only --force gets past it, and then names it. */
+/* If the condition holds, the command runs only with --force, and then prints this hazard. */
 #define GUARDS(condition, name) \
     IMPLIES(condition, !o->runs && (!o->runs_by_force || (o->printed & HAZARD(name))))
 
 static hazard_set raised[SETUP_COMMAND_COUNT];
 
-/* Counts through the fields. Returns false after the last combination. */
+/* Sets the survey's fields to their next combination of values. Returns false after the last
+ * one. */
 static bool advance(struct survey *survey, const struct field *field) {
     for (; field->count > 0; field++) {
         void *place = (char *)survey + field->offset;
@@ -387,7 +388,7 @@ static void rotate_leaves_nobody_behind_unannounced(void **state) {
             verify_rotate);
 }
 
-/* Runs after the others. */
+/* This test must run after the others, which fill `raised`. */
 static void the_table_has_a_rule_for_exactly_the_hazards_that_plans_have(void **state) {
     (void)state;
     for (enum setup_command command = 0; command < SETUP_COMMAND_COUNT; command++)

@@ -135,7 +135,7 @@ static void a_full_pipe_is_not_waited_for(void **state) {
     close(ends[1]);
 }
 
-/* The queues stay in use afterwards, so the tests about writes come last. */
+/* This test leaves the queues in use, so the tests about writes come last. */
 static void messages_about_writes_wait_behind_the_nodes_own_and_are_bounded(void **state) {
     enum { WRITES = 8000 };
     int journal_socket = listen_as_journal(), received = 0, own_after = 0;

@@ -31,8 +31,8 @@ static void the_longest_values_arrive_unchanged(void **state) {
     memset(options.log_writes, 'x', SETTING_VALUE_SIZE - 1);
     memcpy(options.log_writes, "#a ;b\\ c='ä' ", strlen("#a ;b\\ c='ä' "));
     shared_options_format(&options, sent);
-    /* The words of the other keys, such as AllowJoin=nonvoter, can be longer than their defaults.
-     */
+    /* Leave room for the other keys' values, such as AllowJoin=nonvoter, to be longer than their
+     * defaults. */
     assert_true(strlen(sent) + 16 < SETTINGS_TEXT_SIZE);
     inherit(f, "", sent, &inherited);
     assert_null(inherited.differing);

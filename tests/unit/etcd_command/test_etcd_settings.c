@@ -252,7 +252,8 @@ static void every_setting_is_treated_as_the_table_says(void **state) {
         _cleanup_free_ char *flags = xasprintf("%s --%s=%s", base, s->name, sample_of(s));
         _cleanup_free_ char *noted =
             xasprintf("# --%s has no effect: %s.\n%s", s->name, s->note, before);
-        /* The first two act outside of the translation; the CA file implies the third. */
+        /* config-file and log-outputs act outside of the translation, and a CA file already implies
+         * peer-client-cert-auth. */
         bool is_exempt = strcmp(s->name, "config-file") == 0 ||
                          strcmp(s->name, "log-outputs") == 0 ||
                          strcmp(s->name, "peer-client-cert-auth") == 0;

@@ -32,7 +32,7 @@ static enum error_code apply(struct kv_fixture *fixture, const Raftkv__V1__Comma
 
 enum { ADMINISTER = 1, READ = 2, WRITE = 4 };
 
-/* `prefix` NULL: no keys. */
+/* Sets a role. If `prefix` is NULL, the role has access to no keys. */
 static enum error_code set_role(struct kv_fixture *fixture, const char *name, const char *prefix,
                                 unsigned what) {
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
@@ -108,7 +108,7 @@ static struct kv_access *get_access(struct kv_fixture *fixture) {
     return access;
 }
 
-/* "all", "none", or the part that is allowed: "a..b". */
+/* Describes how much of a range the user may access: "all", "none", or a part such as "a..b". */
 static const char *allowed(struct kv_fixture *fixture, const char *name, enum kv_right right,
                            const char *first, const char *end) {
     static char text[64];
@@ -168,7 +168,7 @@ static void the_last_administrator_stays_while_there_are_roles(void **data) {
     kv_access_unref(access);
 }
 
-/* An older member could not apply such a command, so its state would differ. */
+/* An older member could not apply a command that sets a user, so its state would differ. */
 static void the_first_user_keeps_older_members_out(void **data) {
     struct kv_fixture *fixture = *data;
     uint8_t *put;
@@ -510,7 +510,8 @@ static void a_change_touches_few_of_many_users(void **data) {
     kv_access_unref(before);
 }
 
-/* Two users have each ID. They are added in steps of this size. */
+/* Builds a table in which two users have each ID. `step` selects the order in which they are
+ * added. */
 static struct kv_access *with_duplicate_ids(unsigned count, unsigned step) {
     Raftkv__V1__StoredUser stored = RAFTKV__V1__STORED_USER__INIT;
     struct kv_access *access = access_new(1);
@@ -579,7 +580,7 @@ static void check_users_with_role(const struct kv_access *access, const char *ro
     assert_null(kv_user_with_role_at(access, role, count));
 }
 
-/* Also checks the indexes. */
+/* Describes the users and roles as text, and checks their indexes. */
 static void describe(const struct kv_access *access, char *text) {
     struct kv_access_limits limits = {.roles = ROLES_MAX};
     const Raftkv__V1__StoredUser *stored;
@@ -626,7 +627,8 @@ static void changed_users_and_roles_equal_those_that_are_loaded(void **data) {
     }
 }
 
-/* Skipping the only role would turn access control off, and skipping a user its revocations. */
+/* Skipping the only role would turn access control off, and skipping a user would lose that user's
+ * revocations. */
 static void a_role_or_user_that_cannot_be_decoded_is_an_error(void **data) {
     static const uint8_t names[][2] = {{SHARED_ROLE, 'x'}, {SHARED_USER, 'x'}};
 

@@ -80,7 +80,7 @@ static enum kv_page_outcome outcome_after(struct kv_fixture *fixture, Position a
     return page.outcome;
 }
 
-/* Advances the position. */
+/* Reads one page of changes, and advances the position. */
 static Raftkv__V1__Changes *read_page(struct kv_fixture *fixture, Position *position, size_t work) {
     struct kv_change_page page = {0};
     Raftkv__V1__Changes *changes;

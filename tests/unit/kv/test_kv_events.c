@@ -77,7 +77,7 @@ static void check_selection(struct kv_fixture *fixture, const struct kv_event_sl
     assert_int_equal(count, 0);
 }
 
-/* Of a history with one put in each revision. */
+/* Checks the slices of a history that has one put in each revision. */
 static void check_slices(struct kv_fixture *fixture, size_t size, size_t bytes_max) {
     for (uint64_t revision = 1; revision < fixture->next;) {
         struct kv_event_slice slice = read_from(fixture, revision, size);
@@ -166,7 +166,7 @@ static void write_at_random(struct kv_fixture *fixture, unsigned *key) {
     uint64_t deleting;
 
     assert_int_equal(kv_next_range_delete(fixture->state, &deleting), 0);
-    if (deleting == 0) /* otherwise the put is to hit the deleted range */
+    if (deleting == 0) /* during a delete, keep the key so that a put hits its range */
         *key = kv_fixture_random(fixture, KEYS - 12);
     if (deleting > 0 && choice < 60) {
         kv_encode_continue_delete(deleting, &step, &command.data, &command.size);

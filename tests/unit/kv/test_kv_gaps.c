@@ -11,7 +11,7 @@
 enum { KEYS = 300, KEY_MAX = 128, ROUNDS = 20, WRITES = 60 };
 
 static struct {
-    uint64_t revision; /* of the last change; also the value */
+    uint64_t revision; /* the revision of the last change, which is also the value */
     bool exists;
 } model[KEYS];
 
@@ -111,7 +111,7 @@ static void a_compacted_change_is_rebuilt_or_reported_as_missed(void **state) {
 
 enum { BATCH = 50 };
 
-/* In one revision. */
+/* Puts or deletes a batch of keys in one revision. */
 static void put_or_delete_batch(struct kv_fixture *fixture, bool deleting) {
     Raftkv__V1__TransactionRequest request = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
     Raftkv__V1__TransactionOperation operations[BATCH], *pointers[BATCH];

@@ -14,7 +14,7 @@
 enum { KEYS = 40, STEPS = 300 };
 
 struct known {
-    uint64_t create_revision, modify_revision, version; /* all 0: it is not there */
+    uint64_t create_revision, modify_revision, version; /* all 0: the key does not exist */
 };
 
 static void restart(struct kv_fixture *fixture) {
@@ -27,7 +27,7 @@ static ProtobufCBinaryData name_key(uint64_t number, char name[static 512]) {
     return (ProtobufCBinaryData){300, (uint8_t *)name};
 }
 
-/* Takes the entry over. */
+/* Applies an encoded command, and frees `data`. */
 static void apply(struct kv_fixture *fixture, uint8_t *data, size_t size, enum error_code code,
                   struct kv_changes *ret_changes) {
     struct log_entry entry = {.term = 1, .type = ENTRY_COMMAND, .data = data, .size = size};
@@ -52,7 +52,7 @@ static void put(struct kv_fixture *fixture, uint64_t key, struct kv_changes *ret
     apply(fixture, data, size, ERROR_OK, ret_changes);
 }
 
-/* Puts a key, and deletes those from another one on. */
+/* In one transaction, puts the key `put_key` and deletes the keys from `from` on. */
 static void change_many(struct kv_fixture *fixture, uint64_t put_key, uint64_t from, bool fails) {
     Raftkv__V1__TransactionRequest request = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
     Raftkv__V1__TransactionOperation first = RAFTKV__V1__TRANSACTION_OPERATION__INIT,
@@ -77,7 +77,7 @@ static void change_many(struct kv_fixture *fixture, uint64_t put_key, uint64_t f
     third.get = &get;
     request.operations = operations;
     request.n_operations = 2;
-    if (fails) { /* the answer would have the value twice */
+    if (fails) { /* the response would have the value twice, and be too large */
         static uint8_t value[VALUE_SIZE_MAX];
 
         put.value = (ProtobufCBinaryData){VALUE_SIZE_MAX, value};
@@ -194,7 +194,7 @@ static void compact(struct kv_fixture *fixture, uint64_t revision, bool requeste
     apply(fixture, data, size, code, NULL);
 }
 
-/* Returns -1 if they are compacted. */
+/* The number of events from this revision on, or -1 if they are compacted. */
 static int count_events(struct kv_fixture *fixture, uint64_t from) {
     struct kv_interest all = {.parts = KV_VALUE};
     struct kv_event_slice slice = {0};

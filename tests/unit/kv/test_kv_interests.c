@@ -13,7 +13,7 @@
 
 enum { KEYS = 8, INTERESTS_MAX = 5, ROUNDS = 5000 };
 
-/* Key 0 is empty; as an end, it is no bound. */
+/* The keys "a" to "g", by number. Key 0 is empty, which means no bound at the end of a range. */
 static struct bytes key_of(size_t number) {
     return (struct bytes){(const uint8_t *)"-abcdefg" + number, number > 0};
 }

@@ -88,7 +88,7 @@ static void model_put(struct key *key, const struct operation *put, uint64_t rev
     key->lease = put->lease;
 }
 
-/* What a write does to the keys. */
+/* Applies a write to the model's keys. */
 static enum error_code model_write(struct world *world, const struct write *write,
                                    struct answer *ret) {
     bool existed = false;
@@ -346,7 +346,7 @@ static void check_leases(struct world *world) {
 
 /* ---- a step ---- */
 
-/* Takes the command over. */
+/* Applies an encoded command, and frees `data`. */
 static struct answer apply(struct world *world, uint8_t *data, size_t size,
                            struct kv_changes *ret_changes) {
     struct log_entry entry = {.term = 1, .type = ENTRY_COMMAND, .data = data, .size = size};

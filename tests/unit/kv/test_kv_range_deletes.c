@@ -16,7 +16,7 @@ enum { KEYS = 10, STEP = 3 };
 
 static const struct kv_step step = {STEP, 1024};
 
-/* Takes the command over. */
+/* Applies the command, and frees it. */
 static struct kv_result apply(struct kv_fixture *fixture, struct command command) {
     struct kv_result result = kv_fixture_apply(fixture, command);
 

@@ -35,7 +35,7 @@ static struct kv_list_options draw_options(struct kv_fixture *fixture) {
     return options;
 }
 
-/* Uses the smallest slices. */
+/* Reads a page in the smallest possible slices. */
 static struct kv_page read_page(struct kv_fixture *fixture, const struct kv_reader *reader,
                                 const struct kv_list_options *options) {
     struct kv_slice slice = kv_slice_latest(fixture->state);

@@ -39,7 +39,7 @@ static int compare_texts(const void *a, const void *b) {
     return strcmp(a, b);
 }
 
-/* All words of one to four letters out of two. */
+/* The keys are all words of one to four letters that consist of "a" and "b". */
 static void make_keys(struct world *world) {
     size_t count = 0;
 
@@ -439,7 +439,7 @@ static void begin_delete(struct world *world) {
     note_progress(world, &result);
 }
 
-/* False: all are done. */
+/* Applies one step of an unfinished range delete. Returns false if all deletes are finished. */
 static bool continue_delete(struct world *world) {
     struct kv_step step = {.keys = 1 + kv_fixture_random(&world->kv, 4),
                            .bytes = 1 + kv_fixture_random(&world->kv, 40)};
@@ -510,7 +510,7 @@ static void transactions_do_what_the_model_does(void **state) {
     (void)state;
 }
 
-/* Two values of 4 MiB can be written one after the other, but not answered together. */
+/* A transaction may write two values of 4 MiB, but its response cannot hold both. */
 static void what_answers_too_much_is_undone(void **state) {
     struct world *world = *state;
     _cleanup_free_ uint8_t *value = xcalloc(1, VALUE_SIZE_MAX);

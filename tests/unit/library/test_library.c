@@ -190,7 +190,7 @@ static void what_is_cancelled_while_it_is_written_is_written_whole(void **state)
     Request *request;
 
     accept_client(stand);
-    wait_for(stand, stand->node); /* its first bytes have arrived */
+    wait_for(stand, stand->node); /* the large request's first bytes have arrived */
     raftkv_pending_cancel(large);
     raftkv_call_async(stand->client, some_put(), on_answer, stand);
     take_large_request(stand);
@@ -289,7 +289,8 @@ static void a_name_is_looked_up_while_the_loop_goes_on(void **state) {
 
 /* ---- watches ---- */
 
-/* Changes of these keys ("abc") with one revision. */
+/* Sends a watch response with one revision that changes these keys, one for each letter of
+ * `keys`. */
 static void answer_watch(struct stand *stand, uint64_t id, const char *keys, uint64_t revision,
                          bool more) {
     Raftkv__V1__WatchResponse watch = RAFTKV__V1__WATCH_RESPONSE__INIT;

@@ -40,7 +40,7 @@ static void assert_result(struct stand *stand, const int *code, int expected) {
     assert_int_equal(*code, expected);
 }
 
-/* Returns the id of the request. */
+/* Receives a login that has no user and does not reveal the password. Returns the request's id. */
 static uint64_t receive_probe(struct stand *stand) {
     Request *request = RECEIVE(stand, AUTHENTICATE);
     uint64_t id = request->id;
@@ -151,7 +151,7 @@ static void a_node_that_ends_each_login_is_dialled_with_backoff(void **state) {
         answer_error(stand, 0, CODE(BUSY), false);
         disconnect(stand);
     }
-    /* 50, 100, 200 and 400 ms, less a quarter for jitter */
+    /* The pauses are 50, 100, 200 and 400 ms, less up to a quarter for jitter. */
     assert_true(clock_ms(CLOCK_MONOTONIC) - start >= 550);
 }
 

@@ -80,7 +80,8 @@ static void answer_changes(struct stand *stand, uint64_t id, Raftkv__V1__EventKi
 #define PUT RAFTKV__V1__EVENT_KIND__EVENT_KIND_PUT
 #define DELETE RAFTKV__V1__EVENT_KIND__EVENT_KIND_DELETE
 
-/* "+a" is new, "=a" has changed, "-a" is gone, "!" is exact. */
+/* Logs each change: "+a" for a new key, "=a" for a changed one, "-a" for a deleted one, and "!"
+ * when the mirror is exact. */
 static void on_change(void *data, const struct raftkv_item *before,
                       const struct raftkv_item *after) {
     struct stand *stand = data;

@@ -213,8 +213,8 @@ static void a_disk_that_was_set_back_within_one_incarnation_is_noticed(void **st
     assert_int_equal(world_put(1, "key", 10), ERROR_OK);
 }
 
-/* What 1 and 3 have acknowledged is neither on 2 nor on the copy of 3, and these two are a
- * majority. */
+/* Nodes 1 and 3 acknowledge writes that node 2 and the copy of node 3 lack. Node 2 and the copy
+ * would be a majority. */
 static void a_copy_elects_nobody_before_a_leader_has_moved_it(void **state) {
     uint64_t end;
 
@@ -366,7 +366,7 @@ static void restore_after_promoting(unsigned promoted) {
     demote(3);
     demote(2);
     world.filter = hide_promotion;
-    (void)world_add_voter(1, promoted); /* that of node 2 cannot be committed */
+    (void)world_add_voter(1, promoted); /* node 2's promotion cannot be committed */
     assert_int_equal(count_voters_in_log(1), 2);
     world_kill(3);
     world_kill(1);

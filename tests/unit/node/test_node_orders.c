@@ -16,14 +16,14 @@ struct question {
     identify_cb callback;
     char address[ADDRESS_MAX + 1];
     bool has_arrived;
-    struct identity reply; /* member_id 0: nobody was there */
+    struct identity reply; /* member_id 0: no node was at the address */
 };
 
 static struct story {
     struct identity running, previous;
     uint64_t linked_nonce; /* of the incarnation whose links are up; 0: none */
-    bool has_copy;         /* of the running incarnation, at ELSEWHERE */
-    bool was_elsewhere;    /* the member or its copy */
+    bool has_copy;         /* a copy of the running incarnation is at ELSEWHERE */
+    bool was_elsewhere;    /* the member or its copy has been at ELSEWHERE */
     size_t question_count;
     struct question questions[QUESTIONS_MAX];
 } story;
@@ -93,7 +93,8 @@ static void arrive(struct question *question) {
         question->reply.member_id = 0;
 }
 
-/* These return false if there is no such question. */
+/* Answers the question at this position, or lets it fail. Returns false if there is no such
+ * question. */
 static bool end_question(size_t place, bool is_answered) {
     static const struct failure failure = {.code = ERROR_UNAVAILABLE};
     struct question question;
@@ -209,7 +210,7 @@ static int note_link(const struct identity *from, int result) {
     return result;
 }
 
-/* Each of these comes after the pause between two probes. */
+/* Sends a hello to the observer, after the pause between two probes has passed. */
 static int greet(const struct identity *from) {
     struct failure failure;
 
@@ -262,7 +263,8 @@ static bool late_welcome_arrives(void) {
     return true;
 }
 
-/* Without a link to the original, a copy counts as a member that has moved. */
+/* A copy sends a hello. This needs a link to the original, without which the copy would count as a
+ * member that has moved. */
 static bool copy_greets(void) {
     struct identity copy;
 
@@ -374,7 +376,7 @@ static bool copy_starts(void) {
     return true;
 }
 
-/* Its restart leaves only the redirections. */
+/* Restarts the observer at its other address. Only its redirections survive the restart. */
 static bool observer_moves_or_returns(void) {
     strcpy(observer->identity.peer_address,
            observer_has_moved() ? home_of(observer_number) : OBSERVER_ELSEWHERE);
@@ -391,7 +393,8 @@ static bool observer_skips_an_address(void) {
     return true;
 }
 
-/* As releases up to 0.9.0 did if they started while names did not resolve. */
+/* Makes the observer abandon all members, as releases up to 0.9.0 did if they started while names
+ * did not resolve. */
 static bool observer_has_abandoned_all(void) {
     struct relocation *relocation = &observer->peers->relocation;
 

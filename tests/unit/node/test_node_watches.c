@@ -14,17 +14,17 @@
 enum { KEYS = 24, COPIES = 4, NODES = 3, STEPS = 250 };
 
 struct item {
-    uint64_t create_revision, modify_revision, version; /* all 0: there is none */
-    uint64_t value;                                     /* its checksum */
+    uint64_t create_revision, modify_revision, version; /* all 0: the key does not exist */
+    uint64_t value;                                     /* the value's checksum */
 };
 
 struct copy {
-    struct watcher *watcher;   /* NULL: it has to begin anew, or to go on elsewhere */
+    struct watcher *watcher;   /* NULL: the watch has to be restarted or moved */
     unsigned node, first, end; /* keys from first on and before end */
-    uint64_t revision, resume; /* complete up to here; 0: list again */
+    uint64_t revision, resume; /* complete up to `revision`; resume 0: list again */
     bool takes, previous;
     bool pauses;            /* after each response with events */
-    bool shares_connection; /* so its pause stops all copies */
+    bool shares_connection; /* its pause stops all copies */
     struct item items[KEYS];
 };
 
@@ -167,7 +167,7 @@ static ProtobufCBinaryData bytes(char *name) {
     return (ProtobufCBinaryData){strlen(name), (uint8_t *)name};
 }
 
-/* Half of it as a range and half as single keys. */
+/* Watches half of the copy's keys as a range, and the other half as single keys. */
 static void watch(struct copy *copy) {
     struct watcher_options options = {.send = take_answer, .takes = takes_more, .data = copy};
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
@@ -316,7 +316,7 @@ static bool both_are_equal(void) {
     return is_equal(&copies[0]) && is_equal(&copies[1]);
 }
 
-/* What was wrong; NULL: nothing. */
+/* Runs one seed. Returns the first mismatch, or NULL. */
 static const char *run(uint64_t seed) {
     wrong = NULL;
     random_state = seed;
@@ -484,13 +484,13 @@ static void watches_that_start_late_or_pause_share_the_reads_of_the_first(void *
 }
 
 static void the_watches_of_a_slow_connection_read_each_slice_together(void **state) {
-    struct copy start = start_with_history(100); /* a small slice and a large one */
+    struct copy start = start_with_history(100); /* enough for a small slice and a large one */
     uint64_t alone = count_reads(start, 1), before = watches_of_node()->history.reads;
 
     (void)state;
     assert_true(world_run(has_no_slices, 5000));
     start.pauses = start.shares_connection = true;
-    start.takes = false; /* until all have started */
+    start.takes = false; /* until all watches have started */
     for (unsigned i = 0; i < COPIES; i++) {
         copies[i] = start;
         copies[i].first = i * KEYS / COPIES;

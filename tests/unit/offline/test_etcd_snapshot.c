@@ -63,7 +63,7 @@ static int note_record(void *data, const struct snapshot_shared *record, struct 
     return 0;
 }
 
-/* Frees the file. */
+/* Reads the buffer as a database of etcd, and frees the buffer. */
 static int read_file(struct reading *reading, struct buffer file, bool converts) {
     const struct backup_source_options options = {
         .context = {.warn = note_warning, .data = reading}, .keep_etcd_file = !converts};

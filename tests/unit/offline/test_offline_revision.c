@@ -107,7 +107,7 @@ static void a_restore_starts_above_the_restores_of_earlier_releases(void **fixtu
         const struct revision_options soon = {.now_us = (then + 1) * 1000000};
         const struct revision_options later = {.now_us = (then + 5 * YEAR) * 1000000};
 
-        /* Before July 2027, also with data that is older than that restore. */
+        /* Before July 2027, this also holds for data that is older than the earlier restore. */
         if (then < 1814400000)
             assert_true(revision_choose(&soon, 1000, 0).revision > old + RATE);
         assert_in_range(revision_choose(&soon, old, then).revision, old + RATE, DIGITS_14);

@@ -71,7 +71,7 @@ static void a_silent_link_is_replaced_once_the_network_is_back(void **state) {
     assert_int_equal(world->warnings, 0);
 }
 
-/* The kernel of a node that does not read still answers. */
+/* A node that does not read is not silent, because its kernel still acknowledges packets. */
 static void a_busy_member_keeps_its_link(void **state) {
     struct world *world = *state;
     struct node *from = &world->nodes[0];

@@ -49,7 +49,7 @@ class Scripts(unittest.TestCase):
         self.assertEqual(warnings("0.7.1") + warnings("0.10.0"), "")
 
     def deps(self, programs, user=0, **variables):
-        """Runs it on a system that has only these shell scripts, and a few tools."""
+        """Runs scripts/deps on a system that has only these shell scripts, and a few tools."""
         self.setUp()
         for name in TOOLS:
             (self.place / name).symlink_to(shutil.which(name))

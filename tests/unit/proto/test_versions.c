@@ -52,7 +52,7 @@ static void a_field_that_no_release_has_is_found_inside_a_transaction(void **sta
     second.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST;
     second.list = &list;
     list.reverse = true;
-    assert_needs(&request, 0, ""); /* it is as old as transactions */
+    assert_needs(&request, 0, ""); /* `reverse` is as old as transactions */
     list.base.descriptor = &unreleased;
     assert_needs(&request, PROTOCOL_MAX, "reverse");
 }

@@ -87,7 +87,7 @@ static void one_of_three_voters_confirms_the_term_by_asking(void **state) {
     assert_int_equal(member_read_index(leader, asking, term), leader->commit_index);
     assert_int_equal(member_read_index(leader, asking, term - 1), 0);
     assert_int_equal(member_read_index(leader, asking, term + 1), 0);
-    assert_int_equal(member_read_index(leader, 77, term), 0); /* no voter */
+    assert_int_equal(member_read_index(leader, 77, term), 0); /* 77 is not a voter */
     assert_int_equal(member_read_index(world_node(asking)->member, leader->id, term), 0);
 }
 
@@ -126,7 +126,7 @@ static void followers_learn_of_a_commit_without_a_heartbeat(void **state) {
     (void)state;
     start(3);
     leader = world_leader();
-    for (int i = 0; i < 3; i++) { /* one of them may meet a heartbeat */
+    for (int i = 0; i < 3; i++) { /* several writes, because one may coincide with a heartbeat */
         world_propose(leader, &proposal);
         world_settle();
         world_pass(10);

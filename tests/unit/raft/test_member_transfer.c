@@ -22,7 +22,8 @@ static bool change_is_done(void) {
     return change.done;
 }
 
-/* Its links stay up, as those of a machine that lost its power do for a while. */
+/* Drops the silent member's messages. Its links stay up, as they do for a while after a power
+ * failure. */
 static bool lose_those_of_the_silent(const struct world_message *message,
                                      const Raftkv__V1__PeerMessage *peer) {
     (void)peer;
@@ -34,7 +35,7 @@ static void leadership_goes_to_a_voter_that_answers_now(void **state) {
 
     (void)state;
     world_pass(500);
-    silent = world_other_than(leader); /* of two that have the same entries */
+    silent = world_other_than(leader); /* both followers have the same entries */
     world.filter = lose_those_of_the_silent;
     world_pass(400);
     world_change(leader, &change, CHANGE_TRANSFER, "");

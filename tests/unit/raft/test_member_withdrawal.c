@@ -26,7 +26,7 @@ static struct member_view view_of(uint64_t id) {
     return view;
 }
 
-/* As the node reports a disk that has not responded for this long. */
+/* Reports, as the node would, that the member's disk has not responded for this long. */
 static void report_stall(uint64_t id, uint32_t ms) {
     member_set_impairment(member_of(id), IMPAIRMENT_DISK_SLOW, true);
     member_set_disk(member_of(id), &(struct member_disk){.stall_ms = ms,
@@ -51,7 +51,7 @@ static void assert_leadership_stays(void) {
 
 static void a_leader_whose_disk_hangs_hands_over_and_ends_its_requests(void **state) {
     (void)state;
-    member_delay_transfers(member_of(first_leader), true); /* as with leases */
+    member_delay_transfers(member_of(first_leader), true); /* as when leases exist */
     hang_with_a_write();
     world_propose(first_leader, &proposals[1]);
     assert_true(world_run(another_leads, ELECTION_MS / 2));
@@ -300,7 +300,7 @@ static void a_tie_breaker_waits_longer_after_each_failed_transfer(void **state) 
     member_restrict(member_of(other(1)), RESTRICTION_MOVED, true);
     member_restrict(member_of(other(2)), RESTRICTION_MOVED, true);
     avoid(first_leader);
-    world_pass(100 * ELECTION_MS); /* with pauses of 10, 20, 40 and 80 */
+    world_pass(100 * ELECTION_MS); /* attempts pause for 10, 20, 40 and 80 timeouts */
     assert_int_equal(member_of(first_leader)->statistics.transfers_failed, 4);
 }
 
@@ -343,7 +343,8 @@ static bool first_has_no_leader(void) {
     return view_of(first_leader).leader == 0;
 }
 
-/* Stepping down expires its election timer, and the impairment defers the election. */
+/* A leader that steps down has an expired election timer, but its impairment defers the
+ * election. */
 static void an_impaired_voter_keeps_its_leader_after_an_election_that_never_began(void **state) {
     uint64_t elections = member_of(first_leader)->statistics.elections;
 

@@ -250,7 +250,8 @@ static void long_reads_take_turns_by_connection(void **state) {
     while (callers[OTHER].answers == 0)
         assert_true(run_jobs() > 0);
     assert_body(&callers[OTHER], RAFTKV__V1__RESPONSE__BODY_LIST);
-    /* It has waited for the read that was running, and for one turn of the busy connection. */
+    /* The other read has waited only for the running read, and for one turn of the busy
+     * connection. */
     for (size_t i = 2; i < BURST; i++)
         assert_int_equal(callers[i].answers, 0);
 }
@@ -267,7 +268,8 @@ static void count_response(void *count, const Raftkv__V1__Response *response) {
     ++*(size_t *)count;
 }
 
-/* Each has so many keys of its own that few fit into a slice of the history. */
+/* Starts watches of old revisions. Each has so many keys of its own that few watches fit into one
+ * slice of the history. */
 static struct watcher *start_old_watches(struct connection *connection, size_t count,
                                          size_t *responses) {
     const struct watcher_options options = {

@@ -36,7 +36,7 @@ static Raftkv__V1__Request *leases_request(uint64_t lease, uint32_t limit) {
     return new_request(RAFTKV__V1__REQUEST__BODY_LEASES, &leases.base);
 }
 
-/* Time goes on as it does for a loop that is not blocked. */
+/* Lets time pass in steps of 100 ms, as it does for a loop that is not blocked. */
 static void go_on(uint64_t ms) {
     for (uint64_t passed = 0; passed < ms; passed += 100)
         pass(100);
@@ -170,7 +170,7 @@ static void a_renewal_waits_until_all_leases_are_known(void **state) {
     begin_to_serve();
     ask(&caller, renew_request(9999, 10001));
     assert_int_equal(world.proposed_count, 0);
-    /* Ended and granted while the first ones are read. */
+    /* One lease ends and another is granted while the first leases are still being read. */
     apply_result(&(struct kv_result){.revision = 20000, .ended_lease = 9998});
     apply_result(&(struct kv_result){.revision = 20001, .granted_ttl_ms = 1000});
     while (run_jobs() > 0)
@@ -195,7 +195,7 @@ static void a_renewal_waits_for_the_outcome_of_a_proposed_end(void **state) {
     finish_end(1);
     fail_proposal(ERROR_BUSY, false);
     assert_int_equal(caller.answers, 0);
-    apply_proposal(51, false); /* the round */
+    apply_proposal(51, false); /* ends the round of confirmation */
     assert_body(&caller, RAFTKV__V1__RESPONSE__BODY_RENEW_LEASES);
     assert_int_equal(caller.response->renew_leases->n_ended, 1);
     assert_int_equal(caller.response->renew_leases->ended[0], 1);
@@ -206,7 +206,7 @@ static void a_renewal_waits_for_the_outcome_of_a_proposed_end(void **state) {
     assert_end_proposed(2);
 }
 
-/* As before, but the round is over before the ends are decided. */
+/* As in the previous test, but the round is over before the ends of the leases are decided. */
 static void a_renewal_whose_round_is_over_waits_for_the_outcome_too(void **state) {
     struct proposal *ends[2];
     struct caller caller = {0};
@@ -426,7 +426,7 @@ static bool renew(void) {
     bool waited;
 
     ask(&caller, renew_request(1, 1));
-    apply_proposal(22, false); /* the round */
+    apply_proposal(22, false); /* ends the round of confirmation */
     waited = caller.answers == 0;
     pass(0);
     assert_int_equal(apply_checkpoint(), waited);
@@ -535,7 +535,7 @@ static void a_renewal_waits_for_a_save_in_flight_to_be_cleared(void **state) {
     go_on(3000);
     ask(&caller, renew_request(1, 1));
     assert_true(apply_checkpoint());
-    apply_proposal(22, false); /* the round */
+    apply_proposal(22, false); /* ends the round of confirmation */
     pass(0);
     fail_proposal(ERROR_BUSY, false);
     assert_int_equal(caller.answers, 0);

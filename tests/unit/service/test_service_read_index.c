@@ -58,7 +58,7 @@ static void one_question_is_for_all_reads_that_have_gathered(void **state) {
     follow(NODE_B);
     for (size_t i = 0; i < 9; i++)
         ask(&callers[i], get_request("key", false));
-    assert_int_equal(world.sent_count, 1); /* for the first; the others came after it */
+    assert_int_equal(world.sent_count, 1); /* only for the first read; the others came later */
     answer_index(NODE_B, index_question(0)->number, 18);
     run_jobs();
     assert_int_equal(callers[0].answers, 1);
@@ -227,8 +227,8 @@ static void one_round_is_for_the_reads_of_all_members(void **state) {
     become_leader();
     ask_leader(NODE_B, 7);
     assert_int_equal(world.proposed_count, 1);
-    ask_leader(NODE_B, 7); /* repeated */
-    ask_leader(NODE_C, 8); /* these two come too late for that round */
+    ask_leader(NODE_B, 7); /* a repeated request */
+    ask_leader(NODE_C, 8); /* this request and the next are too late for the first round */
     ask(&caller, get_request("key", false));
     assert_int_equal(world.sent_count, 0);
     world.view.commit_index = 21;

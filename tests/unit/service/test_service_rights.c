@@ -24,7 +24,7 @@
 
 enum { READER = 1, OTHER_READER, WRITER, ADMINISTRATOR, USERS }; /* 0: no user */
 
-/* Their ids, accounts and the revisions of their passwords are their numbers. */
+/* The users' names. A user's index is also its id, its account and the revision of its password. */
 static const char *const names[USERS] = {NULL, "reader", "other", "writer", "admin"};
 
 static void add_role(const struct writer *writer, const char *name, const char *prefix, bool read,
@@ -129,7 +129,8 @@ static void forward_as(const struct asker *asker, Raftkv__V1__Request *request) 
     service_flush(world.service);
 }
 
-/* Reads need the leader confirmed, which is a barrier here, and the state. */
+/* Lets pending reads finish: confirms the leadership, here with a barrier, and runs the reads'
+ * jobs. */
 static void let_read(void) {
     run_jobs();
     while (world.proposed_count > 0 && world.proposed[0]->type == ENTRY_BARRIER)
@@ -378,7 +379,7 @@ static bool is_looked_at(const ProtobufCMessageDescriptor *type) {
     return false;
 }
 
-/* For example, a new field that adds data to the response. */
+/* A new field, such as one that adds data to the response, must be reviewed for authorization. */
 static void no_request_about_keys_has_a_field_that_the_rights_do_not_know(void **state) {
     (void)state;
     for (size_t i = 0; i < LOOKED_AT; i++) {
@@ -969,7 +970,7 @@ static void a_new_password_is_forwarded_as_its_hash(void **state) {
     service_forward_request(world.service, NODE_B, forwarded);
     service_flush(world.service);
     assert_true(proposed_command(world.proposed_count - 1)->set_user->password->hash.len > 0);
-    world.service = service_free(world.service); /* which answers the caller */
+    world.service = service_free(world.service); /* freeing the service answers the caller */
     caller_clear(&caller);
 }
 
@@ -1067,7 +1068,8 @@ static void a_flood_of_logins_does_not_keep_another_user_out(void **state) {
     let_read();
     for (size_t i = 0; i < 3; i++)
         run_jobs();
-    assert_error(&callers[COUNT], ERROR_INTERNAL); /* it had its turn, but hashing is skipped */
+    /* This login had its turn, but the test skips hashing. */
+    assert_error(&callers[COUNT], ERROR_INTERNAL);
     assert_int_equal(callers[COUNT / 2].answers, 0);
     end_logins(callers, COUNT + 1);
 }

@@ -210,7 +210,8 @@ static void later_pages_are_not_counted_again_whichever_member_served_the_others
     (void)state;
     for (unsigned variant = 0; variant < 8; variant++) {
         Raftkv__V1__ListRequest how = {.reverse = variant & 1};
-        unsigned step = (variant & 2 ? 6 : 2) + (variant & 4 ? 1 : 0); /* a filter skips a key */
+        /* With a filter (variant & 4), the list skips one more key. */
+        unsigned step = (variant & 2 ? 6 : 2) + (variant & 4 ? 1 : 0);
 
         have_keys(KEYS, 1);
         how.max_modify_revision = variant & 4 ? world.view.applied_index : 0;

@@ -1,4 +1,4 @@
-/* Lists that are answered in pages. Each has two items. */
+/* Lists that are answered in pages. Each page has two items. */
 #include "tests/support/worlds/service_world.h"
 
 #include "service/core/core.h"

@@ -57,7 +57,7 @@ struct operations {
     Raftkv__V1__TransactionRequest transaction;
 };
 
-/* A transaction of that many puts. */
+/* Builds a transaction of `count` puts. */
 static void make_puts(struct operations *made, size_t count) {
     raftkv__v1__transaction_request__init(&made->transaction);
     for (size_t i = 0; i < count; i++) {
@@ -251,7 +251,7 @@ static void a_node_without_a_cluster_does_not_judge_continuations(void **state) 
     caller_clear(&caller);
 }
 
-/* The last old member may have led when the page before was read. */
+/* The previous page may have been read while the last member of an older release was the leader. */
 static void a_continuation_that_an_older_leader_gave_is_taken(void **state) {
     struct kv_list_options list = {.range.prefix = {(const uint8_t *)"ab", 2}};
     struct bytes last = {(const uint8_t *)"abc", 3}, next = {(const uint8_t *)"abd", 3};

@@ -11,13 +11,15 @@
 enum { MEMBER = 12345, BATCHES = 3, VALUE_SIZE = 1000 };
 
 static struct {
-    int calls_left; /* that need space, until the disk is full; negative once one has failed */
+    /* The number of calls needing space that succeed before the disk is full; negative once one has
+     * failed. */
+    int calls_left;
     bool is_copying;
 } disk;
 
 /* The state is on another file system: each entry's first rename fails, and its copy's succeeds. */
 static int on_two_disks(const struct system_call *call) {
-    if (system_call_syncs(call)) /* a failure would end the process */
+    if (system_call_syncs(call)) /* a failed sync would end the process */
         return SYSTEM_CALL_IS_LEFT_OUT;
     if (strcmp(call->name, "rename") == 0 && system_call_is_below(call, "/diverged/1/state/")) {
         disk.is_copying = !disk.is_copying;

@@ -18,7 +18,8 @@ struct pool_key {
     size_t size;
 };
 
-/* Version 0, or revision 0: not there. The content follows from the last revision. */
+/* A key and a shared record of the model. The key is absent if its version is 0, and the record if
+ * its revision is 0. Their contents follow from their last revisions. */
 struct item {
     struct state_record record;
     uint64_t shared_revision;
@@ -70,7 +71,8 @@ static void fill_value(uint8_t *value, size_t size, uint64_t revision) {
         value[i] = (uint8_t)(revision * 31 + i * 7 + i / 256);
 }
 
-/* Some are empty, which is not the same as none. */
+/* Puts or deletes a random shared record. Some records are empty, which differs from being
+ * absent. */
 static void change_shared(struct state *state, struct model *model, uint64_t index) {
     static uint8_t data[LARGE];
     size_t i = (size_t)draw(POOL);
@@ -133,7 +135,7 @@ struct reading {
     struct snapshot *snapshot;
     struct model model; /* as it was when the snapshot began */
     struct snapshot_reader reader;
-    size_t next; /* of the pool */
+    size_t next; /* an index into the pool */
     size_t next_shared;
     bool done;
 };

@@ -456,7 +456,7 @@ static void a_flush_writes_its_pages_together(void **fixture) {
     system_call_hook = count_writes;
     assert_int_equal(state_flush(test.state), 0);
     assert_true(disk_bytes() > 14 * 8192);
-    assert_in_range(test.calls, 1, 8); /* for two files and the manifest */
+    assert_in_range(test.calls, 1, 8); /* write calls for two files and the manifest */
 }
 
 static void *run_step(void *state) {

@@ -12,7 +12,7 @@
 #include "tests/support/store/system_calls.h"
 
 enum { KEYS = 120, NAMES = 8, ROUNDS = 500, VERSIONS_MAX = 8192, VALUE_MAX = 700 };
-enum { FORMAT_6_FROM = 300 }; /* a revision */
+enum { FORMAT_6_FROM = 300 }; /* the first revision that uses format 6 */
 
 struct version {
     uint64_t key, modify, end, size;
@@ -334,7 +334,7 @@ static bool load_changes(void *loader, struct change_place last, const uint8_t *
     return loader_add_changes(loader, last, (struct bytes){data, size}) == 0;
 }
 
-/* Also in the middle of a step. */
+/* Replaces the state with a bulk-loaded copy of itself. This may happen in the middle of a step. */
 static void replace_by_a_copy(void) {
     struct loader_summary summary = {.applied_index = test.now.applied, .floor = test.now.floor};
     struct change_place first = {.revision = test.now.floor + 1};

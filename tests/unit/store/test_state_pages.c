@@ -154,7 +154,8 @@ static size_t find_damage(const struct sample *sample) {
     return number;
 }
 
-/* False: the read has failed, and reported the file as damaged. */
+/* Reads the sample through Berkeley DB. Returns false if that fails and reports the file as
+ * damaged. */
 static bool reads_through_library(struct sample *sample) {
     uint8_t data[CONTENT_SIZE];
     int r;

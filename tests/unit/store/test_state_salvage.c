@@ -66,7 +66,7 @@ static void make_state(const char *directory, bool keeps_history) {
 }
 
 struct found {
-    bool named[KEYS]; /* as saved, or as lacking its value */
+    bool named[KEYS]; /* reported as saved, or as lacking its value */
     size_t saved;
 };
 
@@ -158,7 +158,7 @@ static bool has_library_checksum(const char *directory) {
     return flags != 0;
 }
 
-/* Also when the page holds an index, or belongs to a small run that spans all keys. */
+/* This also holds if the page has an index, or belongs to a small run that spans all keys. */
 static void a_damaged_page_costs_only_its_own_keys(void **fixture) {
     make_state(*fixture, true);
     assert_false(has_library_checksum(*fixture));

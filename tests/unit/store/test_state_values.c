@@ -93,7 +93,7 @@ static bool add_size(void *bytes, const uint8_t *key, size_t size,
     return true;
 }
 
-/* With an empty cache. */
+/* Lists all keys with an empty cache. Returns the bytes read, in percent of the bytes listed. */
 static uint64_t percent_read_by_list(void) {
     uint64_t listed = 0;
 
@@ -233,7 +233,7 @@ static void a_scan_fills_in_the_values_that_are_requested(void **fixture) {
     check_requests();
 }
 
-/* As a watch with previous values needs them: in the order of writing, and each twice. */
+/* Reads values as a watch with previous values does: in the order of writing, and each twice. */
 static void located_values_are_read_in_one_pass(void **fixture) {
     enum { SIZE = 3000, KEYS = DATA_SIZE / SIZE, COUNT = 2 * KEYS };
     static struct state_value values[COUNT];
@@ -260,7 +260,8 @@ static void located_values_are_read_in_one_pass(void **fixture) {
         assert_memory_equal(memory + i * SIZE, keys[i / 2], KEY_SIZE);
 }
 
-/* As a watch with previous values looks them up. The keys between the stored ones do not exist. */
+/* Looks keys up as a watch with previous values does. The keys between the stored ones do not
+ * exist. */
 static void small_values_that_are_looked_up_in_key_order_are_read_once(void **fixture) {
     enum { SIZE = 400, KEYS = DATA_SIZE / SIZE, BLOCKS = 2 * DATA_SIZE / 4096 };
     struct state_stats before, after;

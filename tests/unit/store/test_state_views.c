@@ -20,7 +20,7 @@ static struct {
     atomic_uint waits;
 } test;
 
-/* The page cache is empty. */
+/* Simulates an empty page cache: fails the reads that must not wait, and counts those that do. */
 static int refuse_and_count(const struct system_call *call) {
     test.waits += strcmp(call->name, "pread") == 0;
     return strcmp(call->name, "preadv2") == 0 ? EAGAIN : 0;
@@ -52,7 +52,7 @@ static struct bytes key_of(unsigned number) {
     return (struct bytes){(const uint8_t *)key, KEY_SIZE};
 }
 
-/* Size 0 deletes. */
+/* Puts a key with a value of this size, or deletes the key if the size is 0. */
 static void write_key(unsigned number, size_t size) {
     static const uint8_t value[200 * 1024];
     struct state_record record = {1, ++test.revision, 1, 0, value, size};
@@ -98,7 +98,7 @@ static void an_attempt_reads_only_small_values_from_memory(void **fixture) {
     (void)fixture;
     write_key(0, 10);
     assert_int_equal(state_flush(test.state), 0);
-    system_call_hook = NULL; /* not even from the page cache */
+    system_call_hook = NULL; /* an attempt does not even read from the page cache */
     assert_int_equal(attempt_get(0), -EAGAIN);
     assert_int_equal(get(test.state, 0), 0);
     assert_int_equal(attempt_get(0), 0);
@@ -130,7 +130,7 @@ static void a_failed_attempt_commits_nothing(void **fixture) {
     assert_int_equal(record.value_size, 10);
 }
 
-/* Berkeley DB makes this call, so the lock of the open files is held. */
+/* Runs a get during a read by Berkeley DB, while the lock of the open files is held. */
 static int get_meanwhile(const struct system_call *call) {
     if (strcmp(call->name, "preadv2") == 0) {
         system_call_hook = NULL;

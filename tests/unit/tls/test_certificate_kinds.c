@@ -158,7 +158,7 @@ static void only_the_authority_that_signed_is_believed(void **state) {
     const struct trust trust = {.authorities = trusted};
 
     (void)state;
-    sk_X509_push(trusted, other.certificate); /* it has the same name */
+    sk_X509_push(trusted, other.certificate); /* the other CA has the same name */
     assert_int_equal(trust_verify(&trust, user, NULL, NULL, NULL), TRUST_UNKNOWN_ISSUER);
     sk_X509_push(trusted, ours.certificate);
     assert_int_equal(trust_verify(&trust, user, NULL, NULL, NULL), X509_V_OK);

@@ -56,7 +56,8 @@ static void close_side(struct side *side) {
     buffer_deinit(&side->received);
 }
 
-/* In pieces of this size. */
+/* Passes one side's output to the other, in pieces of `step` bytes. Returns whether there was
+ * any. */
 static bool carry(struct side *from, struct side *to, size_t step) {
     struct buffer *output = tls_output(from->tls);
     bool any = output->size > 0;
@@ -212,7 +213,7 @@ static void a_client_looks_at_the_host(void **state) {
                 "the other side rejected our certificate");
 }
 
-/* A client that has a CA, but no certificate of its own. */
+/* The client in this test has a CA, but no certificate of its own. */
 static void a_certificate_is_required_allowed_or_not_asked_for(void **state) {
     char *directory = make_directory();
     struct tls_files files = files_of(directory), bare = {.authority = files.authority};
