@@ -44,16 +44,29 @@ def new_files() -> dict[str, list[str]]:
     return found
 
 
+def code_of(source: str) -> list[str]:
+    """The words of a C source, without its comments."""
+    literal_or_comment = r"""("(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*')|/\*(?! NOLINT).*?\*/"""
+    return re.sub(literal_or_comment, lambda match: match[1] or " ", source, flags=re.DOTALL).split()
+
+
+def has_other_code(name: str, release: str) -> bool:
+    command = ["git", "--git-dir=.git", "show", f"{release}:{name}"]
+    released = subprocess.run(command, cwd=REPOSITORY, capture_output=True, text=True).stdout
+    return code_of(released) != code_of((REPOSITORY / name).read_text())
+
+
 def sources_to_analyze(sources: list[str]) -> list[str]:
-    """clang-tidy is slow, so it gets only the sources that differ from the latest release. It gets all of
-    them in the set for a release, and in a copy that lacks the Git history."""
+    """clang-tidy is slow, so it gets only the sources whose code differs from the latest release. It gets
+    all of them in the set for a release, and in a copy that lacks the Git history."""
     release = re.findall(r"Released at commit (\w+)", (REPOSITORY / "debian/changelog").read_text())[0]
     git = "git --git-dir=.git"
     command = f"{git} diff --name-only {release} -- && {git} ls-files --others --exclude-standard"
     changed = subprocess.run(command, shell=True, cwd=REPOSITORY, capture_output=True, text=True)
     if sets.is_full() or changed.returncode:
         return sources
-    return sorted(set(sources) & set(changed.stdout.splitlines()))
+    candidates = sorted(set(sources) & set(changed.stdout.splitlines()))
+    return [name for name in candidates if has_other_code(name, release)]
 
 
 def run(command: list[str]) -> str:
