@@ -186,8 +186,12 @@ struct link_in *links_find_silent_incoming(const struct links *links, uint64_t m
 }
 
 void links_close_silent_incoming(struct links *links, uint64_t member_id) {
+    const struct link_out *outgoing = find_outgoing(links, member_id);
     struct link_in *link = links_find_silent_incoming(links, member_id);
 
+    /* A learned link would be closed too, and with it the dial whose callback is running. */
+    if (outgoing && outgoing->learned)
+        return;
     if (link)
         link_in_close(link);
 }

@@ -220,6 +220,42 @@ static void dialling_back_is_limited(void **state) {
     plain_peer_close(&plain);
 }
 
+struct lost_member {
+    struct plain_peer plain;
+    size_t rejected; /* dials, since its own link fell silent */
+};
+
+static bool has_rejected_two_dials(void *data) {
+    struct lost_member *lost = data;
+    struct node *node = &lost->plain.world->nodes[0];
+    size_t rejected = plain_peer_refuse_all(&lost->plain);
+
+    node_send(node, 9, false, 1, 10); /* or the node would stop dialling back */
+    if (links_find_silent_incoming(node->links, 9))
+        lost->rejected += rejected;
+    return lost->rejected >= 2;
+}
+
+/* This happens when a member is removed just after its machine was lost. */
+static void dialling_back_may_fail_while_the_members_link_is_silent(void **state) {
+    struct world *world = *state;
+    struct lost_member lost = {0};
+    struct hello hello;
+    struct wire wire;
+    char address[64];
+
+    node_start(world, 0, 0);
+    plain_peer_open(&lost.plain, world);
+    snprintf(address, sizeof address, "127.0.0.1:%u", lost.plain.port);
+    hello_init(&hello, 1);
+    hello.identity.peer_address = address;
+    hello.hello.wants_receipts = true;
+    wire_greet(&wire, &world->nodes[0], &hello);
+    run_until(&world->loop, has_rejected_two_dials, &lost);
+    wire_close(&wire);
+    plain_peer_close(&lost.plain);
+}
+
 static void a_member_that_is_not_named_any_more_is_dropped(void **state) {
     struct world *world = two_nodes(state);
 
@@ -549,6 +585,7 @@ int main(void) {
         TEST(a_member_that_was_told_of_nobody_dials_back),
         TEST(a_link_that_dialled_back_comes_again_when_it_is_needed),
         TEST(dialling_back_is_limited),
+        TEST(dialling_back_may_fail_while_the_members_link_is_silent),
         TEST(a_member_that_is_not_named_any_more_is_dropped),
         TEST(a_member_that_moved_is_dialled_at_its_new_address),
         TEST(a_member_that_was_restarted_is_linked_again),
