@@ -25,7 +25,10 @@ DynamicUser=yes
 ExecStart=sh -c 'echo run $$(date +%%s%%N; sleep 0.5; date +%%s%%N) $$LEVEL $$(cat %d/password)'
 StandardOutput=truncate:/run/report
 """
-DYING_REPORT = """[Service]
+# At its start limit, the unit would fail and move to another machine, before or after the rollback.
+DYING_REPORT = """[Unit]
+StartLimitIntervalSec=0
+[Service]
 ExecStart=sh -c 'echo $$LEVEL > /run/level; [ $$LEVEL != bad ] && exec sleep infinity'
 Restart=always
 """
@@ -183,6 +186,7 @@ def test_a_singleton_restarts_with_new_settings_only_where_it_is_active(machines
         active.write("/root/report/environment", f"LEVEL={level}\n")
         active.run("raftkvctl", "push", "/root/report", "report/", "--yes", "--wait", ok=(status,))
 
+    wait_until_current(members)  # restarting a pull during its turn would stop the rollout
     follow("## Roll out a singleton's files", machines)
     for host in members:
         host.run("systemctl", "stop", "report", PULL_REPORT)
@@ -193,7 +197,7 @@ def test_a_singleton_restarts_with_new_settings_only_where_it_is_active(machines
     wait_until_current(members)
     for level, status in [("good", 0), ("bad", INCOMPLETE)]:
         push(level, status)
-        assert active.run("cat", "/run/level") == "good\n"
+        wait_until("it runs with the good files", lambda: active.run("cat", "/run/level") == "good\n")
     assert [host.show("report", "ActiveState") for host in standbys] == ["inactive"] * 2
     each(lambda host: host.run("systemctl", "stop", SINGLETON), [*standbys, active])
 
