@@ -31,14 +31,18 @@ enum {
     BUSY_PAUSE_MS = 200,
     IDLE_PAUSE_MS = 500,
     STORE_MS = 900,
-    POLL_TIMEOUT_MS = 5000, /* unless --timeout= is given; a stop waits that long */
+    /* The timeout of a poll unless --timeout= is given. Stopping the archiver can take this
+     * long. */
+    POLL_TIMEOUT_MS = 5000,
     LAST_POLL_MS = 2000,
-    LOCK_WAIT_MS = 1000, /* for the child of an archiver that was killed */
+    /* How long to wait for the directory's lock, which a killed archiver's child may still hold. */
+    LOCK_WAIT_MS = 1000,
     LOCK_RETRY_MS = 20,
     REPEAT_ERROR_MS = 10 * 60 * 1000,
-    OUTAGE_MS = 60 * 1000, /* after which a missing node or leader is an error */
+    OUTAGE_MS = 60 * 1000, /* after this time, a missing node or leader is logged as an error */
     SECOND_MS = 1000,
-    /* The time of a page is rounded down, and up to half a second old. */
+    /* How far the cluster's time may deviate before its clock counts as having been set. The time
+     * in a response is rounded down, and up to half a second old. */
     CLOCK_TOLERANCE_SEC = 4,
     SKEW_SEC = 2, /* clocks that differ by no more than this agree */
     COMPARE_CLOCKS_MS = 60 * SECOND_MS,
@@ -57,13 +61,13 @@ struct archiver {
     unsigned pause_ms;  /* before the next request */
     uint64_t store_due; /* of transport_now() */
 
-    /* The cluster's time in the last response that had the current one, and when that was
-     * requested. The time is 0 until there was such a response. */
+    /* `clock_time` is the cluster's current time as last reported, or 0 if no response has reported
+     * it yet. `clock_read_at` is the transport_now() at which that response was requested. */
     uint64_t clock_time, clock_read_at;
-    struct archive_skew skew; /* the last one that was recorded */
+    struct archive_skew skew; /* the clock difference that was last recorded in the archive */
     uint64_t compare_due;
 
-    int error; /* of the last step */
+    int error; /* the result of the last step(); 0: success */
     uint64_t failing_since, log_again_at;
 };
 
@@ -153,7 +157,7 @@ static int store(struct archiver *archiver, struct failure *failure) {
     r = archive_writer_commit(
         archiver->writer, (struct archive_position){position->revision, position->time}, failure);
     if (r != 0) {
-        archiver->received = archiver->stored; /* the writer has discarded the rest */
+        archiver->received = archiver->stored; /* the writer has discarded what it had not stored */
         return r;
     }
     if (position->time > archiver->stored.time)
@@ -187,8 +191,12 @@ static int end_span(struct archiver *archiver, const char *reason, struct failur
 
 /* ---- the cluster's clock ---- */
 
-/* The leader reports steps of its clock itself, unless it is older or was restarted meanwhile.
- * A page with changes has their time, which may be earlier than the current one. */
+/*
+ * Returns a sentence if the `time` in a response shows that the cluster's clock was set, and
+ * otherwise NULL. The leader reports such a step itself, unless it runs an older release or was
+ * restarted meanwhile. A backward step shows only if `is_current`: a response with changes has the
+ * time of those changes, which may be earlier than the current time.
+ */
 static const char *find_clock_step(const struct archiver *archiver, uint64_t time,
                                    bool is_current) {
     const uint64_t elapsed = (transport_now() - archiver->clock_read_at) / SECOND_MS;
@@ -200,12 +208,14 @@ static const char *find_clock_step(const struct archiver *archiver, uint64_t tim
     return NULL;
 }
 
-/* `cluster_time` is from a response that has just arrived with the current time. */
+/* Compares the cluster's clock with this machine's, and records a changed difference in the
+ * archive. `cluster_time` is the current time from a response that has just arrived. */
 static int compare_clocks(struct archiver *archiver, uint64_t cluster_time, uint64_t requested_at,
                           struct failure *failure) {
     const uint64_t timeline = archiver->upkeep.timeline;
     const int64_t waited = (int64_t)((transport_now() - requested_at) / SECOND_MS);
-    /* The bounds of the difference. Both clocks are rounded down, and the cluster's is older. */
+    /* The cluster's clock is between `least` and `most` seconds ahead of this machine's. Both
+     * clocks are rounded down, and the cluster's was read up to `waited` seconds earlier. */
     const int64_t least = (int64_t)cluster_time - time(NULL), most = least + waited + 1;
     struct archive_skew skew;
     int r = 0;
@@ -232,7 +242,9 @@ static int compare_clocks(struct archiver *archiver, uint64_t cluster_time, uint
     return 0;
 }
 
-/* The time since the last file may have passed, or a clock may have been set. */
+/* Handles the cluster's first report of its current time. The time since the last stored file may
+ * really have passed, or a clock may have been set. So that interval is recorded as a pause, which
+ * does not count toward the age at which files expire. */
 static int take_first_time(struct archiver *archiver, const Position *now, uint64_t requested_at,
                            struct failure *failure) {
     int r = compare_clocks(archiver, now->time, requested_at, failure);
@@ -340,7 +352,8 @@ static void reconnect(struct archiver *archiver) {
     archiver->transport = route_connect(&archiver->route, 0);
 }
 
-/* Each base is taken over a new connection. */
+/* Saves the endpoints that the transport knows now in the route, because each base backup is taken
+ * over a new connection. */
 static void note_members(struct archiver *archiver) {
     if (archiver->route.bus)
         return;
@@ -365,14 +378,15 @@ static int poll_changes(struct archiver *archiver, uint64_t deadline, struct fai
     }
     if (continues && (r == ERROR_COMPACTED || r == ERROR_COMPARE_FAILED))
         return end_span(archiver, refusal.message, failure);
-    /* A connection to a bus does not come back by itself. */
+    /* Unlike a TCP transport, a D-Bus transport does not reconnect by itself. */
     if (archiver->route.bus && (r < 0 || r == ERROR_UNAVAILABLE))
         reconnect(archiver);
     *failure = refusal;
     return r;
 }
 
-/* A cluster that is never idle sends no page with its current time. */
+/* Requests the cluster's current time when a comparison of the clocks is due. This needs its own
+ * request, because a cluster that is never idle sends no page with its current time. */
 static int poll_clock(struct archiver *archiver, uint64_t deadline, struct failure *failure) {
     _cleanup_(response_free) Response *response = NULL;
     const uint64_t requested_at = transport_now();
@@ -393,7 +407,8 @@ static int poll_clock(struct archiver *archiver, uint64_t deadline, struct failu
 static int step(struct archiver *archiver, struct failure *failure) {
     const struct arguments *arguments = archiver->arguments;
     uint32_t timeout_ms = arguments->timeout_given ? arguments->timeout_ms : POLL_TIMEOUT_MS;
-    /* A base must not be taken for a span that the cluster has not confirmed. */
+    /* False until the cluster has confirmed that a resumed span continues. No base backup must be
+     * taken for the span before that. */
     const bool continues = !archiver->writer || archiver->clock_time > 0;
     int r = poll_changes(archiver, transport_now() + timeout_ms, failure);
     /* After an error, only a new file shows that the disk works. */
@@ -413,7 +428,8 @@ static int step(struct archiver *archiver, struct failure *failure) {
     return r;
 }
 
-/* The old password stays in use until it is refused, so the file may be changed first. */
+/* Reads the password file again, and reconnects if the password has changed. The old password stays
+ * in use until it is refused, so the user may change the file before the password. */
 static void reload_password(struct archiver *archiver) {
     struct login *login = &archiver->route.login;
     char *password = login->user ? password_read_again(archiver->route.password_file) : NULL;
@@ -493,12 +509,13 @@ static int finish(struct archiver *archiver) {
     return 0;
 }
 
-/* At the start, these are mistakes in the setup that no retry cures. */
+/* Whether an error, if it occurs at the start, is a mistake in the setup that no retry cures. */
 static bool is_permanent(int error) {
     return error == ERROR_UNAUTHENTICATED || error == ERROR_PERMISSION_DENIED;
 }
 
-/* The lock and the open files belong to the directory that had the name at the start. */
+/* Whether the archive's path no longer leads to the directory that was opened at the start. The
+ * lock and the open files belong to that directory. */
 static bool is_directory_gone(const struct archive *archive) {
     struct stat named, opened;
 
@@ -585,7 +602,8 @@ int run_archive(struct invocation *invocation, const struct arguments *arguments
                                             : strerror(-r));
     if (archive_open(&archiver.archive, path, &failure) != 0)
         return fail_with(invocation, &failure);
-    /* Its unit may permit no other writes. */
+    /* Record replaced clusters in the archive's directory as a last resort, because the archiver's
+     * unit may permit no writes elsewhere. */
     login_replaced_memory()->fallback = path;
     block_signals(&signals);
     sd_notify(0, "READY=1");

@@ -20,7 +20,8 @@
  * running. It records each such pause as an empty file. Only the rest counts as time that passed.
  */
 
-/* Everything in earlier timelines is older, and everything in this one up to the time. */
+/* The point before which files are expired. It covers all earlier timelines, and `timeline` itself
+ * up to `time`. */
 struct archive_horizon {
     uint64_t timeline, time;
 };
@@ -93,7 +94,8 @@ static int list_pauses(const struct archive *archive, struct buffer *pauses,
     return 0;
 }
 
-/* Goes back from *time towards `start` until *seconds have been counted. */
+/* Moves *time back by up to *seconds, but not before `start`, and subtracts the distance from
+ * *seconds. */
 static void count_back(uint64_t start, uint64_t *time, uint64_t *seconds) {
     uint64_t counted = MIN(*seconds, *time - MIN(*time, start));
 
@@ -150,7 +152,7 @@ struct archive_file *archive_base_by(const struct archive *archive, const struct
     return found;
 }
 
-/* NULL if the archive has no base. */
+/* Returns the oldest base backup that must be kept, or NULL if the archive has no base. */
 static struct archive_file *find_oldest_needed(const struct archive *archive,
                                                struct archive_horizon horizon) {
     size_t count, i = 0;

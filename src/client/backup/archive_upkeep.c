@@ -26,7 +26,8 @@ enum {
     EXPIRE_MAX_MS = 60 * SECOND_MS,
     RETRY_MIN_MS = SECOND_MS,
     RETRY_DOUBLINGS = 9,
-    DAMAGED_MAX = 1024, /* files that are remembered; others are found and logged again */
+    /* How many damaged files are remembered. Any others are found and logged again. */
+    DAMAGED_MAX = 1024,
 };
 
 struct upkeep_result {
@@ -35,7 +36,8 @@ struct upkeep_result {
     uint64_t restorable_time;
     struct failure base_fault; /* why a new base is needed; the code is 0 if none is */
     struct failure failure;
-    /* Once `checked` is set: the damaged files, in the order of the list. */
+    /* Once `checked` is set, `damaged` holds the damaged files, in the order of the archive's list
+     * of files. */
     bool checked;
     size_t damaged_count;
     struct archive_file damaged[DAMAGED_MAX];
@@ -132,8 +134,8 @@ static void log_damage(const struct failure *failure) {
     service_log(LOG_ERR, MESSAGE_ARCHIVE_FAILING, "%s", failure->message);
 }
 
-/* Reads the last base, and the changes that a restore of the archive's end would need. With a good
- * base, it reads only the files of changes whose end is wrong. */
+/* Verifies the last base backup, and the files of changes that a restore of the archive's end would
+ * need. If the base is already known to be good, only files with an invalid trailer are read. */
 static int verify_since_base(const struct upkeep *upkeep) {
     const bool reads_all = upkeep->base_state == BASE_UNVERIFIED;
     struct archive_position reached = upkeep->base.through;
@@ -171,7 +173,8 @@ static int expire(const struct upkeep *upkeep) {
                           &upkeep->result->failure);
 }
 
-/* Each damaged file ends one attempt. */
+/* Combines files of changes. An attempt fails at the first damaged file, so it is repeated for as
+ * long as it finds new damage. */
 static int combine(const struct upkeep *upkeep) {
     for (;;) {
         const size_t known = count_damaged(upkeep->archive);
@@ -183,7 +186,8 @@ static int combine(const struct upkeep *upkeep) {
     }
 }
 
-/* Whether the stored changes can be restored, by the names of the files and the known damage. */
+/* Records in upkeep->result how far the stored changes can be restored. It reads no file, but
+ * relies on the files' names and on the known damage. */
 static void check_archive(const struct upkeep *upkeep) {
     const struct archive *archive = upkeep->archive;
     const struct archive_file *base = &upkeep->base;
@@ -208,7 +212,8 @@ static void check_archive(const struct upkeep *upkeep) {
     result->checked = true;
 }
 
-/* Expiry comes before combining, because it needs no space. Each step may find damage. */
+/* Verifies, expires and combines the archive's files. Expiry comes before combining, because it
+ * needs no free space. Each step may find damage. */
 static int tidy(const struct upkeep *upkeep) {
     int r = archive_list(upkeep->archive, &upkeep->result->failure);
 
@@ -246,7 +251,8 @@ static void lose_base(struct upkeep *upkeep, const char *reason) {
     service_log(LOG_ERR, MESSAGE_ARCHIVE_FAILING, "The archive needs a new base: %s", reason);
 }
 
-/* The next child inherits the list, so that it neither reads nor relies on these files. */
+/* Marks the files that the child has found damaged in the archive's list. The next child inherits
+ * that list, and so neither reads nor relies on these files. */
 static void remember_damage(struct upkeep *upkeep) {
     const struct upkeep_result *result = upkeep->result;
     struct archive *archive = upkeep->archive;
@@ -299,7 +305,8 @@ static void start_job(struct upkeep *upkeep, int (*job)(const struct upkeep *upk
     end_job(upkeep, false);
 }
 
-/* A base that was written to is verified again. */
+/* Checks that the base backup's file still exists. If its size or modification time has changed,
+ * the base must be verified again. */
 static void watch_base(struct upkeep *upkeep) {
     const struct stat *known = &upkeep->base_status;
     struct stat status;
@@ -327,7 +334,8 @@ void upkeep_collect(struct upkeep *upkeep) {
         watch_base(upkeep);
 }
 
-/* A new base waits for the changes, and meanwhile takes their room and holds up the expiry. */
+/* Discards a new base backup that is waiting for the changes to reach its revision. While it waits,
+ * it takes the disk space that those changes need, and keeps old files from expiring. */
 void upkeep_make_room(struct upkeep *upkeep) {
     if (upkeep->phase != UPKEEP_BASE_TAKEN)
         return;
@@ -351,7 +359,8 @@ void upkeep_tidy(struct upkeep *upkeep) {
 
 /* ---- bases ---- */
 
-/* NULL: no file contains the new base's revision yet. */
+/* Returns the end of the first file of changes that reaches the new base backup's revision, or NULL
+ * if there is no such file yet. */
 static const struct archive_position *find_end_of_file(const struct upkeep *upkeep) {
     const struct archive_position *positions = (const void *)upkeep->positions.data;
 
@@ -361,7 +370,8 @@ static const struct archive_position *find_end_of_file(const struct upkeep *upke
     return NULL;
 }
 
-/* A base gets its name once the changes have reached it, so that it never starts a new span. */
+/* Renames the new base backup to its final name, but only once the stored changes have reached its
+ * revision. Otherwise the base would start a new span. */
 static void publish_base(struct upkeep *upkeep) {
     const struct archive_position *end = find_end_of_file(upkeep);
     struct archive_file base = {

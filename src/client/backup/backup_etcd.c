@@ -40,7 +40,7 @@ static struct backup_header header_of(const struct keyspace *keyspace) {
     return (struct backup_header){
         .cluster_id = keyspace->cluster_id,
         .snapshot.index = keyspace->revision,
-        .snapshot.term = keyspace->term, /* Patroni refuses a term that falls */
+        .snapshot.term = keyspace->term, /* Patroni refuses a term that decreases */
         .snapshot.records_estimate = keyspace->count,
         .snapshot.protocol = PROTOCOL_V5,
         .taken = MIN((uint64_t)time(NULL), BACKUP_TAKEN_MAX),
@@ -66,9 +66,9 @@ static int copy_lease(struct remote *remote, struct backup_builder *builder, int
     return backup_builder_add_etcd_lease(builder, id, response->grantedttl, &remote->failure);
 }
 
-/* Adds the leases that exist now. The builder makes up for those that have ended since the copied
- * revision: the backup then has all keys of that revision, and the new cluster deletes them as etcd
- * did. */
+/* Adds the leases that exist now. For a lease that has ended since the copied revision, the builder
+ * adds a substitute. The backup thus has all keys of that revision, and the new cluster deletes the
+ * keys of such a lease, as etcd did. */
 static int leases_copy(struct remote *remote, struct backup_builder *builder) {
     _cleanup_(remote_response_free) Etcd__LeaseLeasesResponse *response = NULL;
     const Etcd__Empty request = ETCD__EMPTY__INIT;

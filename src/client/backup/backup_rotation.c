@@ -17,7 +17,8 @@
 
 #define TIME_PATTERN "[0-9]???????T??????.???Z"
 
-/* Removes the files that match, except for the new backup and the last `spared` by name. */
+/* Removes the files that match `pattern`. It keeps the new backup, and the `spared` other files
+ * whose names sort last. */
 static int remove_matching(const struct backup_rotation *rotation, const char *pattern,
                            uint64_t spared) {
     struct dirent **entries;
@@ -56,7 +57,8 @@ int backup_rotation_open(struct backup_rotation *rotation, const char *directory
     rotation->fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (rotation->fd < 0)
         return -errno;
-    /* Some network file systems cannot lock a directory. A concurrent run would fail there. */
+    /* Ignore other errors, because some network file systems cannot lock a directory. A concurrent
+     * run would fail there. */
     if (flock(rotation->fd, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK)
         return -errno;
     return created ? sync_directory_at(rotation->fd, "..")

@@ -14,9 +14,11 @@
 #include "client/output/notice.h"
 #include "client/output/progress.h"
 
-enum { LINKS_MAX = 40 }; /* followed in a row, as by the kernel */
+/* The most symbolic links that are followed in a row. The kernel has the same limit. */
+enum { LINKS_MAX = 40 };
 enum { READER_POLL_MS = 20 };
-enum { READER_GRACE_MS = 1000 }; /* for the reader of a pipe to fail on the last bytes */
+/* How long to wait for the reader of a pipe to fail after it has taken the last bytes. */
+enum { READER_GRACE_MS = 1000 };
 
 /* The incomplete file, which is removed if a signal ends the program. */
 static char *volatile to_remove;
@@ -43,7 +45,8 @@ static void catch_signals(void) {
         if (!signal_is_ignored_hangup(ending[i]))
             sigaction(ending[i], &action, NULL);
     signal(SIGXFSZ, SIG_IGN); /* fail as on a full disk */
-    signal(SIGPIPE, SIG_IGN); /* the node is told when nobody reads any more */
+    /* Survive the loss of a pipe's reader, so that the node can be told to stop the backup. */
+    signal(SIGPIPE, SIG_IGN);
 }
 
 /* Keeps the handler from running while the file and `to_remove` disagree. Returns the old mask. */
@@ -131,7 +134,8 @@ int target_read_back(struct target *target, const struct backup_visitor *visitor
     return r;
 }
 
-/* A job may go on after its node has become a new, empty cluster by mistake. */
+/* A scheduled backup job may keep running after its node has become a new, empty cluster by
+ * mistake. It must not overwrite the backup of the lost data then. */
 int target_keep_foreign(const struct target *target, uint64_t cluster_id) {
     _cleanup_close_ int fd = target->final ? open(target->final, O_RDONLY | O_CLOEXEC) : -1;
     _cleanup_(backup_file_deinit) struct backup_file file = {.fd = fd};

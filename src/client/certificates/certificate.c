@@ -109,8 +109,9 @@ static bool load_options(const char *directory, struct setup_options *ret) {
     return setup_options_load(ret, strrchr(directory, '/') + 1, file, false, &ignored) == 0;
 }
 
-/* A node of this machine gets its CertificateLifetimeSec=. An invalid configuration must not
- * prevent a new certificate, which may be what it lacks. */
+/* Returns the lifetime of a new certificate in seconds. For a node of this machine, the default is
+ * its CertificateLifetimeSec=. An invalid configuration is no error here, because it may be invalid
+ * only for lack of this certificate. */
 static int64_t lifetime_for(const struct arguments *arguments, const struct subject *identity,
                             const char *directory) {
     struct setup_options options;
@@ -121,8 +122,8 @@ static int64_t lifetime_for(const struct arguments *arguments, const struct subj
     return (int64_t)(options.lifetime_ms / 1000);
 }
 
-/* `old` is the certificate to renew. If it is NULL, the key is new. A new key makes the previous
- * certificate useless, so it is saved as late as possible. */
+/* Signs and saves a certificate. `old` is the certificate to renew, or NULL if the key is new. A
+ * new key is saved as late as possible, because it makes the previous certificate useless. */
 static int sign_and_save(struct certificate_task *task, struct issuer *issuer,
                          const struct subject *identity, const char *directory, EVP_PKEY *key,
                          const X509 *old) {
@@ -170,7 +171,8 @@ static int make_user(struct certificate_task *task) {
     return make_for(task, CERTIFICATE_USER);
 }
 
-/* The key is kept, so that only one file is replaced, and it always matches the key. */
+/* Renews a certificate for its existing key. Only one file is replaced, so the certificate and the
+ * key on disk match at all times. */
 static int renew(struct certificate_task *task) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary old = {0};
     _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
@@ -227,7 +229,8 @@ static char *find_renewals(const char *path, X509 *certificate) {
     return xstrdup(options.data_directory);
 }
 
-/* Shows the certificate that its node uses instead, and returns true, if that is another one. */
+/* If a node uses a renewal of `certificate` in its place, adds that renewal to the list and returns
+ * true. */
 static bool show_renewed(struct certificate_list *list, const char *path, X509 *certificate) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
     _cleanup_free_ char *directory = find_renewals(path, certificate), *renewed_path = NULL;

@@ -13,10 +13,11 @@
 #include "config/parser.h"
 #include "tls/user.h"
 
-#define AUTHORITY "authority" /* a folder in it */
+#define AUTHORITY "authority" /* the name of the CA's subdirectory */
 #define IN_HOME ".config/raftkv"
 
-/* `usual` is NULL without a home directory. */
+/* Sets *ret to the directory `given`, or else to `usual`, which is NULL if the account has no home
+ * directory. */
 static int choose_directory(const char *given, const char *usual, char **ret,
                             struct failure *failure) {
     if (given && *given && strcmp(given, TLS_OF_NOBODY) != 0)
@@ -36,7 +37,8 @@ int certificate_directory_of_user(const char *given, char **ret, struct failure 
     return choose_directory(given, usual, ret, failure);
 }
 
-/* The certificate that a set-up command creates for root does not belong in another user's home. */
+/* Sets *ret to $RAFTKV_TLS, or else to a directory in the caller's own home. A certificate that a
+ * set-up command creates for root must not end up in another user's home. */
 static int directory_of_caller(char **ret, struct failure *failure) {
     _cleanup_free_ char *usual = path_in_own_home(IN_HOME);
 

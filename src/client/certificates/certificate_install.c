@@ -69,8 +69,9 @@ static bool has_root(STACK_OF(X509) * certificates) {
     return false;
 }
 
-/* Decides which delivered CAs become trusted. Adding a root above an intermediate trust anchor
- * would admit the certificates of all its siblings. */
+/* Decides which of the delivered CAs become trusted. If only an intermediate CA is trusted so far,
+ * none is added: its root would also admit the certificates of all the root's other
+ * intermediates. */
 static void choose_anchors(struct delivery *delivery, const struct trust *installed) {
     _cleanup_(certificates_free) STACK_OF(X509) *path = NULL;
     STACK_OF(X509) *added = delivery->trust.authorities;
@@ -135,7 +136,8 @@ int certificate_install(struct certificate_task *task) {
     if (r != 0)
         return r;
     certificate_summarize(delivery.certificate, &summary);
-    free(TAKE(summary.identity.addresses)); /* other CAs allow more forms, such as wildcards */
+    /* Do not check the addresses, because other CAs allow more forms, such as wildcards. */
+    free(TAKE(summary.identity.addresses));
     if (certificate_is_of_node(delivery.certificate))
         summary.identity.kind = CERTIFICATE_NODE;
     r = subject_check(&summary.identity, &task->failure);

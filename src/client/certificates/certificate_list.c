@@ -8,7 +8,7 @@
 #include "proto/access_list.h"
 #include "proto/user_certificates.h"
 
-/* One of these is set. */
+/* The output: either a table or a JSON array. The other pointer is NULL. */
 struct listing {
     struct table *table;
     struct json_object *array;
@@ -40,8 +40,8 @@ static void add(struct listing *listing, const Raftkv__V1__User *user,
     table_add_format(listing->table, "%s", is_revoked ? "yes" : "no");
 }
 
-/* An invitation also shows a certificate that has no record, such as one from an earlier release.
- */
+/* Lists the user's certificates. Those that the cluster has not recorded, such as one issued by an
+ * earlier release, are derived from the user's used invitations. */
 static void add_user(struct listing *listing, const Raftkv__V1__User *user,
                      const Raftkv__V1__InvitationsResponse *invitations) {
     for (size_t i = 0; i < invitations->n_invitations; i++) {
@@ -83,7 +83,7 @@ static void print(const struct output *output, const char *name,
     table_free(listing.table);
 }
 
-/* Not every restored cluster has a record of its restore, so this is unconditional. */
+/* The note is always printed, because a restored cluster may have no record of its restore. */
 void certificate_note_unlisted(const char *user) {
     notice("If this cluster was ever restored, certificates that were issued after the backup are "
            "not listed, "

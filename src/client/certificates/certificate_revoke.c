@@ -1,6 +1,7 @@
 /*
- * raftkvctl certificate revoke. A cluster from init records the revocations of its users, and all
- * members enforce them. Anything else needs the CRL of the CA, which is extended in both cases.
+ * raftkvctl certificate revoke. A cluster that init has set up records the revocations of its
+ * users, and all members enforce them. Any other revocation relies on the CA's CRL. The command
+ * adds to that CRL in both cases.
  */
 #include <inttypes.h>
 #include <openssl/x509v3.h>
@@ -79,7 +80,8 @@ static int select_by_name(struct certificate_task *task, const struct issuer *is
             issuer_has_signed(issuer, certificate))
             check(X509_add_cert(selected, certificate, X509_ADD_FLAG_UP_REF));
     }
-    /* Nodes keep no record of what they issue. */
+    /* If nodes also sign with this CA, a certificate may exist although none was found, because
+     * nodes keep no record of what they issue. */
     if (sk_X509_num(selected) > 0 || authority_is_shared(issuer->directory))
         return 0;
     return failure_set(
@@ -144,7 +146,8 @@ static void report_cutoff(const char *name, int64_t until) {
 
 /* ---- only in the CRL ---- */
 
-/* The name is revoked anyway: it may be that of a user or member that was removed long ago. */
+/* Reports the revocation of a name. An unknown name is revoked too, and only gets a warning,
+ * because it may belong to a user or member that was removed long ago. */
 static void report_holder(const struct issuer *issuer, const struct subject *holder,
                           struct holder_record record, bool is_recorded) {
     enum holder_state state = record.state;
@@ -171,7 +174,8 @@ static void report_holder(const struct issuer *issuer, const struct subject *hol
                "is behind, correct it and repeat the command.");
 }
 
-/* After the switch, this machine no longer has the key that could revoke them. */
+/* Fails if this machine has switched to a new CA while the old one is still trusted. The machine
+ * then no longer has the key that could revoke the old CA's certificates. */
 static int check_old_certificates(const struct issuer *issuer, struct failure *failure) {
     if (!issuer->rotation.message ||
         authority_is_same(issuer->rotation.old, issuer->authority.certificate))
@@ -233,7 +237,8 @@ static int revoke_one(struct local_cluster *cluster, const char *user,
     return r;
 }
 
-/* Its machine may have joined again, which a restored cluster does not know. */
+/* Revokes one certificate of a user, and notes that the user may have unlisted ones. A restored
+ * cluster does not know of a machine that joined again after the backup. */
 static int revoke_listed(struct local_cluster *cluster, const char *user,
                          Raftkv__V1__UserCertificate certificate) {
     _cleanup_free_ char *name = xstrdup(user); /* the update frees the list of users */
@@ -244,7 +249,7 @@ static int revoke_listed(struct local_cluster *cluster, const char *user,
     return r;
 }
 
-/* For an invitation whose certificate the cluster has not recorded. */
+/* Revokes the certificate from an invitation, if the cluster has no record of that certificate. */
 static int revoke_unrecorded(struct local_cluster *cluster,
                              const Raftkv__V1__Invitation *invitation) {
     if (invitation->used == 0)
@@ -346,7 +351,7 @@ static bool is_for_cluster(const struct revocation *revocation) {
     return revocation->holder.name || sk_X509_num(revocation->selected) > 0;
 }
 
-/* After the cluster has recorded the revocation. */
+/* Call this after the cluster has recorded the revocation. */
 static void update_crl_and_report(struct revocation *revocation, bool has_authority) {
     _cleanup_free_ char *old_members = local_cluster_list_old_members(&revocation->cluster);
     const Raftkv__V1__AccessResponse *access = revocation->cluster.access->access;

@@ -50,7 +50,7 @@ int authority_create(const char *directory, const char *name, unsigned days, boo
     return r;
 }
 
-/* Otherwise one of two simultaneous revocations would be lost. */
+/* Locks the CA's directory. Without the lock, one of two simultaneous revocations would be lost. */
 static int lock_directory(struct issuer *issuer, struct failure *failure) {
     int error;
 
@@ -62,7 +62,8 @@ static int lock_directory(struct issuer *issuer, struct failure *failure) {
     return -error;
 }
 
-/* The file may also have the CRL of a CA that was replaced with --force. */
+/* Loads this CA's CRL. The file may also have the CRL of a CA that was replaced with --force, which
+ * is skipped. */
 static int load_crl(struct issuer *issuer, struct failure *failure) {
     _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
     int r = crls_load(issuer->directory, &crls, failure);
@@ -96,7 +97,8 @@ int issuer_open(struct issuer *issuer, const char *directory, struct failure *fa
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     int r;
 
-    /* A rotation replaces the CA under this lock. If there is no CA, loading it says so. */
+    /* Lock before loading, because a rotation replaces the CA under this lock. The error from
+     * loading takes precedence, because it explains a missing CA. */
     issuer->directory = directory;
     r = lock_directory(issuer, failure);
     r = authority_load(directory, &issuer->authority, failure) ?: r;
@@ -161,7 +163,9 @@ int issuer_count(const struct issuer *issuer, const EVP_PKEY *key, bool revoked)
 
 /* Failure is only a warning, so that a CA on read-only media can sign. */
 static void save_issued(const struct issuer *issuer) {
-    enum { KEPT_DAYS = 30 }; /* after expiry, as a link between nodes can outlive its certificate */
+    /* How long the copy of an expired certificate is kept. A link between nodes can outlive its
+     * certificate. */
+    enum { KEPT_DAYS = 30 };
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     int64_t oldest = time(NULL) - (int64_t)KEPT_DAYS * CERTIFICATE_DAY;
     struct failure failure;
@@ -200,7 +204,8 @@ int issuer_sign(struct issuer *issuer, const struct subject *identity, EVP_PKEY 
     return 0;
 }
 
-/* The entries of names and keys also match the certificates that users have got in exchange. */
+/* If this CA is being replaced, adds the revocation to the new CA's CRL too. An entry for a name or
+ * a key then also matches the certificates that users have obtained from the new CA. */
 static int revoke_with_successor(const struct issuer *issuer, const struct crl_change *change,
                                  struct failure *failure) {
     _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;

@@ -16,7 +16,7 @@ enum { TIMEOUT_MS = 5000, BUS_PROBE_MS = 1000 };
 
 #define FIRST_ENFORCING_RELEASE "0.7.0"
 
-/* Replaces *response if it succeeds. */
+/* Sends a request. On success, frees *response and replaces it with the new response. */
 static int call(struct local_cluster *cluster, Request *request, Response **response) {
     Response *received = NULL;
     int r;
@@ -79,7 +79,8 @@ static void connect_through(struct local_cluster *cluster, const struct local_no
     cluster->transport = route_connect(route, TIMEOUT_MS);
 }
 
-/* A restored cluster has the CA of the original, so the CA may not show which one is meant. */
+/* Connects through this machine's nodes that use the CA, and fails if they are in different
+ * clusters. That can happen because a restored cluster has the same CA as the original. */
 static bool connect_to_only_cluster(struct local_cluster *cluster, const char *authority) {
     _cleanup_free_ struct local_node *nodes = NULL;
     size_t count = local_nodes_list(&nodes);
@@ -181,7 +182,7 @@ int local_cluster_update(struct local_cluster *cluster,
 
 char *local_cluster_list_old_members(struct local_cluster *cluster) {
     _cleanup_(response_free) Response *response = NULL;
-    struct failure ignored; /* health reports them too */
+    struct failure ignored; /* "raftkvctl health" also reports old members */
     char *names = NULL;
 
     transport_set_deadline(cluster->transport, transport_now() + TIMEOUT_MS);

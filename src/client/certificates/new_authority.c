@@ -15,7 +15,8 @@
 #include "tls/rotation/replaced.h"
 #include "tls/rotation/stages.h"
 
-/* NULL: the directory is not the caller's, or has no certificate that renews itself. */
+/* Loads the user's certificate. Returns NULL if the directory is not the caller's, or has no
+ * renewable certificate of a user. */
 static X509 *load_own(const char *directory) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
     struct failure ignored;
@@ -42,14 +43,15 @@ static uint64_t local_lifetime_ms(void) {
     return (uint64_t)CERTIFICATE_LIFETIME_DEFAULT * 1000;
 }
 
-/* Moves from any CA that this machine has dropped to the one that it signs with. */
+/* If the certificate `own` is from a CA that this machine has dropped, reissues it from the current
+ * CA. Also removes the dropped CAs from those that `directory` trusts. */
 static int catch_up(const char *directory, X509 *own, const struct trust *replaced,
                     struct failure *failure) {
     _cleanup_(authority_deinit) struct authority current = {0};
     X509 *issuer = certificates_find_issuer(replaced->authorities, own);
     int r = 0;
 
-    /* This fails in the middle of a switch. */
+    /* The CA cannot be loaded while its files are being switched to a new CA. */
     if (authority_load(CONFIG_AUTHORITY_DIRECTORY, &current, failure) != 0 ||
         certificates_contain(replaced->authorities, current.certificate))
         return 0;
@@ -75,7 +77,8 @@ void new_authority_find_rotation(struct rotation *rotation) {
         const char *directory = dirname(found.gl_pathv[i]);
         struct failure ignored;
 
-        /* The command's own copy may be of a rotation that another machine has finished. */
+        /* Skip the copy in the CA's directory, which "certificate rotate" keeps for itself. It may
+         * describe a rotation that another machine has finished. */
         if (strstr(directory, ".former-") || strcmp(directory, CONFIG_AUTHORITY_DIRECTORY) == 0 ||
             rotation_load(&other, directory, &ignored) != 0 || !rotation_is_unfinished(&other) ||
             rotation_stage(&other) <= rotation_stage(rotation))
@@ -87,7 +90,8 @@ void new_authority_find_rotation(struct rotation *rotation) {
     globfree(&found);
 }
 
-/* The machine's CA is then only a copy, and the directory has the files for the real cluster. */
+/* Whether all nodes of this machine are test restores, and `directory` belongs to none of them. The
+ * machine's CA is then only a copy, and `directory` has the files for the real cluster. */
 static bool is_beside_rehearsal(const char *directory) {
     _cleanup_free_ struct local_node *nodes = NULL;
     size_t count = local_nodes_list(&nodes);
@@ -116,10 +120,11 @@ void new_authority_take_local(const char *directory) {
         own = load_own(directory);
     if (!own || is_beside_rehearsal(directory))
         return;
-    /* In this order, because the node may be moving a CRL from the first file to the second. */
+    /* Read the current CRLs before those of the replaced CAs, because the node may be moving a CRL
+     * from the first file to the second. */
     r = crls_load(CONFIG_AUTHORITY_DIRECTORY, &crls, &failure)
             ?: replaced_load(CONFIG_AUTHORITY_DIRECTORY, &replaced, &failure);
-    /* A revoked key may be in other hands. */
+    /* Do not reissue a revoked certificate, because its key may have been stolen. */
     if (crls_list(crls, own) || crls_list(replaced.crls, own))
         return;
     if (r == 0)
@@ -154,8 +159,9 @@ static Response *ask(const char *directory, X509 *own, struct transport *transpo
     return response;
 }
 
-/* `old` is that of the node's latest rotation, or NULL. A node begins another rotation, or joins,
- * only after all members have dropped the CA before. */
+/* Whether the node's response shows that the cluster no longer trusts `authority`. `old` is the old
+ * CA of the node's latest rotation, or NULL. A node begins a further rotation, or joins, only after
+ * all members have dropped the previous CA. */
 static bool has_dropped(const Raftkv__V1__RotateAuthorityResponse *node, const X509 *old,
                         const X509 *authority) {
     uint8_t fingerprint[SIGNER_HASH_SIZE];

@@ -25,7 +25,7 @@
 #include "tls/user.h"
 
 enum {
-    SLEEP_MAX_S = 60, /* the files or the clock may change */
+    SLEEP_MAX_S = 60, /* the longest sleep, because the files or the clock may change meanwhile */
     MEMBERS_INTERVAL_S = 5,
     INCIDENTAL_TIMEOUT_MS = 1000, /* for a renewal that the user has not asked for */
 };
@@ -44,7 +44,8 @@ static int load_renewable(const char *directory, X509 **certificate, struct fail
 
 /* ---- one renewal ---- */
 
-/* Frees the transport. Returns as transport_call_checked(). */
+/* Asks a node to renew the certificate, and frees the transport. The results are those of
+ * transport_call_checked(). */
 static int ask(struct transport *transport, X509 *certificate, Response **ret,
                struct failure *failure) {
     Raftkv__V1__RenewCertificateRequest body;
@@ -73,7 +74,7 @@ static int ask_cluster(const struct route *route, uint64_t deadline, X509 *certi
     if (certificate_seconds(X509_get0_notAfter(certificate)) <= time(NULL) && geteuid() == 0 &&
         local_nodes_list(&nodes) == 1)
         return ask(transport_bus_new("system", nodes->name, deadline), certificate, ret, failure);
-    /* Not every node may have the CA's key. */
+    /* Try each endpoint in turn, because some nodes may lack the CA's key. */
     for (const char *rest = route->endpoints;
          r == ERROR_UNSUPPORTED && address_list_next(&rest, first);) {
         _cleanup_free_ char *list = xstrdup(first);
@@ -86,7 +87,8 @@ static int ask_cluster(const struct route *route, uint64_t deadline, X509 *certi
     return r;
 }
 
-/* Replaces the file, and then *certificate. The key is kept, so readers always find a pair. */
+/* Gets a renewed certificate from the cluster, saves it, and then replaces *certificate. The key
+ * stays the same, so readers always find a matching certificate and key. */
 static int renew(const struct route *route, const char *directory, uint32_t timeout_ms,
                  X509 **certificate, struct failure *failure) {
     _cleanup_(response_free) Response *response = NULL;
@@ -136,7 +138,8 @@ void renewal_run_if_due(const struct route *route) {
                 certificate_time(summary.until).text, failure.message);
 }
 
-/* The second question tells the node that this machine is ready. */
+/* After a renewal, new_authority_ask() is called a second time. That tells the node that this
+ * machine now has a certificate from the new CA. */
 void renewal_follow_rotation(const struct invocation *invocation, struct transport *transport) {
     const struct arguments *arguments = invocation->arguments;
     const struct route *route = invocation->route;
@@ -159,7 +162,8 @@ void renewal_follow_rotation(const struct invocation *invocation, struct transpo
 
 /* ---- the endpoints ---- */
 
-/* A lasting connection, and a route whose endpoints follow client.conf and the members. */
+/* Keeps the route's endpoints in step with client.conf and with the cluster's members, over a
+ * connection that stays open. */
 struct tracker {
     struct route route;
     struct transport *transport;
@@ -211,17 +215,18 @@ static void track_members(struct tracker *tracker) {
 /* The renewals that have failed in a row. */
 struct setbacks {
     unsigned logged;
-    uint64_t log_at; /* for the next one */
+    uint64_t log_at; /* the earliest time at which to log the next failure */
 };
 
-/* Whether a node has judged the certificate or its user, so that asking again soon is useless. */
+/* Whether a node has refused the certificate or its user, so that asking again soon is useless. */
 static bool is_refusal(int r) {
     return r == ERROR_UNAUTHENTICATED || r == ERROR_PERMISSION_DENIED || r == ERROR_NOT_FOUND ||
            r == ERROR_INVALID_ARGUMENT;
 }
 
-/* Returns the seconds until the next try. Only refusals and messages become rarer, so that the
- * renewal follows the end of an outage at once, however long that was. */
+/* Logs a failed renewal, at growing intervals, and returns the seconds until the next try. That
+ * delay keeps growing only after a refusal. During an outage it stays short, so that the
+ * certificate is renewed soon after the outage ends. */
 static unsigned note_setback(struct setbacks *setbacks, bool was_refused,
                              const struct failure *failure) {
     unsigned pause = renewal_retry_seconds(setbacks->logged);
@@ -259,7 +264,8 @@ static unsigned follow_step(const struct invocation *invocation, const char *dir
     service_log(LOG_INFO, MESSAGE_CERTIFICATE_RENEWED, "Renewed the certificate until %s.",
                 certificate_time(certificate_seconds(X509_get0_notAfter(certificate))).text);
     *setbacks = (struct setbacks){0};
-    /* With a clock that is far off, the new certificate is due at once. */
+    /* Wait longer if the new certificate is already due for renewal, as with a clock that is far
+     * off. */
     return certificate_renewal_due(certificate, time(NULL)) > now ? 1 : SLEEP_MAX_S;
 }
 
@@ -282,8 +288,9 @@ static const char *find_change(const struct place *place) {
     return NULL;
 }
 
-/* Returns how the directory has changed. The process has taken on the account of the earlier owner
- * for good, so only a new one can continue. */
+/* Keeps the certificate renewed until its directory changes, and returns a description of that
+ * change. The process has permanently switched to the account of the directory's earlier owner, so
+ * only a new process can continue. */
 static const char *follow(const struct invocation *invocation, struct tracker *tracker,
                           const struct place *place) {
     const char *directory = tracker->route.login.tls.directory, *change;
@@ -367,7 +374,8 @@ int renewal_run(struct invocation *invocation, const char *directory) {
     if (!arguments.config && access(CONFIG_CLIENT_FILE, F_OK) == 0)
         config = xasprintf("%s/" CONFIG_CLIENT_FILE, place);
     arguments.config = config ?: arguments.config;
-    /* The owner of a parent directory could still exchange it, so root stays where it is. */
+    /* Root uses the working directory instead of the path, because the owner of a parent directory
+     * could still make that path lead elsewhere. */
     arguments.tls = (struct tls_choice){.directory = geteuid() == 0 ? "." : place};
     arguments.set_by.directory = SETTING_BY_OPTION;
     arguments.set_by.authority = arguments.set_by.certificate = SETTING_UNSET;

@@ -6,7 +6,8 @@
 #include "client/output/text.h"
 #include "proto/access_list.h"
 
-/* Works for any kind of change, because they all have the same type of response. */
+/* Sends a change of users or roles, and prints the result. All such requests have the same type of
+ * response. */
 static int change(struct invocation *invocation, Request *request) {
     _cleanup_(response_free) Response *response = NULL;
     int status = invocation_call(invocation, request, &response);
@@ -25,7 +26,8 @@ static int look(struct invocation *invocation, Response **ret) {
     return invocation_call(invocation, REQUEST_OF(ACCESS, access, &body), ret);
 }
 
-/* For warnings, which must not make the command fail. Returns NULL after an error. */
+/* Reads a user and its roles for a warning. Returns NULL after an error, which must not make the
+ * command fail. */
 static Response *look_quietly(struct invocation *invocation, const char *user) {
     Raftkv__V1__AccessRequest body = access_request_for(user, "");
     struct failure failure = {0};
@@ -136,7 +138,8 @@ static int check_user_name(struct invocation *invocation, const char *name) {
     return 0;
 }
 
-/* Only a warning, because the first administrator has to be created before the role. */
+/* An unknown role is only a warning, because the first administrator has to be created before its
+ * role. */
 static void warn_of_unknown_roles(struct invocation *invocation, const Raftkv__V1__User *user) {
     _cleanup_(response_free) Response *response = look_quietly(invocation, user->name);
 
@@ -167,7 +170,7 @@ int run_user_set(struct invocation *invocation, const struct arguments *argument
     return status;
 }
 
-/* Frees the password. A generated one is printed. */
+/* Sets the user's password, and frees `password`. With `is_generated`, also prints it. */
 static int send_password(struct invocation *invocation, char *password, bool is_generated) {
     _cleanup_(response_free) Response *response = NULL;
     Raftkv__V1__SetUserRequest body;
@@ -209,8 +212,9 @@ int run_user_token(struct invocation *invocation, const struct arguments *argume
     return send_password(invocation, password_generate(), true);
 }
 
-/* Revocations are stored with their user. A certificate from an invitation needs none after the
- * removal, as long as access control is on. */
+/* Whether removing the user would make revoked certificates work again, because revocations are
+ * stored with their user. A certificate from an invitation stays invalid after the removal, as long
+ * as access control is on. */
 static bool removal_undoes_revocations(struct invocation *invocation, const char *name) {
     _cleanup_(response_free) Response *response = look_quietly(invocation, name);
     const Raftkv__V1__User *user = response ? user_find(response->access, name) : NULL;
@@ -232,7 +236,8 @@ int run_user_remove(struct invocation *invocation, const struct arguments *argum
         return EXIT_STATUS_USAGE;
     raftkv__v1__remove_user_request__init(&body);
     body.name = arguments->positional[0];
-    /* Without a leader, the removal must still have the time to report that. */
+    /* Give this check only half of the timeout. If there is no leader, the removal itself needs the
+     * rest to report that. */
     transport_set_deadline(invocation->transport, deadline - arguments->timeout_ms / 2);
     undoes_revocations = removal_undoes_revocations(invocation, body.name);
     transport_set_deadline(invocation->transport, deadline);

@@ -25,6 +25,7 @@ int run_diff(struct invocation *invocation, const struct arguments *arguments) {
     if (status != 0)
         return status;
     output_differences_end(&changes, comparison.before.revision, comparison.after.revision);
-    /* main() reports lost output only after the status 0. */
+    /* Return 0 if the output could not be written, because main() reports that error only after the
+     * status 0. */
     return differs && fflush(file) == 0 && !ferror(file) ? EXIT_STATUS_DIFFERS : 0;
 }

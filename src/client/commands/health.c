@@ -23,7 +23,8 @@ enum {
 
 /* ---- requests ---- */
 
-/* Returns NULL if there is no answer in time: the exit status does not depend on it. */
+/* Requests the cluster's health. Returns NULL if there is no answer in time, which is no error,
+ * because the exit status does not depend on this answer. */
 static Raftkv__V1__Health *ask(struct transport *transport) {
     _cleanup_(response_free) Response *response = NULL;
     struct failure failure;
@@ -32,7 +33,8 @@ static Raftkv__V1__Health *ask(struct transport *transport) {
     return response ? health_of_status(response->status) : NULL;
 }
 
-/* The time since `start`, which it took to confirm the leader, shows how slow the network is. */
+/* Like ask(), but with a short timeout unless the output is a terminal. The timeout is extended by
+ * the time since `start`, which confirming the leader took, to allow for a slow network. */
 static Raftkv__V1__Health *ask_once(const struct invocation *invocation, uint64_t start,
                                     uint64_t deadline) {
     uint64_t now = transport_now();
@@ -64,10 +66,9 @@ static bool is_catching_up(const Raftkv__V1__StatusResponse *status, uint64_t ta
     return false;
 }
 
-/*
- * Before a member is stopped, the others must have all that is committed now, which is more than
- * the node's verdict requires. They have until `give_up` for that. Returns as transport_call().
- */
+/* Requests the cluster's health, and waits until `give_up` for all members to apply what is
+ * committed now. That is needed before a member is stopped, and is more than the node's own verdict
+ * requires. The results are those of transport_call(). */
 static int ask_strictly(struct transport *transport, uint64_t give_up, Raftkv__V1__Health **ret,
                         struct failure *failure) {
     for (uint64_t target = 0;; nanosleep(&(struct timespec){.tv_nsec = POLL_MS * 1000000L}, NULL)) {
@@ -99,7 +100,8 @@ void report_health(const struct invocation *invocation, const Raftkv__V1__Health
         return;
     if (health->n_problems > 0)
         notice("%s", sentence);
-    /* The other warnings are alarms, which monitoring reports already. */
+    /* Print only the warnings about differing settings. The others are alarms, which monitoring
+     * reports already. */
     for (size_t i = 0; i < health->n_warnings; i++) {
         _cleanup_free_ char *text = text_cell(health->warnings[i]);
 
@@ -108,7 +110,8 @@ void report_health(const struct invocation *invocation, const Raftkv__V1__Health
     }
 }
 
-/* `health` may be NULL. Scripts rely on "healthy" wherever the cluster serves. */
+/* Prints the result for a cluster that has a leader. `health` may be NULL. Output for scripts says
+ * "healthy" whenever the cluster serves, because they rely on that word. */
 static void output_led(const struct output *output,
                        const Raftkv__V1__VerifyLeaderResponse *response,
                        const Raftkv__V1__Health *health) {
@@ -149,7 +152,9 @@ static void output_unhealthy(const struct output *output, const char *error, con
     json_print(output, object);
 }
 
-/* The node may be no member, or the network may be slow. Neither says that the cluster is down. */
+/* Returns the verdict after the leader could not be confirmed, with the error `r`. The state is
+ * "unknown" if the node is not a member, or if the request only timed out, as on a slow network.
+ * Neither case shows that the cluster is down. */
 static Raftkv__V1__Health *judge_unconfirmed(struct transport *transport, int r) {
     Raftkv__V1__Health *health = NULL;
     bool is_down;

@@ -22,7 +22,8 @@ static uint64_t find_time(struct invocation *invocation, uint64_t revision) {
     return r == 0 && !response->error ? response->revision_time->time : 0;
 }
 
-/* Without this line, a key whose delete has left the history looks as if it had never existed. */
+/* Prints where the history starts. Otherwise a key whose delete has been discarded from the history
+ * would look as if it had never existed. */
 static void print_start(struct invocation *invocation, uint64_t revision) {
     uint64_t since = revision > 1 ? find_time(invocation, revision) : 0;
     FILE *file = invocation->output.file;

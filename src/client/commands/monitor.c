@@ -92,7 +92,8 @@ static char *describe_busiest(const Raftkv__V1__UserLoad *load) {
     return xasprintf("%s (%.3fs)", address, (double)load->address_cost_microseconds / 1e6);
 }
 
-/* Scripts take every line of standard output for a connection. */
+/* Prints the load by user. Unless standard output is a terminal, the table goes to standard error,
+ * because scripts treat every line of standard output as a connection. */
 static void print_users(const struct output *output, const Raftkv__V1__ClientsResponse *response) {
     static const char *const headers[] = {"USER",    "COST",        "REQUESTS", "RECEIVED", "READ",
                                           "REFUSED", "CONNECTIONS", "BUSIEST",  NULL};

@@ -31,7 +31,8 @@ static bool fits(const Transaction *request, const Raftkv__V1__TransactionRespon
 
     if (response->n_results != count)
         return false;
-    for (size_t i = 0; i < count; i++) /* the members have the same numbers in both messages */
+    /* An operation and its result have the same field number in their messages. */
+    for (size_t i = 0; i < count; i++)
         if ((int)response->results[i]->body_case != (int)operations[i]->body_case)
             return false;
     return true;

@@ -31,7 +31,7 @@ struct watch_command {
 enum { VARIABLE_MAX = 64 * 1024 }; /* the kernel's limit is 128 KiB */
 enum { COMMAND_FAILED = 1 };
 
-/* What the command runs for. */
+/* The reason for one run of the command. */
 struct occasion {
     const char *name; /* for RAFTKV_EVENT */
     uint64_t revision;
@@ -116,7 +116,8 @@ struct execution {
     const struct occasion *occasion;
 };
 
-/* Only for the command: the watch reads its own environment whenever it connects. */
+/* Sets the variables only in the forked process that starts the command. The watch's own
+ * environment must not change, because the watch reads it whenever it connects. */
 static int set_up_command(const void *data) {
     const struct execution *execution = data;
 
@@ -179,8 +180,9 @@ static int run_command(struct watch *watch, const struct occasion *occasion) {
     return r;
 }
 
-/* Such a run reads the keys itself, so it is safe to repeat. If a failed one were not repeated, its
- * result would stay out of date until the next change. */
+/* Runs the command for --initial or --batch, and schedules a retry if it fails. Such a command
+ * reads the keys itself, so it is safe to repeat. Without a retry, its result would stay out of
+ * date until the next change. */
 static bool run_pending(void *data) {
     struct watch *watch = data;
     int r = run_command(watch, &watch->pending);
@@ -202,7 +204,8 @@ static bool run_initial(void *data, uint64_t revision) {
     return run_pending(watch);
 }
 
-/* Later changes do not postpone the run, so a steady stream of them cannot prevent it. */
+/* Schedules a run of the command for --batch. Later changes do not postpone that run, so a steady
+ * stream of them cannot prevent it. */
 static bool add_to_batch(void *data, Raftkv__V1__Event *const *events, size_t count) {
     struct watch *watch = data;
     uint64_t due = transport_now() + watch->invocation->arguments->batch_ms;

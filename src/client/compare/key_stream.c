@@ -22,8 +22,9 @@ static const Raftkv__V1__KeyValue *item_of_get(const Raftkv__V1__TransactionResp
     return response->results[0]->get->item;
 }
 
-/* A role may allow a key but not the range around it, so a single key is read with a get. In a
- * transaction, that has a revision even if the key is missing. */
+/* Requests the next page. A single key is read with a get, because a role may allow the key but not
+ * the range around it. The get is wrapped in a transaction, whose response has a revision even if
+ * the key is missing. */
 static int call_for_page(struct key_stream *stream, Response **ret, struct failure *failure) {
     const struct arguments *arguments = stream->invocation->arguments;
     struct bytes prefix = selection_prefix(arguments);

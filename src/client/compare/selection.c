@@ -17,13 +17,14 @@ const char *selection_check(const struct arguments *arguments) {
         return "Select keys with KEY, --prefix=PREFIX or --match=PATTERN.";
     if (selection_key(arguments) && (has_range || arguments->exclude.count > 0))
         return "KEY cannot be used with --prefix, --match or --exclude.";
-    /* It usually comes from an unset shell variable. */
+    /* An empty prefix usually comes from an unset shell variable. */
     if (arguments->prefix && !*arguments->prefix)
         return "--prefix must not be empty. To select all keys, use --match='*'.";
     return NULL;
 }
 
-/* Reading only this range is faster, and may be all that the user's roles allow. */
+/* Returns the literal prefix that all patterns share. Reading only that range is faster, and may be
+ * all that the user's roles allow. */
 static struct bytes common_start(const struct word_list *patterns) {
     const char *first = patterns->words[0];
     size_t size = strcspn(first, "*?[\\");
@@ -59,13 +60,15 @@ bool selection_contains(const struct arguments *arguments, struct bytes key) {
 
     if (selection_key(arguments))
         return key.size == strlen(selection_key(arguments));
-    /* A revert of all keys must not end a stop, or bring back the machines' old reports. */
+    /* A selection without a prefix leaves out the records of rollouts. A revert of all keys must
+     * not resume a stopped rollout, or bring back the machines' old reports. */
     if (is_rollout_record(key) && selection_prefix(arguments).size == 0)
         return false;
     if (arguments->match.count + arguments->exclude.count == 0)
         return true;
-    key.size = unfinished_folder_size(key) ?: key.size; /* a marker goes with its folder */
-    /* fnmatch() would stop at a NUL, so it gets a byte that is in no text instead. */
+    /* The marker of an unfinished push or revert is selected if its folder is. */
+    key.size = unfinished_folder_size(key) ?: key.size;
+    /* fnmatch() would stop at a NUL, so replace each NUL with 0xff, which never occurs in UTF-8. */
     text = xcalloc(key.size + 1, 1);
     for (size_t i = 0; i < key.size; i++)
         text[i] = (char)(key.data[i] ?: 0xff);

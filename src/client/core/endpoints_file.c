@@ -28,14 +28,16 @@ static char *ask_for_change(const struct route *route, struct transport *transpo
                                : saved_endpoints_revise(route->endpoints_file, members, false);
 }
 
-/* A new file gets the caller's group, which could lock other readers out. */
+/* Whether the caller owns the file, and can replace it without locking out other readers. The
+ * replacement gets the caller's group, which matters if only the group may read the file. */
 static bool can_replace(const struct stat *status) {
     bool group_matters = (status->st_mode & S_IRGRP) && !(status->st_mode & S_IROTH);
 
     return status->st_uid == geteuid() && (!group_matters || status->st_gid == getegid());
 }
 
-/* These return the path to write (malloc'd), or NULL if the file is not the caller's to write. */
+/* This function and the next return the path to write (malloc'd), or NULL if the caller must not
+ * write the file. */
 static char *endpoints_target(const char *path, mode_t *ret_mode) {
     _cleanup_free_ char *saved = path ? saved_endpoints_read(path) : NULL;
     struct stat status;
@@ -56,7 +58,8 @@ static char *members_target(const char *path) {
     return xstrdup(path);
 }
 
-/* It cuts `target` at its last slash. */
+/* Replaces the file `target` with `text`. Modifies the string `target`, by cutting it at its last
+ * slash. */
 static int write_target(char *target, mode_t mode, char *text, struct failure *failure) {
     char *slash = strrchr(target, '/');
 

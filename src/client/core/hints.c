@@ -29,7 +29,7 @@
 /* The first match counts. */
 struct hint {
     enum error_code code; /* ERROR_OK: any */
-    const char *part;     /* of the message */
+    const char *part;     /* a substring of the error message */
     const char *text;
 };
 
@@ -166,7 +166,9 @@ static bool rejects_certificate(const char *message) {
            strstr(message, "does not trust the CA of our certificate");
 }
 
-/* The hints in of_tls[] replace the certificate of admin, which does not help another user. */
+/* Prints a hint on getting a new certificate, unless the user is admin, and returns whether it did.
+ * The hints in of_tls[] tell how to replace admin's certificate, which does not help another
+ * user. */
 static bool print_hint_for_user(FILE *file, const struct tls_choice *tls) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
     _cleanup_free_ char *directory = tls_directory_of_user(tls), *name = NULL, *place = NULL;
@@ -228,7 +230,8 @@ static bool any_member_has(const Raftkv__V1__StatusResponse *status, enum alarm 
     return health_has_alarm(status->self, alarm);
 }
 
-/* A voter that does not answer may have the data. One with repair-blocked lacks some. */
+/* Whether any voter may still have all the data: one without this alarm. That includes a voter that
+ * does not answer, but not one with the alarm repair-blocked, which lacks some data. */
 static bool has_intact_voter(const Raftkv__V1__StatusResponse *status, enum alarm alarm) {
     for (size_t i = 0; i < status->n_members; i++)
         if (status->members[i]->role == RAFTKV__V1__ROLE__ROLE_VOTER &&

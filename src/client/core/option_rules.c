@@ -46,7 +46,7 @@ static int report(FILE *errors, enum option_id id, enum verdict verdict, const c
     return 0;
 }
 
-/* --output=table only spells out the default. */
+/* --output=table does not count as given, because it only spells out the default. */
 static bool is_given(const struct arguments *arguments, enum option_id id) {
     return id == OPTION_OUTPUT ? arguments->json : arguments->given[id];
 }

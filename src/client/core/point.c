@@ -20,8 +20,9 @@ void point_show_archived(struct point point, uint64_t time, uint64_t revision) {
     show_revision((int64_t)time, revision);
 }
 
-/* Asks for the revision at a time, or with 0 for the latest one. *ret_skew: by how many seconds the
- * leader's clock is ahead of this machine's; 0 if they agree, or the node is too old to tell. */
+/* Asks for the revision at the time `at`, or for the latest one if `at` is 0. Sets *ret_skew to the
+ * seconds by which the leader's clock is ahead of this machine's. That is 0 if the clocks agree, or
+ * if the node is too old to report its time. */
 static int ask(struct invocation *invocation, int64_t at, Response **ret, int64_t *ret_skew,
                struct failure *failure) {
     Raftkv__V1__RevisionTimeRequest body = RAFTKV__V1__REVISION_TIME_REQUEST__INIT;
@@ -54,7 +55,8 @@ static int refuse_skew(struct invocation *invocation, int64_t skew, uint64_t rev
     return refuse_time(invocation, reason, revision);
 }
 
-/* Either clock may be the wrong one, so the time must have the same revision by both. */
+/* The cluster's clock and this machine's may differ, and either may be wrong. So a time is accepted
+ * only if it gives the same revision on both clocks. */
 int point_resolve(struct invocation *invocation, struct point point, uint64_t *ret_revision) {
     _cleanup_(response_free) Response *response = NULL, *shifted = NULL;
     struct failure failure = {0};
@@ -91,7 +93,8 @@ int point_confirm_archived(struct invocation *invocation, struct point point,
     if (found->doubtful_time)
         return refuse_time(invocation, "the cluster's clock was set afterwards",
                            found->position.revision);
-    (void)ask(invocation, 0, &response, &skew, &failure); /* an old cluster has no times */
+    /* Ignore errors, because a cluster of an old release records no times. */
+    (void)ask(invocation, 0, &response, &skew, &failure);
     return skew != 0 ? refuse_skew(invocation, skew, found->position.revision) : 0;
 }
 
@@ -101,6 +104,7 @@ int points_resolve(struct invocation *invocation, struct arguments *arguments) {
     if (status == 0)
         status = point_resolve(invocation, arguments->watch_from, &arguments->from_revision);
     if (status == 0 && arguments->watch_from.time > 0)
-        arguments->from_revision++; /* the changes up to that revision were made earlier */
+        /* Start after the resolved revision, whose changes were made before the given time. */
+        arguments->from_revision++;
     return status;
 }

@@ -11,8 +11,8 @@
 
 #define USE(command) "Use \"raftkvctl " command "\""
 
-/* The first match counts. A command that raftkvctl has too must not have a row without an action.
- */
+/* Advice for the commands of etcdctl. The first matching row is used. If raftkvctl has a command of
+ * the same name, each of its rows must name an action. */
 static const struct translation {
     const char *command;
     const char *action; /* NULL: any */
@@ -68,7 +68,8 @@ bool etcdctl_name_report(const char *command, const char *action) {
     return false;
 }
 
-/* Tasks that have no command of that name. Some resemble one that does the opposite. */
+/* Returns advice for a task that has no command of this name, or NULL. A guess by spelling could
+ * suggest a command that does the opposite. */
 static const char *advice_for_task(const char *name) {
     static const char *const tasks[][2] = {
         {"edit", USE("get") ", and then \"put\" with the new value"},
@@ -101,7 +102,8 @@ static size_t dissimilarity(const char *typed, const char *name) {
         return 1;
     if (match.is_prefix && match.shorter >= PREFIX_MIN)
         return match.distance == 0 ? 0 : 1;
-    /* Two changes in a short name, or at the start of one, usually make another word. */
+    /* Allow two typos only in a long name whose first letter is right. Otherwise they usually make
+     * a different word. */
     if (match.distance == 2 && match.shorter >= LONG_NAME_MIN && typed[0] == name[0])
         return 2;
     return match.distance <= 1 && match.distance < match.shorter ? match.distance : SIZE_MAX;

@@ -18,10 +18,11 @@
 enum {
     FIRST_TURN_MS = 2000, /* doubled after each attempt */
     DELAY_MS = 200,       /* between attempts */
-    /* After a quarter of the timeout without a signal, within these bounds, the node is called. */
+    /* If no signal arrives for a quarter of the timeout, clamped to this range, the watch calls the
+     * node to check that it still answers. */
     SILENCE_MIN_MS = 250,
     SILENCE_MAX_MS = 5000,
-    ANSWER_MS = 5000, /* for the reply to that call */
+    ANSWER_MS = 5000, /* how long the node has to answer that check */
 };
 
 struct bus_follow {
@@ -32,9 +33,10 @@ struct bus_follow {
     uint64_t give_up; /* when the watch fails, unless the node answers */
     uint64_t turn_ms; /* the timeout for each call that starts the watch */
     bool slow;        /* the node did not answer in time */
-    /* The position at the last loss of a signal, and when the watch fails if it cannot pass it. */
+    /* `lost_revision` is the watch's position when a signal was last lost. The watch fails if it
+     * has not advanced beyond that position by the time `lost_give_up`. */
     uint64_t lost_revision, lost_give_up;
-    bool is_stuck; /* that time is over */
+    bool is_stuck; /* `lost_give_up` has passed */
 
     /* The state of one attempt. */
     sd_bus *bus;
@@ -52,14 +54,15 @@ static void end_try(struct bus_follow *f) {
     free(TAKE(f->owner));
     f->result = 0;
     f->sent = f->received = 0;
-    f->follow->no_leader = false; /* a new watch reports it again */
+    f->follow->no_leader = false; /* a new watch reports a missing leader again */
 }
 
 static void restart_timeout(struct bus_follow *f) {
     f->give_up = transport_now() + f->follow->timeout_ms;
 }
 
-/* In microseconds, and never 0, which would select the default of sd-bus. */
+/* Returns the timeout for a call in microseconds. It is never 0, which would select the default of
+ * sd-bus. */
 static uint64_t call_timeout(const struct bus_follow *f, uint64_t limit_ms) {
     return MIN(limit_ms, transport_left(f->give_up)) * 1000 + 1;
 }
@@ -134,7 +137,8 @@ static void on_leader(struct bus_follow *f, sd_bus_message *signal) {
         follow_report_leader(&f->follow->no_leader, !available);
 }
 
-/* The signals of a watch are unicast, so this filter runs before that of bus_connect(). */
+/* Handles the watch's signals. They are unicast, so this filter must run before the one from
+ * bus_connect(), which drops unicast signals. */
 static int on_message(sd_bus_message *message, void *userdata, sd_bus_error *error) {
     const char *path = sd_bus_message_get_path(message);
     struct bus_follow *f = userdata;

@@ -18,7 +18,8 @@ static void add_string(struct json_object *array, const char *text) {
     json_object_array_add(array, json_object_new_string(text));
 }
 
-/* Frees the line. With a `problem`, it becomes a comment. */
+/* Adds `line` to the commands, and frees it. If `problem` is not NULL, the line is commented out,
+ * with `problem` as the reason. */
 static void add_command(const struct accounts *accounts, struct buffer *line, const char *problem) {
     _cleanup_free_ char *comment = NULL;
 
@@ -172,8 +173,9 @@ int accounts_read(struct remote *remote, const struct accounts *accounts) {
                         &etcd__auth_user_list_response__descriptor, &users);
     if (r != 0 || roles->n_roles + users->n_users == 0)
         return r;
-    /* Unlike "role set", this leaves access control off for the remaining commands. Users of etcd
-     * can have this role even if it was never added. */
+    /* Create the role root with etcdctl, because "raftkvctl role set" would turn access control on
+     * before the remaining commands. Always create it, because etcd's users can have this role even
+     * if it was never added. */
     add_string(accounts->commands, ETCDCTL " role add root");
     for (size_t i = 0; r == 0 && i < roles->n_roles; i++)
         r = add_role(remote, accounts, roles->roles[i]);

@@ -10,7 +10,7 @@
 enum {
     PAGE_KEYS_FIRST = 8,
     PAGE_KEYS_MAX = 512,          /* etcd builds a page in memory, whatever its size */
-    PAGE_BYTES = 4 * 1024 * 1024, /* the target */
+    PAGE_BYTES = 4 * 1024 * 1024, /* the page size to aim for */
     RANGE_KEYS_MAX = 8 * PAGE_KEYS_MAX,
 };
 

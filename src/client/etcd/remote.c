@@ -112,7 +112,8 @@ bool remote_has_auth_enabled(struct remote *remote) {
 
     if (remote->user || !remote->has_certificate)
         return remote->user != NULL;
-    /* etcd 3.4 has no AuthStatus, but its refusal of an empty login tells. */
+    /* etcd 3.4 has no AuthStatus. Its error for an empty login shows whether authentication is
+     * on. */
     etcd__authenticate_request__init(&anonymous);
     return channel_call(remote->channel, AUTHENTICATE, NULL, &anonymous.base, &ignored) <= 0 ||
            !error_has(remote, AUTH_IS_OFF);

@@ -32,7 +32,7 @@ struct grpc_connection {
     const char *token;
     grpc_complete complete;
     void *data;
-    struct call *calls; /* all */
+    struct call *calls; /* a list of all calls, whether in flight or finished */
     struct call *free;
 };
 

@@ -15,12 +15,12 @@ struct reader {
     void *data;
     uint64_t skip, count;
     enum format format; /* of the last item */
-    /* etcd omits empty values, but with --keys-only it omits all. So the items of each export are
-     * held back until one has a value. */
+    /* etcd omits empty values, but with --keys-only it omits all values. To tell the two cases
+     * apart, the items of each export are held back until one has a value. */
     bool has_values;
     struct buffer held; /* of struct export_item */
     size_t held_bytes;  /* including their keys */
-    bool warned;        /* about an item; once is enough */
+    bool warned;        /* a warning about an item was printed; no more will be */
     bool truncated;     /* the last export is from etcd and has "more" */
 };
 
@@ -161,7 +161,9 @@ static int take_held(struct reader *reader, struct failure *failure) {
     return r;
 }
 
-/* At the end of an export. Keys with a lease are not imported, so their values do not matter. */
+/* Handles the items that are still held back at the end of an export, because none had a value. The
+ * export counts as made with --keys-only, unless all of them have a lease: such keys are not
+ * imported, so their values do not matter. */
 static int settle_held(struct reader *reader, struct place start, struct failure *failure) {
     size_t count;
     const struct export_item *items = held_items(reader, &count);

@@ -9,7 +9,8 @@
 #include "base/limits.h"
 #include "base/utf8.h"
 
-/* One value may be a key and a value, each byte of which takes up to six characters ("\u001f"). */
+/* The longest text of one JSON value. It may hold a key and its value, each byte of which takes up
+ * to six characters ("\u001f"). */
 #define VALUE_TEXT_MAX (6 * (size_t)(VALUE_SIZE_MAX + KEY_SIZE_MAX) + 4096)
 
 /* json_parse_piece() scans all that it is given, even if the value ends much earlier. */
@@ -23,8 +24,8 @@ static void put_object(struct json_object **object) {
     json_object_put(*object);
 }
 
-/* json-c keeps only the last of several members with one name. The text then has more members, each
- * with a colon, than the parsed value. */
+/* Detects duplicate names in an object, of which json-c keeps only the last. With a duplicate, the
+ * text has more members, counted by their colons, than the parsed value. */
 struct member_count {
     size_t in_text, parsed;
     bool in_string, escaped;
@@ -113,7 +114,8 @@ static int expect(struct source *source, char wanted, struct failure *failure) {
     return 0;
 }
 
-/* Call after the opening bracket and after each element. *ret: another element follows. */
+/* Sets *ret to whether another element follows, and consumes the comma or the closing bracket. Call
+ * this after the opening bracket and after each element. */
 static int more(struct source *source, bool first, char end, bool *ret, struct failure *failure) {
     int byte = source_skip_blanks(source, true);
 

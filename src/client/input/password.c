@@ -79,9 +79,10 @@ static bool has_utf16_bom(const struct line *line) {
 }
 
 /*
- * Earlier releases set passwords that included the file's byte order mark, or that ended at its
- * first NUL or CR. Such files must still log in, so a login truncates with a warning, and leaves
- * the mark to the library, which tries both forms.
+ * Returns the password in a line from a file. Earlier releases set passwords that included the
+ * file's byte order mark, or that ended at its first NUL or CR, and such files must still work for
+ * logging in. So for a login, this function cuts the line at a NUL or CR, with a warning. It keeps
+ * the byte order mark, because the library tries the password with and without it.
  */
 static char *parse_line(struct line *line, const char *source, bool is_new,
                         struct failure *failure) {
@@ -123,7 +124,8 @@ static char *read_from_file(const char *path, bool is_new, struct failure *failu
     if (r < 0 && is_token(path))
         return refuse(failure, "password file",
                       "expected the path of a file, not the token itself");
-    if (r == -ENOENT && path[0] != '/') /* it may be the password itself */
+    /* Do not quote the path in the message, because it may be the password itself. */
+    if (r == -ENOENT && path[0] != '/')
         return refuse(failure, "password file", strerror(-r));
     if (r < 0)
         return refuse(failure, source, strerror(-r));
@@ -141,7 +143,9 @@ static int prompt_once(int fd, const char *prompt, struct line *line) {
     bool is_terminal;
     int pending, r;
 
-    tcdrain(fd); /* a background job stops here, while it can still be killed */
+    /* A background job is stopped by this call, before its signals are blocked, so that it can
+     * still be killed. */
+    tcdrain(fd);
     is_terminal = tcgetattr(fd, &saved) == 0;
     sigprocmask(SIG_BLOCK, NULL, &mask);
     sigemptyset(&signals);
@@ -167,7 +171,8 @@ static int prompt_once(int fd, const char *prompt, struct line *line) {
     return r;
 }
 
-/* `option` is the one that names a file instead. */
+/* Prompts for a password. `option` is the option that names a password file, which the error
+ * message recommends if there is no terminal. */
 static char *read_from_terminal(const char *prompt, const char *option, struct failure *failure) {
     _cleanup_(line_wipe) struct line line = {0};
     int fd, r;

@@ -210,7 +210,7 @@ char *member_explain_time(const struct part_field *member, const char *text) {
 
 bool field_set_number(const struct part_field *member, uint64_t number) {
     if (is_revision(member) && number >= REVISION_IS_TIME)
-        number = REVISION_IS_TIME - 1; /* just as far in the future */
+        number = REVISION_IS_TIME - 1; /* still a future revision, but not taken for a time */
     choose(member);
     if (member->field->type == PROTOBUF_C_TYPE_UINT64)
         *(uint64_t *)place_of(member) = number;

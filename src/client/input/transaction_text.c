@@ -96,7 +96,8 @@ static int take_escape(struct line *line) {
     return high << 4 | low;
 }
 
-/* Single and typographic quotes are ordinary characters, but a pair of them is rarely meant so. */
+/* Warns of a word in single or typographic quotes. They are ordinary characters here, but a pair of
+ * them is usually meant as quoting. */
 static void warn_of_other_quotes(const struct line *line) {
     static const char *const pairs[][2] = {{"'", "'"}, {"\u2018", "\u2019"}, {"\u201c", "\u201d"}};
     const char *text = (const char *)line->text.data + line->at;
@@ -319,7 +320,8 @@ static int take_line(struct line *line, Raftkv__V1__TransactionRequest *transact
     return r != 0 ? r : part_finish(&part, failure);
 }
 
-/* In a file with CR line endings, a comment would hide all that follows. */
+/* Warns of a CR inside a line. In a file with CR line endings, the first comment would hide the
+ * rest of the file. */
 static void warn_of_carriage_return(const struct line *line) {
     const char *text = (const char *)line->text.data, *found = strchr(text, '\r');
 
@@ -332,7 +334,7 @@ static void warn_of_carriage_return(const struct line *line) {
 struct etcd_layout {
     uint64_t blank_lines; /* since the last comparison */
     bool in_failure_branch;
-    struct place failure_branch; /* its first operation; line 0: there is none */
+    struct place failure_branch; /* where that branch's first operation is; line 0: there is none */
 };
 
 static void follow_etcd_layout(struct etcd_layout *layout, const struct line *line, bool is_empty,

@@ -22,7 +22,8 @@ struct execution {
     struct shared_output shared;
 };
 
-/* The supervisor keeps the writing end open, so the pipe is readable only if it has data. */
+/* Redirects standard output and standard error to a pipe. The supervisor keeps the writing end
+ * open, so the pipe is readable only if it has data. */
 static int redirect_output(struct execution *execution) {
     int ends[2];
 
@@ -55,7 +56,8 @@ static void take_output(const struct execution *execution) {
     }
 }
 
-/* A daemon that the command has started would get SIGPIPE if the pipe lost its reader. */
+/* Leaves a cat(1) behind that copies `from` to `to`. A daemon that the command has started would
+ * get SIGPIPE if the pipe lost its reader. */
 static void keep_copying(const struct command_job *job, int from, int to) {
     if (from < 0 || to < 0 || fork() != 0)
         return;
@@ -90,7 +92,8 @@ static void wait_for_descendants(struct command_job *job) {
         job_wait(job, -1, until);
 }
 
-/* The command cannot notice that its last data was lost in the relay, but has not succeeded. */
+/* Records the command's status. If its output was lost in the relay, a success is reported as
+ * SIGPIPE, because the command itself may not have noticed the loss. */
 static void note_exit(struct command_job *job, struct execution *execution) {
     struct job_outcome *outcome = execution->outcome;
 
@@ -145,7 +148,8 @@ int job_command_run(const struct job_command *command, struct job_outcome *ret) 
         mmap(NULL, sizeof *ret, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (execution.outcome == MAP_FAILED)
         return -errno;
-    execution.outcome->wait_status = W_EXITCODE(0, SIGKILL); /* unless it is seen to exit */
+    /* This status remains if the supervisor does not see the command exit. */
+    execution.outcome->wait_status = W_EXITCODE(0, SIGKILL);
     r = job_run(&job, supervise, &execution);
     *ret = *execution.outcome;
     munmap(execution.outcome, sizeof *ret);

@@ -27,7 +27,7 @@ static bool process_read(pid_t pid, struct process *ret) {
 
     if (fd < 0 || read(fd, text, sizeof text - 1) <= 0)
         return false;
-    at = strrchr(text, ')'); /* the name before it may contain any character */
+    at = strrchr(text, ')'); /* the process name, which ends here, may contain any character */
     if (!at || strlen(at) < 3)
         return false;
     state = at[2];
@@ -42,7 +42,8 @@ static bool process_read(pid_t pid, struct process *ret) {
         .start = (uint64_t)fields[STAT_START],
         .busy = state == 'R' || state == 'D',
         .stopped = state == 'T',
-        .dead = state == 'Z' && fields[STAT_THREADS] <= 1, /* threads can outlive the first one */
+        /* A process whose main thread is a zombie may still have other threads running. */
+        .dead = state == 'Z' && fields[STAT_THREADS] <= 1,
     };
     return true;
 }
@@ -88,7 +89,8 @@ static size_t read_candidates(const struct descendants *which, struct process **
     return count;
 }
 
-/* Moves the children of `parent` to the end of list[0..found), and returns its new length. */
+/* list[0..found) holds the processes found so far. Moves the children of `parent` from the rest of
+ * the list to the end of that part, and returns the part's new length. */
 static size_t gather_children(struct process *list, size_t count, size_t found, pid_t parent) {
     for (size_t i = found; i < count; i++) {
         const struct process process = list[i];

@@ -49,8 +49,9 @@ static void relay(struct command_job *job, pid_t supervisor, int number, bool fr
         sigqueue(supervisor, JOB_RELAY_SIGNAL, (union sigval){.sival_int = number | JOB_RELOAD});
         return;
     }
-    /* nohup(1) ignores SIGHUP. A script ignores Ctrl-C for its background jobs, but may still want
-     * to end them with kill -INT. */
+    /* Do not relay an ignored SIGHUP, as under nohup(1), or an ignored signal from the terminal.
+     * Other ignored signals are relayed: a script's background jobs ignore SIGINT because of
+     * Ctrl-C, but the script may still end them with kill -INT. */
     sigaction(number, NULL, &action);
     if (action.sa_handler == SIG_IGN && (from_terminal || number == SIGHUP))
         return;
@@ -100,7 +101,8 @@ static int wait_for_supervisor(struct command_job *job, pid_t supervisor) {
     }
 }
 
-/* An interactive shell that was killed has not given the terminal back. */
+/* Takes the terminal back if its foreground process group no longer exists. That happens if the
+ * command was an interactive shell, and was killed. */
 static void reclaim_terminal(void) {
     pid_t foreground = tcgetpgrp(STDIN_FILENO);
 
@@ -122,7 +124,8 @@ static int fork_and_wait(struct command_job *job,
         _exit(supervise(job, data));
     }
     status = wait_for_supervisor(job, supervisor);
-    /* Older children are not the command's: a shell leaves them behind when it calls exec. */
+    /* If the supervisor was killed, kill the command's processes. Spare the children that are older
+     * than the supervisor: a shell has left them behind when it executed raftkvctl. */
     if (WIFSIGNALED(status))
         descendants_kill(
             (struct descendants){.root = job->front, .first = supervisor, .since_ms = started});

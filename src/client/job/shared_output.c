@@ -10,7 +10,8 @@
 #include "base/file.h"
 #include "library/internal.h"
 
-enum { READER_WAIT_MS = 100 }; /* the supervisor then looks for signals again */
+/* How long the supervisor waits for room in the destination before it checks for signals again. */
+enum { READER_WAIT_MS = 100 };
 
 static bool is_also_standard_error(const struct stat *output) {
     struct stat errors;
@@ -33,8 +34,9 @@ bool shared_output_is_log(bool is_service) {
     return is_also_standard_error(&output) && (is_service || S_ISSOCK(output.st_mode));
 }
 
-/* A device, such as a tape, does not show whether it was written to. No script reads a summary from
- * one, and with /dev/null the user wants none. */
+/* Whether the output is a device, which gets no summary. A device such as a tape does not show
+ * whether it was written to, and no script reads a summary from one. With /dev/null, the user wants
+ * none. */
 static bool is_device(const struct stat *output) {
     return S_ISCHR(output->st_mode) || S_ISBLK(output->st_mode);
 }
@@ -44,7 +46,8 @@ FILE *shared_output_for_summary(void) {
 
     if (fstat(STDOUT_FILENO, &output) < 0)
         return NULL;
-    /* nohup(1) sends standard error to the data without being asked. */
+    /* Standard error may lead to the command's data, because nohup(1) redirects it there without
+     * being asked. */
     return is_device(&output) || is_also_standard_error(&output) ? NULL : stderr;
 }
 
@@ -103,7 +106,7 @@ bool shared_output_end(struct shared_output *output, struct command_job *job) {
 
     while (job->has_children && !was_written(output) && loop_now() < until)
         job_wait(job, output->pipe, until);
-    /* Only the data that is waiting now, because a process that is left may write forever. */
+    /* Relay only the data that is waiting now, because a leftover process may write forever. */
     for (ssize_t left = count_waiting(output); left > 0 && output->error == 0;) {
         ssize_t size = shared_output_relay(output);
 

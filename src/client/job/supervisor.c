@@ -25,7 +25,9 @@ void job_become_supervisor(struct command_job *job) {
 
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, NULL);
-    prctl(PR_SET_NAME, "raftkv-job"); /* "killall -9 raftkvctl" must leave one of the two */
+    /* Take another name, so that "killall -9 raftkvctl" spares the supervisor, which then kills the
+     * command. */
+    prctl(PR_SET_NAME, "raftkv-job");
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     prctl(PR_SET_PDEATHSIG, SIGCHLD);
     if (job_front_is_gone(job))
@@ -63,9 +65,10 @@ static int execute(const struct command_job *job, char **words, int input, int c
 }
 
 /*
- * Moves the child into a new process group, and returns that or a negative errno. The child must
- * not lead the group: setsid(2) would fail in it, and setsid(1) would fork and exit at once. So
- * another process lends its id, which stays valid as long as the group has members.
+ * Moves the child into a new process group, and returns the group's ID or a negative errno. The
+ * child must not lead the group: setsid(2) would then fail in the child, and setsid(1) would fork
+ * and exit at once. So a short-lived process creates the group, whose ID stays valid as long as the
+ * group has members.
  */
 static pid_t move_to_new_group(pid_t child) {
     pid_t leader = fork();
@@ -89,8 +92,8 @@ static int launch(struct command_job *job, pid_t child, int channel) {
     job->command_group = job->has_terminal ? job->group : move_to_new_group(child);
     if (job->command_group < 0)
         return -job->command_group;
-    /* A process group of its own would not do: a parent in the same session keeps the kernel from
-     * treating the command's group as orphaned. */
+    /* Move the supervisor to a new session. A new process group would not be enough: a parent in
+     * the same session keeps the kernel from treating the command's group as orphaned. */
     setsid();
     send(channel, "", 1, MSG_NOSIGNAL);
     return read(channel, &error, sizeof error) > 0 ? error : 0;
@@ -130,7 +133,8 @@ void job_warn_of_shortage(char *const *words, int r) {
 
 /* ---- signals ---- */
 
-/* The command itself is signalled even where /proc does not show it. */
+/* Sends a signal to the command and its descendants. The command is signalled by its PID, so that
+ * this works even if /proc does not show it. */
 static void deliver(const struct command_job *job, struct descendants which, int number) {
     which.root = getpid();
     which.except_process = job->command;
@@ -192,7 +196,7 @@ static bool reap(struct command_job *job) {
         any = true;
         if (child != job->command)
             continue;
-        take_signals(job); /* those that it sent before it exited */
+        take_signals(job); /* handle the signals that the command sent before it exited */
         job->command = 0;
         job->wait_status = status;
     }
@@ -225,12 +229,14 @@ void job_kill(struct command_job *job) {
 /* ---- after the command has exited ---- */
 
 bool job_was_interrupted(const struct command_job *job) {
-    /* Ctrl-C can end the command before the front has relayed it. */
+    /* Test the wait status too, because Ctrl-C can end the command before the front has relayed the
+     * signal. */
     return job_signal_is_ending(job->received) ||
            (WIFSIGNALED(job->wait_status) && WTERMSIG(job->wait_status) != SIGTERM);
 }
 
-/* A daemon usually calls setsid() only after its parent has exited. */
+/* Waits until the remaining processes are idle, so that a daemon has time to detach. A daemon
+ * usually calls setsid() only after its parent has exited. */
 static void wait_until_idle(struct descendants which, uint64_t until) {
     which.only_busy = true;
     /* One pass can miss the moment at which a process wakes another. */
@@ -244,7 +250,7 @@ void job_release_daemons(struct command_job *job, uint64_t until) {
     struct descendants rest = {.root = getpid()};
 
     if (!job->has_children || !descendants_are_visible()) {
-        job_kill(job); /* for its warning */
+        job_kill(job); /* called only for the warning that it may print */
         return;
     }
     if (WIFSIGNALED(job->wait_status))

@@ -38,10 +38,12 @@ static void join_queue(struct contender *contender) {
     _cleanup_free_ char *name = xasprintf("%s/%s", contender->claim.folder, contender->claim.name);
     uint64_t timeout_ms = arguments->timeout_ms;
 
-    /* A request that an outage has swallowed must not delay the next one for long. */
+    /* Shorten the timeout, so that a request that was lost in an outage does not delay the next
+     * attempt for long. */
     if (contender->retries)
         timeout_ms = MIN(timeout_ms, MAX(arguments->ttl_ms / 2, GRANT_MIN_MS));
-    /* The grant fails a little before --timeout= is over, because its error says more. */
+    /* Let the request for the lease fail a little before --timeout= is over, because its error says
+     * more than a plain timeout. */
     raftkv_client_set_timeout(contender->client,
                               (uint32_t)(timeout_ms - answer_margin(timeout_ms)));
     contender->lease = raftkv_session_new(contender->client, arguments->ttl_ms, NULL, NULL);

@@ -16,8 +16,8 @@
 enum { STATUS_CANNOT_RUN = 126, STATUS_NOT_FOUND = 127 }; /* as in a shell */
 
 enum {
-    OUTAGE_MS = 20000,       /* that a waiter outlasts, as raftkvctl(1) says */
-    RECONNECT_MS = 1500,     /* until the library notices that a node is back */
+    OUTAGE_MS = 20000,       /* the longest outage that a waiter survives; see raftkvctl(1) */
+    RECONNECT_MS = 1500,     /* how long the library may take to notice that a node is back */
     CHECK_MS = 500,          /* for conditions that raise no event */
     DETACH_MS = 1000,        /* for a daemon to leave the command's process group */
     HOLDER_ANSWER_MS = 2000, /* for the list that names the holder in a refusal */
@@ -135,7 +135,8 @@ static void on_lock(void *data, struct raftkv_lock *lock, int state) {
         job_kill(data);
 }
 
-/* A suspended waiter must neither start its command nor hold up the others. */
+/* Keeps the waiter in the lock's queue. A suspended waiter does not join the queue, and leaves it
+ * if it gets the lock, so that it neither starts its command nor holds up the others. */
 static int stay_in_queue(struct holder *holder) {
     struct contender *contender = &holder->contender;
     int status = 0;
@@ -204,7 +205,8 @@ static int acquire(struct holder *holder) {
         if (loop_now() >= until)
             return give_up(holder, &display, "did not become free in time");
         if (loop_now() - before > OUTAGE_MS / 2)
-            holder->connected_at = loop_now(); /* this process did not run, which is no outage */
+            /* This process has not run for a long time. Do not count that as an outage. */
+            holder->connected_at = loop_now();
         if (!arguments->timeout_given && !arguments->retry &&
             outage_is_too_long(holder, loop_now()))
             return fail_local(holder->invocation, "no node could be reached for %d s. %s",
@@ -232,8 +234,8 @@ static const char *find_loss(struct holder *holder) {
     return NULL;
 }
 
-/* Gives the command's processes until then to exit, as far as the lease allows, and kills the rest.
- */
+/* Waits for the command's processes to exit, until the time `until` or as long as the lease allows.
+ * Then kills those that are left. */
 static void end_processes(struct holder *holder, uint64_t until) {
     until = earlier(until, contender_time(&holder->contender, LEASE_KILL));
     while (holder->job->has_children && loop_now() < until && !job_front_is_gone(holder->job))
@@ -258,7 +260,7 @@ static int lose(struct holder *holder, const char *why) {
     return EXIT_STATUS_LOST;
 }
 
-/* After the command has exited. */
+/* Deals with the processes that the exited command has left. Returns the command's exit status. */
 static int finish(struct holder *holder) {
     struct command_job *job = holder->job;
 
@@ -335,7 +337,7 @@ static int print_token(const struct holder *holder) {
     return fail_local(holder->invocation, "standard output: %s", strerror(errno));
 }
 
-/* The supervisor does not return to main(), which does this for other commands. */
+/* Prints the failure as main() does for other commands. The supervisor never returns to main(). */
 static void print_failure(struct invocation *invocation) {
     struct command_failure *failure = &invocation->failure;
     bool has_route_failed = failure->unreachable || failure->code == ERROR_UNAUTHENTICATED;

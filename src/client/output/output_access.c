@@ -64,7 +64,8 @@ static struct json_object *json_role(const Raftkv__V1__AccessRole *role) {
     return object;
 }
 
-/* In the syntax of "role set". That has no ranges, so their bounds are appended. */
+/* Formats a permission in the syntax of "role set". That syntax has no ranges, so the bounds of a
+ * range are appended as [FROM..TO]. */
 static char *permission_word(const Raftkv__V1__Permission *permission) {
     const Raftkv__V1__KeyRange all = RAFTKV__V1__KEY_RANGE__INIT;
     const Raftkv__V1__KeyRange *range = permission->range ? permission->range : &all;

@@ -7,7 +7,8 @@
 #include "client/output/json.h"
 #include "client/output/table.h"
 
-/* Why the span ends; empty at the end of the archive. It is escaped. */
+/* Returns the reason why the span ends, escaped for printing. The text is empty at the end of the
+ * archive. */
 static struct archive_reason reason_of(const struct archive *archive,
                                        const struct archive_span *span) {
     struct archive_reason recorded = {"Files are missing or damaged."}, reason;

@@ -147,7 +147,8 @@ void output_dry_run_end(struct output_changes *changes, const struct action_coun
         return;
     }
     object = json_object_new_object();
-    for (int i = 0; i < ACTION_SKIP_CHANGED; i++) /* which only a write finds out */
+    /* Leave out ACTION_SKIP_CHANGED, because a dry run cannot find such keys. */
+    for (int i = 0; i < ACTION_SKIP_CHANGED; i++)
         if (i != ACTION_REWRITE || counts->of[i] > 0)
             json_add_number(object, actions[i].name, counts->of[i]);
     print_element(changes, NULL);

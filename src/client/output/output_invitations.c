@@ -22,7 +22,8 @@ static const char *state_name(const Raftkv__V1__Invitation *invitation) {
     return state < sizeof names / sizeof *names ? names[state] : "unknown";
 }
 
-/* Revoking a token does not take back what it has yielded. */
+/* An invitation that was revoked after its use gets a state of its own, because the certificate
+ * that was obtained with it stays valid. */
 static const char *describe_state(const Raftkv__V1__Invitation *invitation) {
     bool is_revoked = invitation->state == RAFTKV__V1__INVITATION_STATE__INVITATION_STATE_REVOKED;
 

@@ -264,7 +264,8 @@ static struct json_object *json_list(const Raftkv__V1__ListResponse *list, bool 
     return object;
 }
 
-/* As the command of the same name prints it; NULL: there is no such key. */
+/* Returns the result of an operation in the form in which the command of the same name prints it.
+ * Returns NULL for a get of a missing key. */
 static struct json_object *json_result(const Operation *operation, const Result *result) {
     switch (result->body_case) {
     case RAFTKV__V1__TRANSACTION_RESULT__BODY_GET:

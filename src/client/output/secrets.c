@@ -11,7 +11,8 @@
 #include "base/starts_with.h"
 #include "base/token.h"
 
-/* A shorter match may be an ordinary word, or the prefix of all tokens. */
+/* The shortest part of a secret that is concealed. A shorter match may be an ordinary word, or the
+ * prefix that all tokens share. */
 enum { MATCH_MIN = 16 };
 
 static char *const *command_words;
@@ -25,7 +26,8 @@ static bool is_secret(const char *text) {
            strstr(text, TOKEN_PREFIX) || strstr(text, INVITATION_TOKEN_PREFIX);
 }
 
-/* Some messages have a question mark for each character that is not printable. */
+/* Returns how many characters at the start of `text` match the secret. A question mark matches any
+ * character, because some messages use it in place of unprintable ones. */
 static size_t common_length(const char *text, const char *secret) {
     size_t length = 0;
 
@@ -56,7 +58,7 @@ static void conceal(char **message, const char *secret) {
     *message = xstrdup((const char *)result.data);
 }
 
-/* For a word of the form NAME=VALUE, whose name has this prefix. */
+/* If `word` has the form NAME=VALUE and starts with `prefix`, conceals VALUE in the message. */
 static void conceal_value(char **message, const char *word, const char *prefix) {
     const char *equals = strchr(word, '=');
 

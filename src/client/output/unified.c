@@ -7,17 +7,18 @@
 
 enum {
     CONTEXT = 3,
-    /* Beyond these, all lines from the first to the last difference count as replaced. */
+    /* Limits on the search for the shortest diff. If one is exceeded, all lines from the first to
+     * the last difference count as replaced. */
     EDITS_MAX = 2000,
     COMPARISONS_MAX = 50 * 1000 * 1000,
 };
 
 struct lines {
     const uint8_t *data;
-    uint32_t *starts; /* one more than there are lines */
-    bool *changed;    /* the same */
+    uint32_t *starts; /* the offset of each line, and then that of the end */
+    bool *changed;    /* for each line, whether it is added or removed */
     long count;
-    bool marks_end; /* a missing newline makes a difference */
+    bool marks_end; /* a missing final newline counts as a difference */
 };
 
 static bool ends_with_newline(struct bytes text) {
@@ -69,7 +70,8 @@ static int32_t *furthest(const struct search *search, long d, long k) {
     return (int32_t *)(void *)search->reached.data + d * (d + 1) / 2 + (k + d) / 2;
 }
 
-/* Whether the last edit of that path adds a line. Otherwise it removes one. */
+/* Whether the last edit of the path to furthest(search, d, k) adds a line. Otherwise it removes
+ * one. */
 static bool adds(const struct search *search, long d, long k) {
     return k == -d || (k != d && *furthest(search, d - 1, k - 1) < *furthest(search, d - 1, k + 1));
 }

@@ -22,7 +22,8 @@ enum { INTERVAL_MS = 10000 };
 
 static bool sign(const char *directory, struct buffer *text) {
     const struct subject identity = {CERTIFICATE_USER, .name = without_const(ADMINISTRATOR)};
-    /* Revoking the certificates of admin must not lock out root, who has the CA's key anyway. */
+    /* Claim the latest possible time of issue, so that no revocation of admin's certificates covers
+     * this one. That must not lock out root, who has the CA's key anyway. */
     const struct terms terms = {.lifetime = CERTIFICATE_LIFETIME_DEFAULT,
                                 .first_issued = SERIAL_TIME_MAX};
     _cleanup_(authority_deinit) struct authority authority = {0};
@@ -39,7 +40,8 @@ static bool sign(const char *directory, struct buffer *text) {
     return true;
 }
 
-/* In a rotation, the nodes drop the old CA right after they have installed the new one. */
+/* Whether the CA's key file has been replaced since the last call. A new certificate is then needed
+ * at once, because in a rotation the nodes drop the old CA right after they install the new one. */
 static bool has_new_key(const char *authority) {
     static ino_t known;
     _cleanup_free_ char *key = certificate_path(authority, FILE_AUTHORITY_KEY);
@@ -51,8 +53,9 @@ static bool has_new_key(const char *authority) {
     return known != before;
 }
 
-/* Returns a file in memory with a recent certificate and its key, or -1. Its descriptor stays the
- * same, because all clients of the process know it by that. */
+/* Returns the descriptor of a file in memory that holds a recent certificate and its key, or -1. A
+ * renewal keeps the descriptor's number, because all clients of the process refer to the file by
+ * it. */
 static int current_file(const char *authority) {
     static int current = -1;
     static uint64_t next_at;

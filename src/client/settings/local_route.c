@@ -25,7 +25,7 @@
 
 enum {
     BUS_PROBE_MS = 250,     /* as long as a client waits before it dials a second endpoint */
-    MEMBER_PROBE_MS = 5000, /* a slow member must not be taken for a stranger */
+    MEMBER_PROBE_MS = 5000, /* long, so that a slow member is not taken for a foreign server */
 };
 
 static void replace(char **field, char *value) {
@@ -60,7 +60,8 @@ static bool listens_at_default(const struct local_node *node) {
     return false;
 }
 
-/* A file with an error may only seem to have the default address, so a valid one ranks higher. */
+/* Returns how likely the node is to own the default endpoint, from 0 to 2. A node whose file has an
+ * error ranks lower, because it may only seem to have the default address. */
 static int rank(const struct local_node *node) {
     if (!listens_at_default(node))
         return 0;
@@ -73,7 +74,8 @@ static bool can_access(const char *directory, const char *name, int mode) {
     return access(path, mode) == 0;
 }
 
-/* Other users get a clearer error over TCP than over D-Bus. */
+/* Whether the caller is root, and the certificate in `directory` has expired. Other users keep
+ * their expired certificate, because they get a clearer error over TCP than over D-Bus. */
 static bool is_expired_and_of_root(const char *directory) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
     struct failure ignored;
@@ -120,7 +122,8 @@ static bool default_port_is_closed(void) {
            errno == ECONNREFUSED;
 }
 
-/* A node that is only slow or busy has not refused. */
+/* Whether a probe of the default endpoint is rejected, or fails before its timeout. A node that is
+ * only slow or busy does not count. */
 static bool default_refuses(const struct route *route) {
     uint64_t deadline = transport_now() + TRANSPORT_PROBE_MS;
     int r = transport_probe(transport_tcp_new_local(ENDPOINT_DEFAULT, route->login.tls, 0), NULL);
@@ -130,7 +133,8 @@ static bool default_refuses(const struct route *route) {
 
 enum verdict { ACCEPTED, REFUSED, UNDECIDED };
 
-/* Asks whether the route's certificate is an administrator's. An early failure is a refusal. */
+/* Asks whether the route's certificate is an administrator's. A connection that fails within half
+ * of the timeout counts as REFUSED. */
 static enum verdict check_administrator(const struct route *route, uint32_t timeout_ms) {
     Raftkv__V1__WhoAmIRequest body = RAFTKV__V1__WHO_AM_IREQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -147,7 +151,8 @@ static enum verdict check_administrator(const struct route *route, uint32_t time
                                                                                  : UNDECIDED;
 }
 
-/* Whether an endpoint has a certificate of this machine's CA. It is sent no password. */
+/* Whether one of the route's endpoints has a certificate from this machine's CA. The test sends no
+ * password. */
 static bool answers_as_member(const struct route *route, const struct local_node *node,
                               uint32_t timeout_ms) {
     _cleanup_(route_deinit) struct route trial = {.endpoints = xstrdup(route->endpoints),
@@ -162,7 +167,8 @@ static bool answers_as_member(const struct route *route, const struct local_node
     return r == 0;
 }
 
-/* The node itself, or one that is in no cluster, such as one that was started by mistake. */
+/* Whether the default endpoint leads to `node` itself, or to a node that is in no cluster, such as
+ * one that was started by mistake. */
 static bool default_is_of_no_other_cluster(const struct route *route,
                                            const struct local_node *node) {
     _cleanup_(response_free) Response *response = NULL;
@@ -178,7 +184,7 @@ static bool default_is_of_no_other_cluster(const struct route *route,
 
 static void write_note(const char *directory) {
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
-    struct failure ignored; /* a user without a writable home has no note */
+    struct failure ignored; /* without a writable home, the note is not saved */
 
     buffer_append_text(&text, ENDPOINT_DEFAULT "\n");
     if (certificate_directory_create(directory, CERTIFICATE_USER, &ignored) == 0)
@@ -187,8 +193,9 @@ static void write_note(const char *directory) {
 
 /*
  * Whether the default endpoint belongs to something other than the machine's only configured node,
- * even if that is down now. A tunnel or a node with --config= leaves no trace, so this takes a note
- * when it sees one. The node itself may still listen there, if its file has just been changed.
+ * even if that other server is down now. A tunnel or a node with --config= leaves no trace on the
+ * machine, so this function saves a note when it sees one. The configured node itself may still
+ * listen at the default endpoint, if its file has just been changed.
  */
 static bool default_is_taken(struct route *route, const struct local_node *node) {
     _cleanup_free_ char *directory = user_state_directory(), *other = local_node_without_file();
@@ -217,7 +224,8 @@ static bool default_is_taken(struct route *route, const struct local_node *node)
 
 /* ---- the choice ---- */
 
-/* Of several nodes that are configured for the default endpoint, only one can be running there. */
+/* Returns the only node of this rank that is on the bus, or NULL. Of several nodes that are
+ * configured for the default endpoint, only one can be running there. */
 static const struct local_node *find_running(const struct local_node *nodes, size_t count,
                                              int best_rank) {
     const struct local_node *running = NULL;
@@ -249,14 +257,16 @@ static const struct local_node *choose_node(const struct local_node *nodes, size
         return chosen;
     if (chosen && chosen->error.code == ERROR_OK)
         return chosen;
-    /* The files leave a doubt. D-Bus would also reach a node that listens somewhere else. */
+    /* The files do not show which node has the default endpoint. Choose none if that port is
+     * closed, because D-Bus would also reach a node that listens somewhere else. */
     if (default_port_is_closed())
         return NULL;
     return chosen ?: find_running(nodes, count, best);
 }
 
-/* Only a certificate from init or join has a CA that belongs to one cluster. With any other, a
- * saved address could lead to another cluster. */
+/* Returns the path (malloc'd) of the file with the members' saved addresses, or NULL. Only a
+ * certificate from init or join gets such a file, because its CA belongs to one cluster. With any
+ * other CA, a saved address could lead to another cluster. */
 static char *find_members_file(const struct route *route) {
     _cleanup_free_ char *directory = tls_directory_of_user(&route->login.tls);
     _cleanup_(certificate_free) X509 *certificate = NULL;
@@ -272,7 +282,8 @@ static char *members_file_of(const struct local_node *node) {
     return xasprintf(CONFIG_DIRECTORY "/%s/" SAVED_MEMBERS_FILE, node->name);
 }
 
-/* The node's own file is from join. It serves until the caller's has been written. */
+/* Adds the members' addresses from the caller's file `path`. Until that file has been written, uses
+ * the one that join has saved in the node's directory. */
 static void add_saved_members(char **list, const char *path, const struct local_node *node) {
     _cleanup_free_ char *of_node = members_file_of(node);
     _cleanup_free_ char *members =
@@ -291,12 +302,14 @@ char *local_node_addresses(const struct local_node *node, bool members) {
     return list;
 }
 
-/* Neither D-Bus nor root's certificate may replace TLS files that were asked for. */
+/* Whether the user or the unit has chosen TLS files. Neither D-Bus nor a temporary certificate for
+ * root may replace those. */
 static bool has_chosen_tls(const struct route *route) {
     return tls_choice_is_made(&route->login.tls) || tls_directory_of_unit(OWN_ENVIRONMENT);
 }
 
-/* D-Bus would reach it, whereas TCP leads to the new cluster or to the reason for the refusal. */
+/* Whether a restore has replaced the node's cluster. D-Bus would still reach that node, whereas TCP
+ * leads to the new cluster, or to an error that explains the refusal. */
 static bool is_in_replaced_cluster(const struct local_node *node) {
     _cleanup_free_ char *directory = xasprintf(CONFIG_DIRECTORY "/%s", node->name), *paths = NULL;
     struct replaced_places places = {0};
@@ -308,7 +321,8 @@ static bool is_in_replaced_cluster(const struct local_node *node) {
     return paths;
 }
 
-/* D-Bus comes first, because root needs no user there. But it leads to no other member. */
+/* Whether to reach the node over D-Bus instead of TCP. D-Bus is the first choice, because root
+ * needs no user there, but it cannot fail over to another member. */
 static bool prefers_bus(const struct arguments *arguments, const struct route *route,
                         const struct local_node *node) {
     enum bus_presence presence = bus_probe(BUS, node->name, BUS_PROBE_MS);
@@ -324,12 +338,14 @@ static bool prefers_bus(const struct arguments *arguments, const struct route *r
            check_administrator(route, arguments->timeout_ms) != ACCEPTED;
 }
 
-/* For a caller who lacks the TLS files that the node requires. */
+/* Chooses a temporary certificate or D-Bus for a caller who lacks the TLS files that the node
+ * requires. */
 static void choose_identity(const struct arguments *arguments, struct route *route,
                             const struct local_node *node) {
     bool needs_tcp = arguments->flags & COMMAND_NEEDS_TCP;
 
-    /* A CA that was made by hand may know no user admin, so it is the last resort. */
+    /* Sign with a CA that init or join has not set up only as a last resort, because its cluster
+     * may have no user admin. */
     if (local_admin_is_available() || (geteuid() == 0 && needs_tcp && !route->login.user))
         local_admin_enable(&route->login, node->name);
     if (needs_tcp || route->login.user || !prefers_bus(arguments, route, node))
@@ -338,12 +354,13 @@ static void choose_identity(const struct arguments *arguments, struct route *rou
     route->node = xstrdup(node->name);
 }
 
-/* For a node that listens at the default endpoint. */
+/* Whether the route can keep the default endpoint, for a node that listens there. */
 static bool default_will_do(const struct route *route, const struct local_node *node,
                             bool lacks_files) {
     if (!node->has_tls || (!lacks_files && strcmp(node->advertise_clients, ENDPOINT_DEFAULT) == 0))
         return true;
-    /* A node uses a new certificate only from its next start. One from init or join has one. */
+    /* The node may still run without TLS, because it uses a new certificate only from its next
+     * start. So probe it, unless it is from init or join: such a node always has TLS. */
     return !(lacks_files && local_admin_is_available()) && !default_refuses(route);
 }
 
@@ -378,7 +395,7 @@ static char *find_member_that_lost_its_file(void) {
     return directory && tls_is_renewable(directory) ? TAKE(name) : NULL;
 }
 
-/* A member that has lost its file counts for as long as it runs. */
+/* Lists the machine's nodes. A member whose NAME.conf is gone is included as long as it runs. */
 static size_t list_nodes(struct local_node **ret) {
     _cleanup_free_ char *name = find_member_that_lost_its_file();
 

@@ -58,7 +58,8 @@ static bool names_file(const struct arguments *arguments) {
     return arguments->config && strcmp(arguments->config, CONFIG_NONE) != 0;
 }
 
-/* These return the name of the variable, or NULL. */
+/* This function and selects_other_user() return the name of the variable that makes the selection,
+ * or NULL. */
 static const char *selects_other_node(const struct arguments *arguments,
                                       const struct local_node *node) {
     _cleanup_free_ char *own = local_node_addresses(node, arguments->flags & COMMAND_OWN_CLUSTER);

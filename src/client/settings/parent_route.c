@@ -15,7 +15,8 @@
 
 enum reason {
     KEPT,
-    /* It was meant for another cluster or user. One that the user has exported still applies. */
+    /* The parent's value was meant for another cluster or user. A value that the user has exported
+     * is kept. */
     UNSUITABLE,
     REPLACED, /* the command's own file has that setting */
 };
@@ -25,7 +26,8 @@ struct child {
     struct route *route;
 };
 
-/* Clears the value if it is the parent's. Returns whether the variable is dropped. */
+/* Marks an inherited variable as dropped, if `reason` applies to it, and then returns true. Also
+ * clears *value if that came from the parent. */
 static bool drop(struct child child, const char *variable, const char **value,
                  enum setting_source *source, enum reason reason) {
     enum inheritance kind = inheritance_of(child.arguments->environment, variable);
@@ -70,7 +72,8 @@ static void drop_tls(struct child child, enum reason reason) {
         return;
     if (inherited_value(arguments, TLS_VARIABLE_KEY))
         text_join(&child.route->dropped, " ", TLS_VARIABLE_KEY);
-    text_join(&child.route->dropped, " ", TLS_VARIABLE_KEY_FILE); /* a watch moves the path there */
+    /* A parent that is a watch passes the key's path in this variable. */
+    text_join(&child.route->dropped, " ", TLS_VARIABLE_KEY_FILE);
     tls->key = arguments->key;
 }
 
@@ -82,7 +85,8 @@ static bool differs_from_inherited(const struct arguments *arguments, const char
     return !inherited || strcmp(absolute, inherited) != 0;
 }
 
-/* An inherited login would take precedence over the user of that certificate. */
+/* Whether the command's own settings name a certificate other than the inherited one. An inherited
+ * login must then be dropped, or it would take precedence over that certificate's user. */
 static bool names_other_certificate(const struct arguments *arguments,
                                     const char *directory_in_file) {
     const char *directory = directory_in_file;
@@ -105,7 +109,8 @@ static void drop_login(struct child child, const struct client_options *file, bo
     const char *own = is_own(arguments->set_by.user) ? arguments->user : file->user;
     bool is_other_user = own && (!inherited || strcmp(own, inherited) != 0);
 
-    /* The parent's files must not select its user again. */
+    /* If the inherited user is dropped, the configuration files inherited from the parent must not
+     * select that user again. */
     if (drop(child, "RAFTKV_USER", &arguments->user, &arguments->set_by.user,
              reason_for(file->user, is_unsuitable)))
         arguments->selects_no_user = !own && !is_own(arguments->set_by.config);
@@ -121,7 +126,8 @@ static bool is_same_list(const char *endpoints, const char *other) {
     return a && b && strcmp(a, b) == 0;
 }
 
-/* The same list stays inherited, because the parent adds the members that have joined since. */
+/* Whether the command's own endpoints differ from the inherited ones. If they are the same, the
+ * inherited ones are kept, because the parent adds the members that have joined since. */
 static bool replaces_endpoints(const struct arguments *arguments, const char *own) {
     const char *inherited = inherited_value(arguments, "RAFTKV_ENDPOINTS");
 
@@ -134,7 +140,8 @@ static void drop_endpoints(struct child child) {
         child.arguments->endpoints = NULL;
 }
 
-/* runuser and sudo set $HOME to the account's home, so that value is not the command's choice. */
+/* Whether the script has chosen its own $XDG_CONFIG_HOME or $HOME. The account's home directory
+ * does not count as a choice, because runuser and sudo set $HOME to that. */
 static bool names_directory_of_user(char *const *environment) {
     const char *home = environment_value_in(environment, "HOME");
     const struct passwd *account;

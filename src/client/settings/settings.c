@@ -24,14 +24,16 @@ static void report(void *data, int priority, const char *file, unsigned line, co
         notice("%s%s: %s", severity, file, message);
 }
 
-/* `writes_tls`: the user's new TLS files must not go to the machine's directory. */
+/* Takes the TLS directory from the configuration files. `writes_tls` is set for a command that
+ * creates TLS files for the user, which must not go to the machine's directory. */
 static void choose_tls(struct route *route, bool writes_tls) {
     const struct client_options *settings = &route->settings;
 
     if (!client_options_tls(settings, route->login.tls.environment, route->config) ||
         tls_choice_is_made(&route->login.tls))
         return;
-    /* join names the default directory, which must not tie root to a useless certificate. */
+    /* The client.conf from join names the default directory. Ignore that setting if root's
+     * certificate there is revoked or not valid yet. */
     if (!route->config && local_admin_find_defect(settings->tls))
         return;
     if (!settings->tls_is_of_machine || !writes_tls)
@@ -62,7 +64,9 @@ static int read_files(struct invocation *invocation, struct arguments *arguments
         return fail_usage(invocation, "--cert and --key must be given together.");
     r = apply_files(arguments, route, report);
     if (r == ERROR_UNAVAILABLE)
-        return EXIT_STATUS_LOCAL; /* the units do not restart after wrong usage */
+        /* Not EXIT_STATUS_USAGE, because systemd does not restart raftkv's units after that
+         * status. */
+        return EXIT_STATUS_LOCAL;
     return r == 0 ? 0 : EXIT_STATUS_USAGE;
 }
 
@@ -88,7 +92,8 @@ static int choose_user(struct invocation *invocation, const struct arguments *ar
     return invocation_read_password(invocation, user, route->password_file, &route->login.password);
 }
 
-/* A command about one node stays with its endpoints while one of them is a member. */
+/* Adds the members that a parent raftkvctl has passed on to the endpoints. A command about one
+ * particular node gets them only if none of its own endpoints is a member. */
 static void add_inherited_members(struct route *route, unsigned flags) {
     _cleanup_free_ char *members = inherited_members_read();
 
@@ -120,8 +125,9 @@ static void choose_endpoints(const struct arguments *arguments, struct route *ro
     }
 }
 
-/* As in libraftkv, its endpoints follow the default one, which may be a tunnel. They replace no
- * others, because those may have been chosen for another cluster with the same CA. */
+/* Considers the client.conf in the TLS directory. As in libraftkv, its endpoints are appended to
+ * the default one, which stays first because it may be a tunnel. Endpoints from any other source
+ * are left alone, because they may have been chosen for another cluster with the same CA. */
 static void consider_file_beside_tls(const char *directory, struct route *route, bool is_default) {
     _cleanup_free_ char *file = xasprintf("%s/" CONFIG_CLIENT_FILE, directory);
     _cleanup_(client_options_deinit) struct client_options beside = {0};
@@ -173,7 +179,8 @@ static int resolve(struct invocation *invocation, struct arguments *arguments,
         return 0;
     }
     status = read_files(invocation, arguments, route);
-    /* For its own renewal, a certificate is the only proof of identity. */
+    /* A command that renews a certificate logs in as no user, because only the certificate itself
+     * can prove the caller's identity. */
     if (status == 0 && !(arguments->flags & COMMAND_TLS_FILES))
         status = choose_user(invocation, arguments, route);
     if (status != 0)
@@ -191,7 +198,8 @@ static int resolve(struct invocation *invocation, struct arguments *arguments,
 
 int route_resolve(struct invocation *invocation, const struct arguments *arguments,
                   struct route *route) {
-    struct arguments effective = *arguments; /* loses the inherited settings that do not apply */
+    /* Use a copy, because resolve() clears the inherited settings that do not apply. */
+    struct arguments effective = *arguments;
 
     return resolve(invocation, &effective, route);
 }

@@ -54,8 +54,9 @@ static int choose_hosts(struct task *task, const char *member, struct node_addre
     r = take_given_hosts(task, addresses);
     if (r != 0 || addresses->listened_hosts)
         return r;
-    /* Debian maps the host's own name to 127.0.1.1, while other machines get its real address. That
-     * address may change, so the node listens on all. */
+    /* Accept a name that resolves to loopback: Debian maps the host's own name to 127.0.1.1, while
+     * other machines get its real address. That address may change, so the node listens on all
+     * addresses. */
     if (machine_locate(addresses->advertised_host) == HOST_LOOPBACK)
         return 0;
     return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
@@ -68,7 +69,7 @@ static int choose_hosts(struct task *task, const char *member, struct node_addre
 
 struct port {
     enum node_port kind;
-    const char *name; /* in the keys Listen...= and Advertise...= */
+    const char *name; /* the NAME in the keys ListenNAME= and AdvertiseNAME= */
     unsigned number;  /* 0: closed */
     bool on_loopback, is_advertised;
 };
@@ -139,12 +140,15 @@ static bool is_free(const struct node_addresses *addresses, const struct port *p
     return true;
 }
 
-/* Nobody has asked for this port, so it must not make the command fail. */
+/* Adds a port that the cluster uses. If it is taken here, this only warns, because the user has not
+ * asked for the port. */
 static void inherit_port(struct node_addresses *addresses, struct port port) {
     if (port.number == 0 || port.number > UINT16_MAX)
         return;
     if (!is_free(addresses, &port))
-        port.on_loopback = false; /* another node of this machine may have it there */
+        /* Try without the loopback address, where another node of this machine may have the
+         * port. */
+        port.on_loopback = false;
     if (is_free(addresses, &port))
         add_port(addresses, &port);
     else
@@ -204,7 +208,8 @@ static bool is_same_host(const char *a, const char *b) {
     return strcasecmp(a, b) == 0;
 }
 
-/* Where the node would listen on all addresses, 0.3.0 wrote one of them, which is accepted too. */
+/* A wildcard in `wanted` matches any host, because release 0.3.0 wrote one of the machine's
+ * addresses where a node now listens on all. */
 bool address_list_covers(const char *list, const char *wanted) {
     char url[ADDRESS_MAX + 1], host[ADDRESS_MAX + 1], wanted_host[ADDRESS_MAX + 1];
     unsigned port, wanted_port;

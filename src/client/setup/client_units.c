@@ -28,7 +28,8 @@ void string_list_deinit(struct string_list *list) {
     *list = (struct string_list){0};
 }
 
-/* Returns the reply at its value, or at the first element of an array. NULL on failure. */
+/* Reads a property of a unit. Returns the reply, positioned at the value or at the first element of
+ * an array, or NULL on failure. */
 static sd_bus_message *get_property(sd_bus *bus, const char *unit, const char *interface,
                                     const char *property, const char *type) {
     _cleanup_(sd_bus_message_unrefp) sd_bus_message *reply = NULL;
@@ -52,7 +53,8 @@ void client_unit_read_relation(sd_bus *bus, const char *unit, const char *proper
         string_list_add(units, name);
 }
 
-/* The status is all that a singleton of an earlier release publishes on a standby. */
+/* This parses the unit's status text, because a singleton of an earlier release publishes nothing
+ * else while it stands by. */
 bool client_unit_knows_holder(sd_bus *bus, const char *unit) {
     _cleanup_(sd_bus_message_unrefp) sd_bus_message *reply =
         get_property(bus, unit, SYSTEMD ".Service", "StatusText", "s");

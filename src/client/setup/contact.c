@@ -46,7 +46,8 @@ static int add_certificate(struct tls_contents *contents, const struct authority
     return 0;
 }
 
-/* Before a restore, the machine may have nothing but a CA. */
+/* Returns the directory with the TLS files to use: the node's, or else that of the CA. Before a
+ * restore, the machine may have nothing but a CA. */
 static const char *choose_directory(const struct new_node *node) {
     const struct arguments *arguments = node->task->arguments;
 
@@ -56,7 +57,9 @@ static const char *choose_directory(const struct new_node *node) {
     return arguments->saved_authority ?: authority_directory(arguments);
 }
 
-/* The certificate in the directory of a node with the CA expires, as its renewals are elsewhere. */
+/* Loads the credentials for contacting a member. If the machine has the CA, it signs a temporary
+ * certificate. The one in the node's directory may have expired, because the node keeps its
+ * renewals elsewhere. */
 static int load_credentials(const struct new_node *node, const struct authority *spare,
                             struct tls_credentials **ret, struct failure *failure) {
     const char *directory = choose_directory(node);
@@ -91,7 +94,8 @@ static int load_credentials(const struct new_node *node, const struct authority 
     return r != 0 ? r : tls_credentials_new(ret, &contents, &files, failure);
 }
 
-/* Returns NULL, or why the other side is not that member. */
+/* Does the TLS handshake, and checks that the server is the member `contact`. Returns NULL if so,
+ * and otherwise the reason. */
 static const char *identify(struct tcp_stream *stream, const struct tls_credentials *credentials,
                             struct contact *contact, uint64_t deadline) {
     struct certificate_text key_id;

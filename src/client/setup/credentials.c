@@ -66,7 +66,8 @@ bool credentials_are_leftover(struct task *task, const char *directory) {
            (own == OWN_FOREIGN && (task->announced & HAZARD(FOREIGN_CERTIFICATE)));
 }
 
-/* The certificate comes last: it is what makes a client use the key. */
+/* Writes the TLS files. The certificate comes last, because a client uses the key as soon as the
+ * certificate exists. */
 static int save(struct task *task, const char *directory, enum certificate_kind kind, EVP_PKEY *key,
                 X509 *certificate, const struct trust *trust) {
     _cleanup_(secret_buffer_deinit) struct buffer secret = BUFFER_NULL;
@@ -159,7 +160,8 @@ int credentials_request(struct task *task, const struct invitation_token *token,
     if (r != 0)
         return r;
     r = use_invitation(task, token, marker->key, identity, peer_address, ret);
-    /* After any other error the token may have been used, and then works only with this key. */
+    /* Remove the marker only if the token was certainly not used. After any other error it may have
+     * been, and then it works only with the key in the marker. */
     if (marker->left_by != SETUP_JOIN && (r < 0 || r == ERROR_PERMISSION_DENIED))
         marker_remove(task, marker, identity->kind);
     return r;
@@ -197,7 +199,8 @@ int credentials_install(struct task *task, const struct marker *marker, enum cer
         if (is_new)
             task_report(task, "Saved a copy of the cluster's CA in %s.", authority);
     }
-    /* The CAs that a user has trusted so far may include a stolen one. */
+    /* With --force, replace the user's trusted CAs instead of adding to them, because they may
+     * include a stolen one. */
     if (kind == CERTIFICATE_USER && task->arguments->force) {
         const struct buffer text = {.data = (uint8_t *)response->authorities,
                                     .size = strlen(response->authorities)};

@@ -66,7 +66,8 @@ bool dependents_find(struct task *task, const char *directory, bool of_node) {
     for (size_t i = 0; i < units.count; i++) {
         if (unit_depends(bus, units.of[i], directory, of_node))
             string_list_add(&task->dependents, units.of[i]);
-        else if (of_node) /* its endpoints may have the node under another name */
+        /* The unit may still use the node, if its endpoints have it under another name. */
+        else if (of_node)
             string_list_add(&task->other_clients, units.of[i]);
     }
     names = join_names(&task->dependents);
@@ -94,7 +95,8 @@ void dependents_describe(const struct task *task) {
         fprintf(stderr, "It also disables and stops %s.\n", names);
 }
 
-/* The unit of a singleton, and the service that it triggers. A pull has none. */
+/* Adds the unit that a singleton runs, and any service that this unit triggers. Adds nothing if
+ * `dependent` is a pull. */
 static void list_covered(sd_bus *bus, const char *dependent, struct string_list *units) {
     _cleanup_free_ char *instance = NULL, *unit = NULL;
 
@@ -107,8 +109,9 @@ static void list_covered(sd_bus *bus, const char *dependent, struct string_list 
     client_unit_read_relation(bus, unit, "Triggers", units);
 }
 
-/* Unlike systemd's API, systemctl also disables an init script, whose links make Debian start a
- * service when its package is upgraded. */
+/* Disables a unit that would start without its lock. This runs systemctl, which unlike systemd's
+ * API also disables an init script. The links of such a script make Debian start the service when
+ * its package is upgraded. */
 static int keep_from_starting(struct task *task, sd_bus *bus, const char *unit) {
     _cleanup_(string_list_deinit) struct string_list starters = {0};
     _cleanup_free_ char *names = NULL;
@@ -131,7 +134,8 @@ static int keep_from_starting(struct task *task, sd_bus *bus, const char *unit) 
     return 0;
 }
 
-/* The singleton goes last, because it blocks its units until then. */
+/* Disables a singleton or pull. A singleton's units are disabled first, because only the singleton
+ * keeps them from starting. */
 static int disable_one(struct task *task, const char *dependent) {
     _cleanup_(string_list_deinit) struct string_list covered = {0};
     _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;

@@ -51,7 +51,8 @@ static char *list_directories(int (*filter)(const struct dirent *entry)) {
 
 static char *list_configured(const struct task *task) {
     _cleanup_free_ struct local_node *nodes = NULL;
-    /* leave deletes a node, so it does not guess which files are meant to be one. */
+    /* leave deletes a node, so it lists every candidate instead of guessing which files belong to a
+     * real node. */
     size_t count =
         task->command == SETUP_LEAVE ? local_nodes_list_all(&nodes) : local_nodes_list(&nodes);
     char *names = NULL;
@@ -83,7 +84,8 @@ int new_node_choose(struct task *task) {
 
 /* ---- the files ---- */
 
-/* A node that has only waited has no data. One with a damaged identity may have some. */
+/* A node that has never been in a cluster has no data. A node whose identity file is damaged counts
+ * as having data. */
 int new_node_examine_data(struct new_node *node) {
     _cleanup_free_ char *path = xasprintf("%s/" DIRECTORY_IDENTITY, node->options.data_directory);
     _cleanup_free_ char *text = NULL;
@@ -112,8 +114,9 @@ int new_node_examine_data(struct new_node *node) {
     return 0;
 }
 
-/* The author of NAME.conf counts beside the certificate, which may be replaced by hand. So does the
- * marker of a command that removes both. */
+/* Finds out whether a set-up command has created the node's files. The certificate alone does not
+ * tell, because it may have been replaced by hand. So the `author` of NAME.conf counts too, and so
+ * does the marker of an interrupted command that may have removed both files. */
 static enum node_origin find_origin(const struct new_node *node, enum setup_command author) {
     enum setup_command unfinished = node->marker.left_by;
 

@@ -7,7 +7,8 @@
 #include "tls/certificates/crl.h"
 #include "tls/rotation/stages.h"
 
-enum { EXTENSION_DAYS = 30 }; /* short enough for the alarm to stay */
+/* The extension is short, so that the alarm about the CA's expiry stays raised. */
+enum { EXTENSION_DAYS = 30 };
 
 static int renew_root(struct new_node *node, const char *directory,
                       const struct authority *authority) {
@@ -37,7 +38,7 @@ static int update_nodes(X509 *authority, struct failure *failure) {
     return r;
 }
 
-/* The CA's own file comes last, so that an interrupted command starts again. */
+/* The CA's own certificate is written last, so that an interrupted command repeats all steps. */
 int expired_authority_extend(struct new_node *node, const char *own_directory) {
     _cleanup_(authority_deinit) struct authority authority = {0};
     struct failure *failure = &node->task->failure;

@@ -21,7 +21,8 @@ enum {
     SPARE_BYTES = 64 * 1024 * 1024, /* for the recovery itself */
 };
 
-/* The node's user controls the data directory and its links, so root acts there as that user. */
+/* A move or copy of files. In a data directory, root acts as its `owner`, because the node's user
+ * controls that directory and its links. */
 struct transfer {
     struct task *task;
     struct stat owner;
@@ -69,8 +70,9 @@ static bool share_mount(const char *a, const char *b) {
            first.stx_dev_minor == second.stx_dev_minor;
 }
 
-/* cp shares blocks where it can. Between file systems, mv would remove a file before its copy is
- * synced. */
+/* Moves or copies the entries that match `filter`. A copy uses cp, which shares blocks where it
+ * can. A move between file systems copies, syncs and then removes, because mv would remove a file
+ * before its copy is synced. */
 static int transfer_files(const struct transfer *transfer, const char *from, const char *to,
                           name_filter *filter) {
     const char *const create[] = {"mkdir", "-p", "-m", "700", to, NULL};
@@ -112,8 +114,9 @@ static int is_moved(const struct dirent *entry) {
            strcmp(file->name, "ballast") != 0 && strcmp(file->name, DATA_FILE_FORMER) != 0;
 }
 
-/* The name changes only when the node starts, so a repeated command goes on in the same place.
- * A copy has a place of its own, because the same data may be moved later. */
+/* Sets *ret to the subdirectory of "former" for the node's data. Its name changes only when the
+ * node starts, so a repeated command continues in the same directory. A copy gets its own name,
+ * because the same data may be moved later. */
 static int choose_place(struct new_node *node, bool copies, char **ret) {
     const struct data_identity *data = &node->data;
     int r = new_node_examine_data(node);
@@ -127,13 +130,16 @@ static int choose_place(struct new_node *node, bool copies, char **ret) {
     return 0;
 }
 
-/* The stores may be mount points or links. The identity shows whose the rest is, and goes last. */
+/* Moves or copies the node's data to `place`. The stores' directories stay, and only their contents
+ * are transferred, because they may be mount points or links. The identity file goes last, because
+ * it shows which node the other files belong to. */
 static int transfer_data(const struct transfer *transfer, const char *directory,
                          const char *place) {
     _cleanup_free_ char *ballast = xasprintf("%s/ballast", directory);
     int r;
 
-    /* It holds no data, and a full disk needs its space for the new directories. */
+    /* Delete the ballast file. It holds no data, and a full disk needs its space for the new
+     * directories. */
     if (!transfer->copies && unlink(ballast) < 0 && errno != ENOENT)
         return task_fail_errno(transfer->task, ballast);
     r = transfer_files(transfer, directory, place, is_moved);
@@ -214,7 +220,8 @@ static int is_credential(const struct dirent *entry) {
     return false;
 }
 
-/* A copy that was cut short must not pass for the one to keep. */
+/* Copies under a temporary name first, so that an interrupted copy is not taken for a complete
+ * one. */
 static int copy_credentials(struct task *task, const char *from, const char *to) {
     _cleanup_free_ char *incomplete = xasprintf("%s.former-incomplete", from);
     int r =
@@ -264,7 +271,8 @@ int former_copy_credentials(struct task *task, const char *directory, char **ret
 
 /* ---- addresses ---- */
 
-/* Otherwise the caller's client.conf is for a cluster that this node had nothing to do with. */
+/* Whether the caller's client.conf should be pointed to the new cluster. It should not if it is for
+ * a cluster that this node had nothing to do with. */
 static bool takes_caller_along(const struct new_node *node, const char *directory) {
     _cleanup_free_ char *endpoints = saved_endpoints_find(directory);
     struct task *task = node->task;
@@ -300,11 +308,13 @@ int former_forget_members(const struct new_node *node, const char *own_directory
         return r;
     if (takes_caller_along(node, own_directory))
         change_endpoints(node->task, own_directory, members);
-    /* Even if it may be the list of the machine's other node: the next command saves it again. */
+    /* Delete the caller's list even if it may belong to the machine's other node. The next command
+     * saves that list again. */
     return remove_saved_members(node->task, own_directory);
 }
 
-/* The state directory comes first, because it counts whichever TLS files a command uses. */
+/* The record goes to the user's state directory if possible, because commands read that directory
+ * whichever TLS files they use. */
 void former_refuse_clusters(const struct new_node *node, const struct cluster_ids *replaced,
                             const char *own_directory) {
     const struct replaced_places places = {
@@ -315,7 +325,8 @@ void former_refuse_clusters(const struct new_node *node, const struct cluster_id
                 "cannot be recorded in your home directory.");
 }
 
-/* The records stay, because the token may have come from an old member by mistake. */
+/* This only warns, and keeps the records of the replacement, because the token may have come from a
+ * member of the old cluster by mistake. */
 void former_warn_if_refused(uint64_t cluster_id, const char *directory, const char *own_directory) {
     const struct replaced_places places = {own_directory,
                                            .authority = replaced_authority_in(directory)};

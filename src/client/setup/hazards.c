@@ -11,7 +11,8 @@
 #define MOVE_FILE "Move it away first. Your own settings can go into /etc/raftkv/{node}.conf.d/."
 #define CHOOSE_DIRECTORY \
     "Move it away, or choose a directory for the administrator's with --directory=."
-/* Ends advice that changes other members, which on a clone are those of the original. */
+/* Appended to advice that changes other members. On a cloned machine, such advice would change the
+ * members of the original cluster. */
 #define ON_CLONE " On a clone, run only \"raftkvctl leave --name={node} --force\"."
 #define ONLY_FORCE " On a cloned machine, use only --force."
 #define NO_REMOVAL " On a clone, do not remove the member."

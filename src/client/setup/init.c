@@ -24,11 +24,13 @@
 #include "proto/access_list.h"
 
 enum { CALLER_WAIT_MS = 2200 }; /* members dial a missing peer at least every 2 s */
-enum { REHEARSAL_PORT = 4721 }; /* programs without endpoints try the default port */
+/* A rehearsal avoids the default port, which programs without configured endpoints would try. */
+enum { REHEARSAL_PORT = 4721 };
 
 /* ---- the name ---- */
 
-/* A second node needs --name, so that repeating the command never creates a second cluster. */
+/* Chooses the node's name. Without --name=, an existing node is reused, so that repeating the
+ * command never creates a second cluster. */
 static int choose_name(struct task *task) {
     int r = new_node_choose(task);
 
@@ -47,7 +49,9 @@ static int choose_name(struct task *task) {
 
 /* ---- the survey ---- */
 
-/* A reinstalled machine has no trace of its cluster, but the other members keep dialling it. */
+/* Waits briefly for a connection to the peer port, and returns the caller's IP address (malloc'd)
+ * or NULL. A reinstalled machine has no trace of its cluster, but the other members keep dialling
+ * it. */
 static char *await_caller(const struct new_node *node) {
     const char *advertised = node->addresses.peer_address, *hosts = node->addresses.listened_hosts;
     _cleanup_free_ char *address = NULL;
@@ -88,10 +92,10 @@ static int examine(struct restore *restore, const char *own_directory) {
     if (restores)
         restore_examine_cluster(restore, own_directory, caller);
     if (plan_make(task->command, survey).steps & STEP_REHEARSE) {
-        own_directory = NULL; /* it stays as it is */
+        own_directory = NULL; /* a rehearsal leaves the caller's files alone */
         r = choose_addresses(node);
         if (task->default_port != 0 && task->arguments->port != ENDPOINT_DEFAULT_PORT)
-            return r; /* no unit finds it */
+            return r; /* on another port, no singleton or pull finds the rehearsal */
     }
     survey->has_dependents =
         dependents_find(task, own_directory, !dependents_have_other_node(task));
@@ -106,7 +110,7 @@ static int create_authority(struct task *task) {
     const char *directory = authority_directory(task->arguments);
     int r;
 
-    /* Its certificate is written last. */
+    /* A CA is complete only if it has ca.crt, because that file is written last. */
     if (certificate_file_refuse(directory, FILE_AUTHORITIES, NULL) == 0) {
         r = authority_create(directory, NULL, 0, true, &certificate, &task->failure);
         if (r != 0)
@@ -129,7 +133,8 @@ static int write_files(struct new_node *node, const char *own_directory,
         r = create_authority(task);
     if (r == 0 && credentials_are_leftover(task, own_directory))
         r = former_move_credentials(task, own_directory);
-    /* Also when the task is resumed, as the earlier certificates may have expired. */
+    /* Issue new certificates even if the command is being repeated, because those of the earlier
+     * run may have expired. */
     if (r == 0)
         r = credentials_issue(task, node->marker.directory, &node->identity, node->marker.key,
                               lifetime);
@@ -153,7 +158,8 @@ static int create_cluster(struct task *task, struct transport *transport) {
     int r = transport_call_checked(transport, request, &response, &task->failure);
     struct failure ignored;
 
-    /* After a lost answer, it does not matter which attempt has created the cluster. */
+    /* If the answer was lost, repeat the request. AlreadyExists then counts too, because it does
+     * not matter which attempt has created the cluster. */
     if (r == ERROR_UNAVAILABLE && task->failure.outcome_unknown) {
         int again = transport_call_checked(transport, request, &response, &ignored);
 
@@ -165,8 +171,9 @@ static int create_cluster(struct task *task, struct transport *transport) {
     return r == ERROR_ALREADY_EXISTS ? 0 : r;
 }
 
-/* The first role requires an administrator with a password. Nobody needs to know it: root can set
- * another one over D-Bus. A node that cannot hash it, as in FIPS mode, stores a locked one. */
+/* Creates the user admin and its role. The first role requires an administrator with a password, so
+ * this generates one. Nobody needs to know it, because root can set another over D-Bus. A node that
+ * cannot hash the password, as in FIPS mode, stores a locked password instead. */
 static int create_administrator(struct task *task, struct transport *transport) {
     Raftkv__V1__SetUserRequest set_user;
     Raftkv__V1__SetRoleRequest set_role = RAFTKV__V1__SET_ROLE_REQUEST__INIT;

@@ -132,7 +132,8 @@ static int revoke_id(struct invocation *invocation, uint64_t id) {
     return 0;
 }
 
-/* A used token still works for the key that has used it. */
+/* Whether the invitation's token can still be used. A used token still works for the key with which
+ * it was first used. */
 static bool is_valid(const Raftkv__V1__Invitation *invitation) {
     return invitation->state == RAFTKV__V1__INVITATION_STATE__INVITATION_STATE_OPEN ||
            invitation->state == RAFTKV__V1__INVITATION_STATE__INVITATION_STATE_USED;

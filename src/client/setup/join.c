@@ -7,7 +7,8 @@
 
 enum { TYPED_TOKEN_MAX = 4096 }; /* the longest line that a terminal delivers */
 
-/* A person ends the token with Enter, while a file may have it wrapped. */
+/* Reads the token. From a terminal, it reads one line. A file is read to its end, because the token
+ * may be wrapped over several lines. */
 static int read_text(struct task *task, const char *path, struct buffer *text) {
     char *line;
 

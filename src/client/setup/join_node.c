@@ -17,7 +17,8 @@
 #include "library/internal.h"
 #include "tls/rotation/rotation.h"
 
-/* In the marker, since the data that has allowed it is moved first. */
+/* A note in the marker: this join may replace the machine's TLS files. A repeated join needs the
+ * note, because the data that allowed the replacement has been moved by then. */
 #define REPLACES_FILES "replaces=yes\n"
 
 static bool has_other_authority(const char *directory, const struct invitation_token *token) {
@@ -26,7 +27,8 @@ static bool has_other_authority(const char *directory, const struct invitation_t
             certificate_file_refuse(directory, FILE_AUTHORITY_KEY, NULL) != 0);
 }
 
-/* A removed member returns, or a client's machine becomes a member. */
+/* Whether the machine already uses the token's cluster: a removed member returns, or a client's
+ * machine becomes a member. */
 static bool keeps_cluster(const struct survey *survey, const struct invitation_token *token,
                           const char *own_directory) {
     if (survey->data != DATA_NONE)
@@ -50,7 +52,7 @@ static int examine(struct new_node *node, const struct invitation_token *token,
         survey->authority = CA_OTHER;
     if (own_directory)
         survey->own = credentials_examine(task, own_directory);
-    /* The token's CA will be that of the machine. */
+    /* Compare the user's certificate with the token's CA, which will become the machine's CA. */
     if (survey->own != OWN_NONE && survey->own != OWN_LEFTOVER && survey->authority != CA_SAME)
         survey->own = credentials_trust(own_directory, token) ? OWN_USER : OWN_FOREIGN;
     if (survey->data != DATA_NONE && !survey->is_of_token)
@@ -66,7 +68,9 @@ static int examine(struct new_node *node, const struct invitation_token *token,
     return new_node_choose_addresses(node, token->addresses[0]);
 }
 
-/* A node that has missed the end of a rotation has the right CA, but trusts the old one too. */
+/* Moves the node's old data away, and the TLS files if they are outdated. That includes those of a
+ * node that has missed the end of a CA rotation: it has the right CA, but trusts the old one
+ * too. */
 static int set_aside(struct new_node *node, const struct invitation_token *token) {
     _cleanup_(rotation_deinit) struct rotation rotation = {0};
     struct task *task = node->task;
@@ -83,8 +87,8 @@ static int set_aside(struct new_node *node, const struct invitation_token *token
     return r == 0 && is_outdated ? former_move_credentials(task, directory) : r;
 }
 
-/* A member that does not answer on its client port either is probably down, which is no obstacle
- * unless it leads. */
+/* Fails if the member's peer port cannot be reached. If its client port cannot be reached either,
+ * the member is probably down, which is no error unless it is the leader. */
 static int check_peer_port(const Raftkv__V1__Member *member, struct failure *failure) {
     struct failure reason, ignored;
 
@@ -98,7 +102,8 @@ static int check_peer_port(const Raftkv__V1__Member *member, struct failure *fai
                        member->name, reason.message);
 }
 
-/* A node that cannot answer the leader would be added, and block other membership changes. */
+/* Checks that this machine can reach the members' peer ports. Otherwise the node would be added
+ * although it cannot answer the leader, and would block other membership changes. */
 static int check_peer_ports(struct new_node *node,
                             const Raftkv__V1__UseInvitationResponse *cluster) {
     struct task *task = node->task;
@@ -113,7 +118,7 @@ static int check_peer_ports(struct new_node *node,
     return 0;
 }
 
-/* The first at which a member serves other machines, or 0. */
+/* Returns the etcd port of the first member that serves it on a non-loopback address, or 0. */
 static unsigned find_etcd_port(const Raftkv__V1__UseInvitationResponse *cluster) {
     for (size_t i = 0; i < cluster->n_members; i++) {
         const char *address = address_without_scheme(cluster->members[i]->etcd_url, NULL);
@@ -126,7 +131,7 @@ static unsigned find_etcd_port(const Raftkv__V1__UseInvitationResponse *cluster)
     return 0;
 }
 
-/* With these, root's commands work while this node is down. */
+/* Saves the members' addresses, so that root's commands work while this node is down. */
 static int save_members(const struct new_node *node, const struct invitation_token *token,
                         const Response *response, const char *own_directory) {
     const struct cluster_ids replaced = response_replaced_clusters(response);
@@ -137,7 +142,8 @@ static int save_members(const struct new_node *node, const struct invitation_tok
                ?: members_file_save(node->marker.directory, members, &node->task->failure);
 }
 
-/* An earlier run may then have added the node, although no data has reached it yet. */
+/* Whether an earlier run has written all of the node's files. That run may also have added the node
+ * to the cluster, although no data has reached the node yet. */
 static bool has_written_files(const struct new_node *node) {
     return node->survey.data == DATA_NONE && node->survey.has_file && node->survey.trusts_token &&
            marker_key_is_installed(&node->marker);
@@ -173,7 +179,8 @@ static int write_files(struct new_node *node, const struct invitation_token *tok
                                     .lifetime_ms = received->certificate_lifetime_ms});
 }
 
-/* The node must first receive all data, which may take much longer than a request. */
+/* Asks the cluster to add the node as a voter. The default timeout is the longest allowed, because
+ * the node must first receive all data. */
 static int add_voter(struct task *task, const struct invitation_token *token) {
     Raftkv__V1__AddInvitedVoterRequest body = RAFTKV__V1__ADD_INVITED_VOTER_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -203,14 +210,16 @@ static int certify_root(struct new_node *node, const char *directory) {
                ?: credentials_keep_renewed(node->task, directory);
 }
 
-/* Before the node starts, so that an unfinished join does not leave root with the old cluster. */
+/* Replaces root's certificate if it is left over from an earlier cluster. Call this before the node
+ * starts, so that an interrupted join does not leave root connecting to the old cluster. */
 static int replace_leftover(struct new_node *node, const char *directory) {
     if (!directory || !credentials_are_leftover(node->task, directory))
         return 0;
     return former_move_credentials(node->task, directory) ?: certify_root(node, directory);
 }
 
-/* Root reaches the node over D-Bus if it has no certificate. Otherwise it needs the right one. */
+/* Makes sure that root can reach the new node. Without a certificate, root uses D-Bus, or gets a
+ * certificate if the node is not on the bus. A certificate for another cluster causes a warning. */
 static int admit_root(struct new_node *node, const char *directory,
                       const struct invitation_token *token) {
     if (certificate_file_refuse(directory, FILE_CERTIFICATE, NULL) == 0)
@@ -229,7 +238,8 @@ static int become_voter(struct new_node *node, const struct invitation_token *to
 
     if (r == 0)
         r = replace_leftover(node, own_directory) ?: new_node_start(node);
-    /* The token may have expired since it was added. */
+    /* Do not use the token again if the node is already a voter, because the token may have expired
+     * since. */
     if (r != 0 || task->awaits || (node->survey.data_is_new && new_node_is_voter(node)))
         return r;
     return add_voter(task, token);
@@ -269,7 +279,7 @@ int join_as_node(struct task *task, const struct invitation_token *token) {
     _cleanup_free_ char *own_directory = NULL;
     int r = task_lock(task, CONFIG_DIRECTORY, CERTIFICATE_NODE);
 
-    /* It stays NULL for an account without a home directory. */
+    /* own_directory stays NULL for an account without a home directory. */
     certificate_directory(task->arguments, &administrator, &own_directory, NULL);
     if (r == 0)
         r = new_node_open(&node, task);

@@ -72,7 +72,8 @@ static struct plan make_plan(struct task *task, const struct invitation_token *t
     return plan_make(SETUP_JOIN, &survey);
 }
 
-/* The revocation comes last. It disconnects running programs, which then find the new files. */
+/* Installs the new certificate, and then revokes the old one. The revocation disconnects running
+ * programs, which by then find the new files. */
 static int replace_credentials(struct task *task, const struct invitation_token *token,
                                const struct marker *marker,
                                const Raftkv__V1__UseInvitationResponse *response,
@@ -94,7 +95,8 @@ static int replace_credentials(struct task *task, const struct invitation_token 
     return old_certificate_record_host(marker->directory, &task->failure);
 }
 
-/* The marker has no key afterwards if there was nothing to do. */
+/* Writes the user's certificate and client.conf. If the user has already joined, it does nothing,
+ * and marker->key stays NULL. */
 static int write_files(struct task *task, const struct invitation_token *token,
                        struct marker *marker) {
     const struct subject identity = {CERTIFICATE_USER, .name = task->name};
@@ -120,7 +122,7 @@ static int write_files(struct task *task, const struct invitation_token *token,
     if (r != 0)
         return r;
     replaced = response_replaced_clusters(response);
-    /* If this fails, the user's first command tries again. */
+    /* Record the replaced clusters. If that fails, the user's first command tries again. */
     if (certificate_from_pem(text_bytes(response->use_invitation->certificate), &certificate,
                              &task->failure) == 0)
         (void)replaced_files_save(
@@ -133,7 +135,8 @@ static int write_files(struct task *task, const struct invitation_token *token,
     return write_configuration(task, directory, endpoints);
 }
 
-/* Whether root would take the certificate for its own, without having named the directory. */
+/* Whether root's own commands would use the new user's certificate from now on, although root has
+ * not named the directory. */
 static bool changes_user_of_root(const struct task *task) {
     if (task->arguments->directory || environment_value("RAFTKV_TLS"))
         return false;
@@ -152,7 +155,8 @@ static bool administers(const Raftkv__V1__AccessResponse *access, const char *na
     return !roles_are_enforced(access);
 }
 
-/* On a member, root's commands and backup jobs would run as the application from then on. */
+/* Refuses, or warns of, a join that makes root on a member a user who is not an administrator.
+ * Root's commands and backup jobs would run as that user from then on. */
 static int check_root_stays_administrator(struct task *task, const struct invitation_token *token,
                                           const char *directory) {
     _cleanup_(local_cluster_close) struct local_cluster cluster = {0};

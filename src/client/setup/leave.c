@@ -106,7 +106,8 @@ static bool was_removed(struct new_node *node) {
     return new_node_examine_data(node) == 0 && node->survey.data == DATA_OF_REMOVED;
 }
 
-/* On a cloned machine, its own node has the loopback port of the one that was copied. */
+/* Whether a node with another name answers in place of the leaving one. On a cloned machine, the
+ * clone's own node has the same loopback port as the node whose files were copied. */
 static bool another_node_answers(struct leaving *leaving) {
     Raftkv__V1__StatusRequest body = RAFTKV__V1__STATUS_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -124,13 +125,14 @@ static void ask_node(struct leaving *leaving) {
     struct new_node *node = &leaving->node;
     bool is_listed = false, has_other_voter = false;
 
-    /* Without the file, its address is not known. */
+    /* Without NAME.conf, the node's address is unknown, so it can be reached only over D-Bus. */
     if (!node->survey.has_file && !new_node_is_on_bus(node))
         return;
     body.stale = true;
     if (new_node_call(node, leaving->own_directory, REQUEST_OF(MEMBERS, members, &body),
                       &response) != 0) {
-        (void)new_node_examine_data(node); /* it may just have learnt of its removal */
+        /* Read the identity again: the node may just have stopped because it was removed. */
+        (void)new_node_examine_data(node);
         return;
     }
     if (another_node_answers(leaving))
@@ -150,7 +152,8 @@ static void ask_node(struct leaving *leaving) {
         node->survey.cluster = CLUSTER_ALONE;
 }
 
-/* Returns whether the node at this address signs certificates, and adds its members to the list. */
+/* Returns whether the node at this address has the CA's key. Also adds the members that this node
+ * knows to leaving->members. */
 static enum evidence ask_for_key(struct leaving *leaving, struct contact *contact) {
     Raftkv__V1__RotateAuthorityRequest body = RAFTKV__V1__ROTATE_AUTHORITY_REQUEST__INIT;
     struct new_node *node = &leaving->node;
@@ -168,7 +171,7 @@ static enum evidence ask_for_key(struct leaving *leaving, struct contact *contac
             endpoint_list_merge(&leaving->members, status->status->members[i]->client_address);
     r = contact_call(node, NULL, contact, REQUEST_OF(ROTATE_AUTHORITY, rotate_authority, &body),
                      &response, &ignored);
-    /* A release before 0.5.0 cannot tell, but join has given it the key. */
+    /* A release before 0.5.0 cannot report whether it has the key, but join has given it one. */
     if (r != 0)
         return r == ERROR_UNSUPPORTED ? EVIDENCE_FOR : EVIDENCE_MISSING;
     return response->rotate_authority->authority.len > 0 ? EVIDENCE_FOR : EVIDENCE_AGAINST;
@@ -177,7 +180,7 @@ static enum evidence ask_for_key(struct leaving *leaving, struct contact *contac
 static enum evidence find_key_copy(struct leaving *leaving) {
     enum evidence result = EVIDENCE_MISSING;
 
-    /* The list grows meanwhile. */
+    /* Iterate by offset, because ask_for_key() extends the list. */
     for (size_t done = 0; leaving->members && result != EVIDENCE_FOR;) {
         const char *rest = leaving->members + done;
         struct contact contact = {0};
@@ -249,13 +252,14 @@ static bool is_only_for(const struct new_node *node, const char *directory) {
     for (size_t i = 0; i < count; i++) {
         _cleanup_free_ char *other = xasprintf(CONFIG_DIRECTORY "/%s", nodes[i].name);
 
-        /* A rehearsal only borrows a member's files, and would never delete them. */
+        /* Ignore a rehearsal, which only borrows a member's files, and would never delete them. */
         if (nodes[i].is_rehearsal && !node->survey.was_rehearsal)
             continue;
         if (strcmp(nodes[i].name, node->task->name) != 0 && trust_same_authority(other, directory))
             return false;
     }
-    /* An unfinished init or join writes the CA before the node's files. */
+    /* If the node has no TLS files, compare with the machine's CA, which an unfinished init or join
+     * has written first. */
     if (count == 0 && node->survey.unfinished != SETUP_LEAVE &&
         !credentials_exist(node->marker.directory))
         return trust_same_authority(authority_directory(node->task->arguments), directory);
@@ -314,7 +318,8 @@ static int stop_units(struct task *task) {
     return r;
 }
 
-/* The node's ca.crt shows which other directories are its cluster's, so it goes after them. */
+/* The node's ca.crt is deleted after the other directories' files, because it shows which of them
+ * belong to its cluster. */
 static int delete_files(struct leaving *leaving) {
     struct new_node *node = &leaving->node;
     struct task *task = node->task;
@@ -328,7 +333,7 @@ static int delete_files(struct leaving *leaving) {
      * longer checks whether another member has the CA's key, and so would skip this copy. */
     if (r == 0 && (node->plan.steps & STEP_COPY_AUTHORITY) && !task->arguments->force)
         r = former_copy_credentials(task, authority, &copy);
-    /* Scripts may rely on the steps of leave, which do not include this one. */
+    /* This is a notice and not a reported step, because scripts may rely on the list of steps. */
     if (copy)
         notice("Copied the old keys and certificates to %s.", copy);
     if (r == 0)
@@ -363,7 +368,8 @@ static int decide(struct leaving *leaving) {
     survey->has_former_data = last_copies;
     hazard_set_subject(node->task, HAZARD_FORMER_DATA, "%s", last_copies ?: "");
     survey->owns_authority = is_only_for(node, authority);
-    /* Root's files would look like those of another cluster while they have a replaced CA. */
+    /* First move root's certificate to the current CA. With a replaced CA, root's files would look
+     * like those of another cluster. */
     if (leaving->own_directory && !survey->was_rehearsal)
         new_authority_take_local(leaving->own_directory);
     survey->owns_certificate = leaving->own_directory && is_only_for(node, leaving->own_directory);
@@ -386,7 +392,8 @@ static int decide(struct leaving *leaving) {
     return new_node_decide(node, 0);
 }
 
-/* The member with the other copy may have left at the same time. */
+/* Checks again that another member has the CA's key. That member may have left the cluster at the
+ * same time as this one. */
 static int check_key_again(struct leaving *leaving) {
     struct survey survey = leaving->node.survey;
     struct plan plan;
@@ -445,7 +452,8 @@ int run_leave(struct invocation *invocation, const struct arguments *arguments) 
     r = is_about_user(arguments) ? 0 : new_node_choose(&task);
     if (r != 0)
         return task_end(&task, r);
-    /* A node needs none, and the account may have no home directory. */
+    /* An error here does not matter when a node leaves. That needs no directory of the user, and
+     * the account may have no home directory. */
     r = certificate_directory(arguments, &user, &own_directory, &task.failure);
     leaving.own_directory = own_directory;
     if (task.name)

@@ -79,8 +79,9 @@ bool new_node_is_on_bus(const struct new_node *node) {
     return response;
 }
 
-/* On a clone, the original answers at the node's address. Behind NAT, that address is not the
- * machine's either, but there the running node has locked its data directory. */
+/* Whether the node's endpoint leads to another machine, as on a clone, where the original answers.
+ * Behind NAT, this machine lacks the address too, but there the running node holds the lock on its
+ * data directory. */
 static bool endpoint_is_of_other_machine(const struct new_node *node) {
     _cleanup_close_ int lock = -1;
 
@@ -88,7 +89,8 @@ static bool endpoint_is_of_other_machine(const struct new_node *node) {
            lock_data(node->task, node->options.data_directory, false, &lock) == 0;
 }
 
-/* Root needs no certificate on D-Bus, and has one if the node is not there. */
+/* D-Bus is preferred, because root needs no certificate there. If the node is not on the bus, root
+ * has a certificate for TCP. */
 int new_node_call(const struct new_node *node, const char *own_directory, Request *request,
                   Response **ret) {
     bool uses_bus = !own_directory || new_node_is_on_bus(node);
@@ -111,7 +113,8 @@ int new_node_call(const struct new_node *node, const char *own_directory, Reques
 bool new_node_is_voter(const struct new_node *node) {
     _cleanup_(response_free) Response *response = ask_over_tls(node);
 
-    /* The certificate in the node's directory expires, as renewed ones are kept with its data. */
+    /* Fall back to D-Bus. The certificate in the node's directory may have expired, because renewed
+     * ones are kept with the node's data. */
     if (!response)
         response = ask_over_bus(node);
     for (size_t i = 0; response && i <= response->status->n_members; i++) {
@@ -126,7 +129,8 @@ bool new_node_is_voter(const struct new_node *node) {
     return false;
 }
 
-/* A node that was started before its file was written has not seen it. */
+/* Whether the node is running with its NAME.conf. A node that was started before that file was
+ * written has not read it. */
 static bool is_running_with_file(const struct new_node *node) {
     _cleanup_(response_free) Response *response = node->survey.has_file ? ask_over_tls(node) : NULL;
 
@@ -136,7 +140,7 @@ static bool is_running_with_file(const struct new_node *node) {
 int new_node_start(struct new_node *node) {
     struct task *task = node->task;
     _cleanup_free_ char *unit = xasprintf("raftkv@%s.service", task->name);
-    /* A node that is waiting has not seen the new files. */
+    /* Restart a node that is in no cluster yet, because it has not read the new files. */
     int r = unit_enable_and_start(unit, node->survey.data == DATA_NONE, &task->failure);
 
     if (r == 0)
@@ -154,7 +158,8 @@ int new_node_start(struct new_node *node) {
 
 int new_node_decide(struct new_node *node, int examined) {
     node->plan = plan_make(node->task->command, &node->survey);
-    /* A hazard may explain why a port or file is taken. Other errors are in the arguments. */
+    /* If a port or file is taken, a hazard may explain why. Any other error is about the arguments,
+     * and is returned unchanged. */
     if (examined == ERROR_ALREADY_EXISTS)
         return task_refuse(node->task, node->plan.hazards) ?: examined;
     return examined ?: task_check(node->task, node->plan.hazards);
@@ -176,8 +181,9 @@ static bool listens_at(const struct local_node *other, const char *address) {
     return false;
 }
 
-/* A node that is only stopped would compete for the port at the next boot. A removed one would not
- * start. */
+/* Fails if another node of this machine is configured for `address`. A stopped node counts if it is
+ * enabled, because it would compete for the port at the next boot. A removed node does not count,
+ * because it would not start. */
 static int check_other_nodes(struct task *task, const char *address) {
     _cleanup_free_ struct local_node *nodes = NULL;
     size_t count = local_nodes_list(&nodes);
@@ -255,7 +261,8 @@ static void add_if_host(struct subject *identity, const char *host) {
         text_join(&identity->addresses, ",", host);
 }
 
-/* The certificate names every host that clients may use, including those of an earlier one. */
+/* Sets the identity for the node's certificate. It names every host that clients may use, including
+ * the hosts in the node's earlier certificate. */
 static int choose_identity(struct new_node *node) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary earlier = {0};
     _cleanup_(certificate_free) X509 *certificate = NULL;
@@ -319,7 +326,8 @@ static int create_file(struct new_node *node, const char *shared) {
     return 0;
 }
 
-/* In place, because the file may be a link or have an owner and a mode of its own. */
+/* Appends the shared settings to NAME.conf. The file is changed in place, because it may be a link,
+ * or have an owner and a mode of its own. */
 static int extend_file(struct new_node *node, const char *shared) {
     _cleanup_close_ int fd = open(node->file, O_WRONLY | O_APPEND | O_CLOEXEC);
     off_t size = fd < 0 ? -1 : lseek(fd, 0, SEEK_END);
@@ -331,8 +339,8 @@ static int extend_file(struct new_node *node, const char *shared) {
             ?: (fsync(fd) < 0 ? -errno : 0);
     if (r == 0)
         return 0;
-    /* A part of a value could be valid too, and text whose sync has failed may be only in memory.
-     */
+    /* Remove the appended text after an error. A truncated value could look valid, and text whose
+     * sync has failed may be only in memory. */
     if (ftruncate(fd, size) == 0)
         errno = -r;
     return task_fail_errno(node->task, node->file);

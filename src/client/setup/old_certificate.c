@@ -18,7 +18,7 @@ enum { TIMEOUT_MS = 5000 };
 
 /* ---- whose certificate it is ---- */
 
-/* The text of KEY_HOST_FILE, up to the value of its last line. */
+/* Returns the contents of KEY_HOST_FILE (malloc'd), up to and including "address=". */
 static char *begin_host_record(X509 *certificate) {
     _cleanup_free_ char *host = machine_name();
 
@@ -64,7 +64,8 @@ static int check_host_record(struct old_certificate *old, const char *directory,
                              X509 *certificate) {
     _cleanup_free_ char *address = find_recorded_address(directory, certificate);
 
-    /* For a certificate from an invitation, the leader compares the host name. */
+    /* A certificate from an invitation needs no local record, because the leader compares the host
+     * name. */
     if (!address && old->id.invitation == 0)
         return failure_set(&old->failure, ERROR_COMPARE_FAILED,
                            "It is not known to have been issued to this host.");
@@ -90,7 +91,8 @@ void old_certificate_warn_of_clones(const char *directory) {
                 "original's host name, answer no and change that name first.");
 }
 
-/* The clone of a member may have kept the host name, but cannot have the member's address. */
+/* Fails if this machine looks like the clone of a member. A clone may have kept the host name, but
+ * cannot have the member's address. */
 static int check_local_nodes(const Raftkv__V1__MembersResponse *cluster, struct failure *failure) {
     _cleanup_free_ struct local_node *nodes = NULL;
     size_t count = local_nodes_list(&nodes);
@@ -116,7 +118,7 @@ static char *find_endpoints(const char *directory, const char *members) {
     _cleanup_(client_options_deinit) struct client_options options = {0};
     char *list = saved_endpoints_find(directory);
 
-    /* The user may have written that file. */
+    /* If raftkvctl has saved no endpoints, the user may have written a client.conf by hand. */
     if (!list &&
         client_options_load(&options, OWN_ENVIRONMENT, path, config_ignore_report, NULL) == 0)
         endpoint_list_merge(&list, options.endpoints);
@@ -155,11 +157,13 @@ static int send_revocation(struct old_certificate *old) {
 
     raftkv__v1__update_certificates_request__init(&body);
     certificate.revoked = (uint64_t)time(NULL);
-    /* The leader compares the host with its record. An empty one would skip that check. */
+    /* The leader compares the host name with its record. Send "?" for an unusable name, because an
+     * empty one would skip that check. */
     if (old->id.invitation > 0)
         certificate.host =
             *host && utf8_is_text((const uint8_t *)host, strlen(host)) ? host : without_const("?");
-    /* Likewise for the address. With "?", the leader compares only that of the connection. */
+    /* The leader checks the address in the same way. With "?", it compares only the address of the
+     * connection. */
     if (!old->address_matches)
         certificate.address =
             machine_default_address(&address, &ignored) == 0 ? address : without_const("?");

@@ -13,7 +13,9 @@ static bool is_set_up(const struct survey *survey) {
 
 /* ---- a new node ---- */
 
-/* A recovery of damaged data never finishes. The way out is a command that sets that data aside. */
+/* Returns the hazard UNFINISHED if another command was interrupted. An unfinished recovery blocks
+ * only init: a recovery of damaged data never finishes, and the way out is a command that sets that
+ * data aside. */
 static hazard_set of_marker(enum setup_command command, const struct survey *survey) {
     bool takes_over = survey->unfinished == SETUP_RECOVER && command != SETUP_INIT;
 
@@ -50,7 +52,8 @@ static struct plan plan_init(const struct survey *survey) {
     };
 }
 
-/* A machine without a member's data may be a spare, on which the restore is only rehearsed. */
+/* Returns the hazards of restoring while members of the old cluster run. They differ for a machine
+ * without a member's data, which may be a spare on which the restore is only rehearsed. */
 static hazard_set of_restored_cluster(const struct survey *survey) {
     bool is_member = survey->data == DATA_OF_MEMBER && !survey->data_is_new;
     hazard_set hazards = HAZARD_IF(LEADER, survey->cluster == CLUSTER_LEADER) |
@@ -75,7 +78,9 @@ static bool has_clients(const struct survey *survey) {
     return survey->is_client || survey->own != OWN_NONE || survey->has_other_node;
 }
 
-/* A copy must not take over the clients of its machine. Without any, it may be meant to stay. */
+/* Whether the restore is only a test. A copy of a cluster counts as one if the machine has clients,
+ * which the copy must not take over. On a machine without clients, the copy may be meant to
+ * stay. */
 static bool is_rehearsal(const struct survey *survey) {
     bool is_used = has_clients(survey) || survey->was_rehearsal;
 
@@ -89,8 +94,9 @@ static bool is_rehearsal(const struct survey *survey) {
     return (is_used || survey->authority > CA_EMPTY) && !survey->is_called && !survey->has_moved;
 }
 
-/* A spare that has only the CA gets the usual ports and certificate, as scripts for 0.6.0 expect.
- * A machine that had the CA before may need its own CRL and stage of rotation. */
+/* Returns the additional steps of a test restore. A spare machine, which has only the CA, gets the
+ * usual ports and certificate, because scripts for 0.6.0 expect them. A CA that the machine already
+ * had is not installed again, because the machine may need its own CRL and stage of rotation. */
 static unsigned steps_of_rehearsal(const struct survey *survey) {
     bool is_spare = !survey->has_file && !has_clients(survey) && survey->intent != INTENT_REHEARSE;
     bool had_ca = survey->authority == CA_SAME && !survey->rehearsal_has_ca;
@@ -116,10 +122,12 @@ static struct plan plan_restore(const struct survey *survey) {
             HAZARD_IF(UNVERIFIED_CA, survey->current_ca == EVIDENCE_MISSING),
     };
 
-    /* Even a node that has only waited has an identity, which a restore does not replace. */
+    /* Move the data directory's contents even if the node was never in a cluster. It still has an
+     * identity file, which a restore does not replace. */
     plan.steps |= STEP_IF(MOVE_DATA, !survey->data_is_new) |
                   STEP_IF(WRITE_DATA, !survey->data_is_new || survey->data == DATA_HALF_WRITTEN);
-    if (survey->intent == INTENT_COPY && !survey->names_authority) /* it may have its own CA */
+    /* A copy may have a CA of its own. */
+    if (survey->intent == INTENT_COPY && !survey->names_authority)
         plan.hazards &= ~(HAZARD(REPLACED_CA) | HAZARD(UNVERIFIED_CA));
     if (is_rehearsal(survey)) {
         plan.steps |= steps_of_rehearsal(survey);
@@ -129,17 +137,17 @@ static struct plan plan_restore(const struct survey *survey) {
     plan.steps |= STEP_IF(REPLACE_CLUSTER, !is_copy(survey)) |
                   STEP_IF(INSTALL_AUTHORITY, survey->names_authority);
     plan.hazards |= HAZARD_IF(NOT_SPARE, survey->intent == INTENT_REHEARSE);
-    /* The cluster would keep the rehearsal's name and ports. The other hazards may end with it. */
+    /* Refuse to restore over a rehearsal, because the cluster would keep the rehearsal's name and
+     * ports. Report only this hazard, because the others may disappear when the rehearsal ends. */
     if (survey->was_rehearsal && is_set_up(survey))
         return (struct plan){plan.steps | STEP_IF(AVOID_PORTS, !survey->has_default_port),
                              HAZARD(REHEARSAL)};
     return plan;
 }
 
-/*
- * A token of the same cluster shows that the node was removed, and one of the same CA that the
- * cluster was recovered or restored. That may have been a test, so a live cluster is left alone.
- */
+/* Returns the hazards of joining with a node that has data. A token from the node's own cluster
+ * shows that the node was removed. A token with the same CA shows that the cluster was recovered or
+ * restored. That may have been a test, so the node stays in its old cluster if that still runs. */
 static hazard_set of_leaving_data(const struct survey *survey) {
     if (!is_set_up(survey))
         return HAZARD(DATA);
@@ -181,8 +189,9 @@ static struct plan plan_join_user(const struct survey *survey) {
     };
 }
 
-/* Units may be enabled before their machine has a cluster, and are meant to follow a cluster that
- * replaces a lost one. So they are a hazard only with a sign that their cluster lives on. */
+/* Adds the hazard DEPENDENT_UNITS, but only if there is a sign that the old cluster of the
+ * singleton or pull units still runs. Such units may be enabled before their machine has any
+ * cluster, and are meant to follow a cluster that replaces a lost one. */
 static struct plan with_dependents(struct plan plan, enum setup_command command,
                                    const struct survey *survey) {
     const hazard_set signs = HAZARD(ORIGINAL_RUNNING) | HAZARD(SECOND_CLUSTER) | HAZARD(CALLED) |
@@ -222,7 +231,8 @@ static struct plan plan_leave(const struct survey *survey) {
     if (survey->origin != NODE_FROM_SETUP)
         return (struct plan){0, HAZARD(NO_NODE) |
                                     HAZARD_IF(UNMANAGED_DATA, survey->data != DATA_NONE)};
-    /* If no member answers a node that is already out, there may be no cluster left. */
+    /* No member has confirmed that it has the CA's key. If this node is already removed, the
+     * cluster may no longer exist, so that is a separate hazard. */
     if (survey->owns_authority && survey->key_copy == EVIDENCE_MISSING && !is_unused)
         plan.hazards |=
             plan.steps & STEP_REMOVE_MEMBER ? HAZARD(LAST_CA_KEY) : HAZARD(UNCONFIRMED_CA_KEY);
@@ -238,12 +248,14 @@ static struct plan plan_leave(const struct survey *survey) {
     return plan;
 }
 
-/* A cluster that serves without this node is not lost, so its clients must not refuse it. */
+/* Whether the recovery only makes a copy, because the original cluster still serves without this
+ * node. Clients must not refuse the original then. */
 static bool recovers_copy(const struct survey *survey) {
     return survey->original_serves && !survey->has_moved && survey->cluster <= CLUSTER_SILENT;
 }
 
-/* The data cannot return to the old cluster any more, but its node need not serve. */
+/* Plans the rest of a recovery that has already changed the data. The data cannot return to the old
+ * cluster any more, but a hazard can still keep the node from starting. */
 static struct plan plan_recovered(const struct survey *survey) {
     return (struct plan){
         STEP_IF(WRITE_DATA, survey->data == DATA_HALF_WRITTEN) | STEP_IF(START, !survey->answers) |

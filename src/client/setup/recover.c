@@ -9,7 +9,7 @@
  *
  * Without a majority, two survivors cannot agree which of them recovers. But each stops its own
  * node before it looks at the others again, so at least one of them sees that the other has gone.
- * For a recovery that begins later, it also looks before and after the start.
+ * To notice a recovery that begins later, each also looks before and after it starts its node.
  */
 #include <inttypes.h>
 
@@ -91,7 +91,7 @@ static void examine(struct recovery *recovery) {
     survey->data_is_new = node->data.cluster_id != survivors->cluster_id;
     survey->lacks_room = !former_copy_fits(node);
     survivors_find(survivors, node);
-    /* Only the running node knows its log and its members. */
+    /* Start a stopped node, because only a running node can report its log and its members. */
     if (!survey->answers && !survey->data_is_new && units_are_available() &&
         new_node_start(node) == 0)
         survivors_find(survivors, node);
@@ -123,7 +123,8 @@ static int confirm(struct recovery *recovery) {
         return 0;
     }
     describe(recovery);
-    /* Members may return while the question is open. */
+    /* Examine the cluster again after the confirmation, because members may have returned
+     * meanwhile. */
     return task_ask(task) ?: decide_again(recovery);
 }
 
@@ -142,7 +143,7 @@ static int stop_node(struct recovery *recovery) {
     if (r != 0 || !recovery->survivors.seen || !node->survey.answers)
         return r;
     survivors_find(&recovery->survivors, node);
-    /* The data is unchanged, so the node can go on as it was. */
+    /* If the recovery is refused now, start the node again. Its data is still unchanged. */
     if (task_refuse(task, plan_make(SETUP_RECOVER, &node->survey).hazards) != 0 &&
         new_node_start(node) != 0)
         warning("%s", task->failure.message);
@@ -238,7 +239,8 @@ static int start_node(struct recovery *recovery) {
     return task_refuse(node->task, node->plan.hazards);
 }
 
-/* Its client.conf may be from before this machine became a member. */
+/* Whether the endpoints in the caller's client.conf lack this node. The file may have been written
+ * before this machine became a member. */
 static bool caller_lacks_address(const struct recovery *recovery) {
     const char *directory = recovery->own_directory;
     _cleanup_free_ char *endpoints = directory ? saved_endpoints_find(directory) : NULL;

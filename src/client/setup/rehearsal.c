@@ -12,7 +12,7 @@
 #include "tls/user.h"
 
 #define LIST_FILE "created"
-/* Its keys. The values are paths. */
+/* The keys in the rehearsal's list of directories. The values are paths. */
 #define AUTHORITY "authority"
 #define USER "user"
 
@@ -36,7 +36,8 @@ static char *list_path(const struct new_node *node) {
     return xasprintf("%s/" LIST_FILE, node->rehearsal);
 }
 
-/* Returns the path (malloc'd), or NULL. With a list that cannot be read, nothing is deleted. */
+/* Returns the path (malloc'd) that the rehearsal's list has for `key`, or NULL. It also returns
+ * NULL if the list cannot be read, so that nothing is deleted. */
 static char *find_created(const struct new_node *node, const char *key) {
     _cleanup_free_ char *path = list_path(node), *text = NULL;
     char value[PATH_MAX];
@@ -53,7 +54,8 @@ static bool has_tls_files(const char *directory) {
     return false;
 }
 
-/* Returns the directory (malloc'd) that an earlier run has filled, or that this one may fill. */
+/* Returns the directory (malloc'd) in which an earlier run has put TLS files, or else `directory`
+ * if it has none yet. Otherwise returns NULL. */
 static char *claim(const struct new_node *node, const char *key, const char *directory) {
     char *earlier = find_created(node, key);
 

@@ -34,7 +34,8 @@ int remove_saved_members(struct task *task, const char *directory) {
     return members && unlink(path) < 0 ? task_fail_errno(task, path) : 0;
 }
 
-/* They may be the last copy of another cluster's CA, so they stay. */
+/* Warns of the directories DIRECTORY.former-*. They are not deleted, because they may hold the last
+ * copy of another cluster's CA. */
 static void warn_of_former_credentials(const char *directory) {
     _cleanup_free_ char *pattern = xasprintf("%s.former-*", directory);
     glob_t found;
@@ -166,8 +167,8 @@ static int remove_own_file(struct task *task, const char *directory, const struc
                ?: remove_tree(task, directory, file->name, "");
 }
 
-/* Other files stay, because the directory may be the top of a disk. The identity goes last, because
- * it shows whose the rest is. */
+/* Deletes only the node's own files, because the directory may be the root of a file system. The
+ * identity file goes last, because it shows which node the other files belong to. */
 static int remove_own_files(struct task *task, const char *directory) {
     const struct data_file *identity = data_files;
     int r = 0;
@@ -177,7 +178,8 @@ static int remove_own_files(struct task *task, const char *directory) {
     return r ?: remove_own_file(task, directory, identity);
 }
 
-/* With another DataDirectory=, the default one records that the node needs its file. */
+/* A node with another DataDirectory= leaves a record in the default directory, which says that the
+ * node needs its configuration file. This function deletes that record. */
 static void remove_source_record(const char *name) {
     _cleanup_free_ char *usual = xasprintf(CONFIG_DATA_DIRECTORY "/%s", name);
     _cleanup_free_ char *record = xasprintf("%s/" CONFIG_SOURCE_RECORD, usual);

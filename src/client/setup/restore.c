@@ -16,12 +16,15 @@
 #include "tls/rotation/replaced.h"
 #include "tls/rotation/stages.h"
 
-/* In the marker, since a repeated command finds the CA that the first has created. */
+/* A note in the marker: this restore creates a new CA. A repeated command would otherwise take that
+ * CA for one that existed before. */
 #define CREATES_AUTHORITY "authority=new\n"
-/* In the marker, since a repeated command may not read the backup again. */
+/* A note in the marker: the backup has access control on. A repeated command needs the note,
+ * because it might not read the backup again. */
 #define HAS_ROLES "roles=enforced\n"
 #define NO_ORIGINAL "cluster=0\n" /* in the marker, for data from etcd */
-/* Their usual directories hold the certificates for the original, which they must keep. */
+/* The users need new directories, because their usual ones hold their certificates for the original
+ * cluster, which they must keep. */
 #define INVITE_TO_COPY                                                                \
     "To use the copy, these users need \"raftkvctl invite --user=NAME\", and \"join " \
     "--directory=DIR\" with a new directory: "
@@ -38,7 +41,8 @@ void restore_deinit(struct restore *restore) {
     restored_access_deinit(&restore->access);
 }
 
-/* Whether the directory has a ca.crt that lacks this CA, which may be NULL. */
+/* Whether the directory has a ca.crt that lacks `authority`. If `authority` is NULL, any ca.crt
+ * counts. */
 static bool is_of_other_authority(const char *directory, const X509 *authority) {
     _cleanup_free_ char *path = certificate_path(directory, FILE_AUTHORITIES);
     _cleanup_(certificates_free) STACK_OF(X509) *known = NULL;
@@ -49,7 +53,8 @@ static bool is_of_other_authority(const char *directory, const X509 *authority) 
            (sk_X509_num(known) > 0 && !(authority && certificates_contain(known, authority)));
 }
 
-/* Loads the saved CA, or else that of this machine. It stays empty if a new one is needed. */
+/* Loads the CA from --authority=, or else that of this machine. *authority stays empty if a new CA
+ * is needed. */
 static int load_authority(struct task *task, struct authority *authority) {
     const char *saved = task->arguments->saved_authority;
     const char *own = authority_directory(task->arguments);
@@ -100,12 +105,14 @@ static void warn_of_source(void *data, const char *sentence) {
     warning("%s", sentence);
 }
 
-/* *ret_contents (malloc'd) gets the marker's lines that tell this data from other data. */
+/* Reads and verifies the backup or archive. Sets *ret_contents (malloc'd) to lines for the marker
+ * that identify its data. */
 static int check_source(struct restore *restore, char **ret_contents) {
     struct task *task = restore->node->task;
     const char *path = task->arguments->restore;
     const struct backup_source_options options = {
-        .context.warn = restore->is_stream ? warn_of_source : NULL, /* otherwise raftkvd warns */
+        /* For any other source, raftkvd prints the warnings. */
+        .context.warn = restore->is_stream ? warn_of_source : NULL,
         .until = task->arguments->restore_until,
     };
     _cleanup_(backup_source_close) struct backup_source source = {0};
@@ -141,8 +148,9 @@ static int check_source(struct restore *restore, char **ret_contents) {
     return 0;
 }
 
-/* The machine may have been restored before, as from a wrong backup. The marker keeps that cluster,
- * because its data is moved first. */
+/* Returns the clusters that the machine's current data belongs to or has replaced. The machine may
+ * have been restored before, for example from a wrong backup. A repeated command gets the list from
+ * the marker, because the data has been moved by then. */
 static struct cluster_ids find_displaced(const struct new_node *node) {
     struct cluster_ids clusters = node->data.replaces;
 
@@ -168,8 +176,9 @@ static int note_source(struct restore *restore, bool creates_authority) {
     return 0;
 }
 
-/* --force does not start again: it is often part of the repeated command, and the node may have
- * served clients since. */
+/* When a restore is repeated, checks that its source is the same as in the first run. Even --force
+ * does not restart the restore: that option is often part of the repeated command, and the node may
+ * have served clients since. */
 static int compare_source(struct restore *restore) {
     struct new_node *node = restore->node;
     struct task *task = node->task;
@@ -182,7 +191,8 @@ static int compare_source(struct restore *restore) {
     hazard_set_subject(task, HAZARD_OTHER_BACKUP, "%" PRIu64, revision);
     if (!has_note(node, NO_ORIGINAL))
         node->survey.written_as = node->data.replaces.count > 0 ? INTENT_REPLACE : INTENT_COPY;
-    /* The same source may be gone by now, or be an archive that has grown. */
+    /* If the arguments are the same, do not read a source that is gone by now, or an archive, which
+     * may have grown. */
     if (!restore->is_stream && has_note(node, request) &&
         (stat(task->arguments->restore, &status) < 0 || S_ISDIR(status.st_mode)))
         return 0;
@@ -193,7 +203,8 @@ static int compare_source(struct restore *restore) {
 
 /* ---- the CA and the settings ---- */
 
-/* The machine's CA lists those that it has replaced, and so do copies that were set aside. */
+/* Whether a rotation has replaced `authority`. The CA's directory `own` lists the CAs that it has
+ * replaced, and so do the copies of that directory that were set aside. */
 static bool is_replaced(const char *own, const X509 *authority) {
     _cleanup_free_ char *pattern = xasprintf("%s*", own);
     bool is_listed = false;
@@ -241,11 +252,13 @@ static enum evidence compare_authority(const struct restore *restore, const char
 
     if (!header->settings.is_known)
         return EVIDENCE_MISSING;
-    /* An archive has the header of its base, which may be much older than its data. */
+    /* A match proves nothing for an archive. Its header is that of its base backup, which may be
+     * much older than the archived changes. */
     if (is_recorded(&header->settings, authority) ||
         is_linked_by_rotation(&header->settings, directory))
         return restore->is_archive ? EVIDENCE_MISSING : EVIDENCE_FOR;
-    /* A member that has joined after a rotation has no list of the earlier CAs. */
+    /* A CA that is newer than the backup may still be the right one: a member that has joined after
+     * a rotation has no list of the earlier CAs. */
     return header->taken != 0 && created > (int64_t)header->taken ? EVIDENCE_MISSING
                                                                   : EVIDENCE_AGAINST;
 }
@@ -328,7 +341,8 @@ static bool list_members(const struct restore *restore, char **list) {
     return is_listed;
 }
 
-/* Members usually have the same ports, and init puts the peer port after the client port. */
+/* Adds the probable client address of the machine `caller`. Members usually have the same ports,
+ * and init puts the peer port directly after the client port. */
 static void add_caller(char **list, const struct new_node *node, const char *caller) {
     _cleanup_free_ char *address = NULL;
     char host[ADDRESS_MAX + 1];
@@ -354,7 +368,8 @@ void restore_examine_cluster(struct restore *restore, const char *own_directory,
     if (is_member)
         survivors_add_saved(&survivors.peers, node,
                             node->survey.was_rehearsal ? NULL : own_directory);
-    /* All members may have been replaced since the backup. The caller knows the present ones. */
+    /* Also search at the caller's saved endpoints, because all members may have been replaced since
+     * the backup. */
     if ((!node->survey.has_file || node->survey.was_rehearsal) &&
         (node->survey.own == OWN_ADMINISTRATOR || node->survey.own == OWN_USER))
         survivors.endpoints = saved_endpoints_find(own_directory);
@@ -410,7 +425,8 @@ static void report_guess(const struct new_node *node) {
 void restore_begin(const struct restore *restore) {
     const struct new_node *node = restore->node;
     struct task *task = node->task;
-    /* After a rehearsal, the commands that these warnings advise would go to the real cluster. */
+    /* A rehearsal or copy gets no such warnings, because the commands that they advise would go to
+     * the real cluster. */
     bool warns = !(node->plan.steps & STEP_REHEARSE) && node->survey.intent != INTENT_COPY;
 
     if (node->survey.intent == INTENT_UNKNOWN && !has_note(node, NO_ORIGINAL))
@@ -418,7 +434,7 @@ void restore_begin(const struct restore *restore) {
     if (node->survey.intent == INTENT_COPY &&
         (node->survey.names_authority || node->survey.current_ca == EVIDENCE_FOR))
         warning("A copy with the original's CA can issue certificates for the original.");
-    /* Also in a repeated run, which is the one that reports the CA as unchanged. */
+    /* Warn in a repeated run too, because that is the run that reports the CA as unchanged. */
     if (warns && node->survey.current_ca == EVIDENCE_FOR)
         warning("A backup cannot show whether this CA was replaced later. If it was, it locks the "
                 "current users out, and its old key and certificates work again: run \"raftkvctl "
@@ -436,7 +452,8 @@ void restore_begin(const struct restore *restore) {
         notice("%s", restore->origin);
 }
 
-/* Options and drop-ins come first. So does an existing file, which may be newer than the backup. */
+/* Options and drop-ins take precedence over the backup's settings. So does an existing NAME.conf,
+ * which may be newer than the backup. */
 void restore_inherit_settings(const struct restore *restore, struct inheritance *inheritance) {
     const struct backup_header *header = &restore->summary.header;
     const struct backup_settings *settings = &header->settings;
@@ -444,8 +461,9 @@ void restore_inherit_settings(const struct restore *restore, struct inheritance 
 
     inheritance->settings = header->shared_settings;
     inheritance->only_compares = node->survey.has_file;
-    /* Without roles, only the demand for a certificate keeps strangers out. A cluster that had no
-     * CA from init has used certificates in another way, or not at all. */
+    /* Do not inherit the TLS settings in two cases. Without roles, only the requirement of a
+     * certificate keeps strangers out. And a cluster without a CA from init has used certificates
+     * in another way, or not at all. */
     inheritance->omits_tls = !settings->is_known || !node->survey.has_roles;
     if (!settings->is_known || node->survey.has_file)
         return;
@@ -460,7 +478,8 @@ void restore_inherit_settings(const struct restore *restore, struct inheritance 
         notice("hint: This backup is too old to hold the cluster's settings. " COPY_SETTINGS);
 }
 
-/* Some users may already have certificates of its new CA. */
+/* If the CA from --authority= was being replaced, installs the state of that rotation too. Some
+ * users may already have certificates from the new CA. */
 static int install_rotation(struct task *task, const X509 *authority) {
     _cleanup_(rotation_deinit) struct rotation rotation = {0};
     int r = rotation_load(&rotation, task->arguments->saved_authority, &task->failure);
@@ -498,7 +517,7 @@ int restore_prepare_files(struct new_node *node) {
     struct task *task = node->task;
     int r = load_authority(task, &authority);
 
-    /* The earlier run may have had another source. */
+    /* Update the notes in the marker, because the interrupted run may have had another source. */
     if (r == 0 && node->survey.unfinished == SETUP_RESTORE && (node->plan.steps & STEP_WRITE_DATA))
         r = marker_save(task, &node->marker);
     if (r == 0 && (node->plan.steps & STEP_MOVE_DATA))

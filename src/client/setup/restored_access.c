@@ -111,7 +111,8 @@ static void compare_certificates(const Raftkv__V1__User *user, const Raftkv__V1_
 
         if (certificate->revoked == 0 || user_certificate_is_revoked(user, certificate))
             continue;
-        /* The restored cluster cannot name a certificate that it has no record of. */
+        /* If the restored cluster has no record of the certificate, it can only revoke all of the
+         * user's certificates. */
         needs_all = certificate->invitation == 0 || !user_certificate_find(user, certificate);
         if (!needs_all)
             warning("The restore undoes the revocation of a certificate of %s. Afterwards, run "

@@ -11,7 +11,8 @@
 
 /* ---- the survey ---- */
 
-/* In the middle of a switch, the CA's files do not match. Only a new rotation needs them. */
+/* Classifies the machine's CA. A CA that cannot be read counts as valid, because its files do not
+ * match while they are being switched, and only a new rotation needs them. */
 static enum rotated_ca examine_authority(const struct new_node *node) {
     _cleanup_(authority_deinit) struct authority current = {0};
     struct failure ignored;
@@ -44,7 +45,8 @@ static int create_rotation(struct rotate *rotate) {
                                   rotate->node.options.lifetime_ms, failure);
 }
 
-/* Other members may be in a saved rotation that this node has not seen yet, or has finished. */
+/* Whether the rotation that this command has saved still has to be continued. Other members may be
+ * in that rotation even if this node has not seen it yet, or has finished it. */
 static bool is_current(const struct rotation *saved, const struct rotation *of_node) {
     _cleanup_(authority_deinit) struct authority current = {0};
     struct failure ignored;
@@ -88,7 +90,8 @@ static bool is_among(char *const *words, const char *wanted) {
     return *words;
 }
 
-/* The message does not show the key, so that nobody copies it from there. */
+/* Finds the members whose keys the user has not confirmed on the command line. The message does not
+ * show such a key, so that the user cannot just copy it from there. */
 static void compare_keys(struct rotate *rotate) {
     struct task *task = rotate->node.task;
     char *const *keys = task->arguments->positional;
@@ -150,7 +153,8 @@ static int move_users(struct rotate *rotate, struct rotate_users *users) {
     if (is_stolen(rotate) || rotate_has_switched(rotate))
         return 0;
     rotate_await_users(rotate, users);
-    task->announced &= ~HAZARD(USERS_BEHIND); /* a second rotation may leave others behind */
+    /* Warn again each time, because a second rotation may leave other users behind. */
+    task->announced &= ~HAZARD(USERS_BEHIND);
     r = rotate_check(rotate);
     if (r != 0 || !users->renewing)
         return r;
@@ -164,7 +168,8 @@ static int move_users(struct rotate *rotate, struct rotate_users *users) {
     return r;
 }
 
-/* Whatever their state, since one that counts as closed may open again. */
+/* Revokes all invitations, whatever their state, because one that counts as closed may open
+ * again. */
 static int revoke_invitations(struct rotate *rotate) {
     Raftkv__V1__RevokeInvitationRequest revoke = RAFTKV__V1__REVOKE_INVITATION_REQUEST__INIT;
     Raftkv__V1__InvitationsRequest list = RAFTKV__V1__INVITATIONS_REQUEST__INIT;
@@ -263,7 +268,8 @@ static int replace_authority(struct rotate *rotate) {
     return 0;
 }
 
-/* The cluster cannot be examined until the members have a valid CA. */
+/* Extends an expired CA first, because the cluster cannot be examined until the members have a
+ * valid one. Then replaces the CA. */
 static int rotate_authority(struct rotate *rotate) {
     struct new_node *node = &rotate->node;
     enum rotated_ca *authority = &node->survey.rotation.authority;

@@ -10,7 +10,7 @@
 enum {
     POLL_INTERVAL_US = 100 * 1000,
     SLOW_POLL_INTERVAL_US = 500 * 1000,
-    REASON_MAX = 230, /* a refusal needs room for its advice */
+    REASON_MAX = 230, /* short enough to leave room for the advice in a refusal */
 };
 
 #define FOR_EACH_MEMBER(member, rotate)                              \
@@ -33,7 +33,8 @@ int rotate_check(struct rotate *rotate) {
     return task_check(rotate->node.task, plan_make(SETUP_ROTATE, &rotate->node.survey).hazards);
 }
 
-/* Several members can have the same hazard. */
+/* Sets *finding, and appends the text to the hazard's subject, because several members can have the
+ * same hazard. */
 __attribute__((format(printf, 4, 5))) static void
 found(struct rotate *rotate, bool *finding, enum hazard hazard, const char *format, ...) {
     _cleanup_free_ char *text = NULL;
@@ -68,7 +69,8 @@ static bool is_in(const Answer *answer, const struct rotation *rotation) {
     return strcmp(answer->new_certificate, rotation->message->new_certificate) == 0;
 }
 
-/* After an expiry, each member has its own certificate for the same key. */
+/* Whether the member signs with this CA. A matching key is enough, because after an expired CA was
+ * extended, each member has its own certificate for the same key. */
 static bool signs_with(const Answer *answer, const X509 *authority) {
     uint8_t fingerprint[SIGNER_HASH_SIZE];
 
@@ -78,7 +80,8 @@ static bool signs_with(const Answer *answer, const X509 *authority) {
                          (struct bytes){fingerprint, sizeof fingerprint}) == 0;
 }
 
-/* A node deletes a rotation once it is finished. */
+/* Whether the member has completed the rotation's current stage. A node deletes its record of a
+ * finished rotation, so it is then enough that the node signs with the new CA. */
 static bool has_reached(const Answer *answer, const struct rotation *rotation) {
     return is_in(answer, rotation) ? answer->stage >= rotation_stage(rotation)
                                    : signs_with(answer, rotation->new.certificate);
@@ -94,7 +97,8 @@ static bool is_linked(const struct rotate *rotate, const char *name) {
     return false;
 }
 
-/* If only this command cannot reach a member, the fault may well be on this machine. */
+/* Stops waiting for a member. It counts as down only if this machine's node has no link to it
+ * either. If only this command cannot reach it, the fault may well be on this machine. */
 static void give_up(struct rotate *rotate, struct participant *member, const char *reason) {
     struct rotation_survey *survey = &rotate->node.survey.rotation;
     const char *name = member->contact.name;
@@ -121,7 +125,8 @@ static int await(struct rotate *rotate, struct participant *member,
     const char *name = member->contact.name;
     struct failure reason;
 
-    /* A node reports a failed attempt only once, and then starts the next. */
+    /* This is the reason to give if the node reports none. A node reports a failed attempt only
+     * once, and then starts the next. */
     failure_set(&reason, ERROR_TIMEOUT,
                 "It has not changed its files yet, which needs its disk and, with systemd, "
                 "raftkv-rotate.socket.");
@@ -132,7 +137,8 @@ static int await(struct rotate *rotate, struct participant *member,
 
         task->has_changed |= rotation && answer && !has_reached(answer, &rotate->rotation);
         task->has_changed |= r != 0 && member->failure.outcome_unknown;
-        /* A link that stays outdated costs only a reconnection. */
+        /* At the deadline, accept a member whose links are still outdated. That costs only a
+         * reconnection. */
         if (answer && (!rotation || (has_reached(answer, &rotate->rotation) &&
                                      (!answer->links_outdated || is_late))))
             return 0;
@@ -142,7 +148,8 @@ static int await(struct rotate *rotate, struct participant *member,
                   "%s runs a release before 0.5.0. Upgrade all members first.", name);
             return 0;
         }
-        /* An error before the connection is about this machine's own files. */
+        /* Name this machine if no connection was made, because the error is then about its own
+         * files. */
         if (r > 0 && r != ERROR_BUSY && r != ERROR_UNAVAILABLE && r != ERROR_TIMEOUT)
             return failure_set(&task->failure, member->failure.code, "%s: %.400s",
                                member->contact.is_running ? name : task->name,
@@ -173,7 +180,8 @@ static int remove_member(struct rotate *rotate, struct participant *member) {
     return r;
 }
 
-/* After the survey, a member that is left out stops the command, or is removed with --force. */
+/* Like await(), for use after the survey. If the member is left out, the command stops or, with
+ * --force, removes the member. */
 static int await_or_remove(struct rotate *rotate, struct participant *member,
                            Raftkv__V1__Rotation *rotation) {
     int r = await(rotate, member, rotation);
@@ -183,7 +191,7 @@ static int await_or_remove(struct rotate *rotate, struct participant *member,
     return rotate_check(rotate) ?: remove_member(rotate, member);
 }
 
-/* Returns whether the member has reported one. */
+/* Records the obstacle that the member has reported, if any, and returns whether there is one. */
 static bool note_obstacle(struct rotate *rotate, const struct participant *member) {
     const Answer *answer = participant_answer(member);
 
@@ -267,7 +275,8 @@ int rotate_remove_left_out(struct rotate *rotate) {
     return r;
 }
 
-/* Every machine asks the members in the same order, so the first decides between two commands. */
+/* Every machine asks the members in the same order. If two commands run at once, the first member
+ * therefore decides which one continues. */
 int rotate_reach(struct rotate *rotate, Raftkv__V1__RotationStage stage) {
     rotate->rotation.message->stage = stage;
     FOR_EACH_MEMBER(member, rotate) {
@@ -313,11 +322,14 @@ bool rotate_has_switched(const struct rotate *rotate) {
     return false;
 }
 
-/* A stage reloads the TLS files, so the CRL in those counts, and not the one that is in use. */
+/* This compares the CRLs in the members' files, not those in use, because each stage of the
+ * rotation reloads the files. */
 void rotate_compare_revocations(struct rotate *rotate) {
     bool *differ = &rotate->node.survey.rotation.crls_differ;
     const char *first = NULL;
-    bool all_enforce = true; /* the revocations of the cluster, so that no CRL needs them */
+    /* Whether all members enforce the revocations that the cluster stores. If so, their CRLs need
+     * not list those. */
+    bool all_enforce = true;
 
     *differ = false;
     if (rotate_has_switched(rotate))
@@ -330,7 +342,8 @@ void rotate_compare_revocations(struct rotate *rotate) {
         /* 0.5.0 does not report its CRL, so nothing shows that it knows of any revocation. */
         const char *summary = answer->stored_revocations[0] ? answer->stored_revocations : "none";
 
-        /* It may not have read its files, and stops the command anyway. */
+        /* Skip a member with an obstacle. It may not have read its files, and it stops the command
+         * anyway. */
         if (answer->obstacle[0])
             continue;
         if (all_enforce)
@@ -341,7 +354,8 @@ void rotate_compare_revocations(struct rotate *rotate) {
 }
 
 int rotate_check_revocations(struct rotate *rotate) {
-    /* In these cases, the CRLs no longer decide who gets a certificate of the new CA. */
+    /* With --stolen, or after the switch to the new CA, the CRLs no longer decide who gets a
+     * certificate from the new CA. */
     if (rotate->node.survey.rotation.is_stolen || rotate_has_switched(rotate))
         return 0;
     FOR_EACH_MEMBER(member, rotate) {

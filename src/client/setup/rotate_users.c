@@ -14,11 +14,16 @@
 
 enum {
     POLL_INTERVAL_US = 500 * 1000,
-    TIMEOUT_MS = 60 * 1000,  /* unless --timeout= is given */
-    UNITS_MS = 6 * 1000,     /* until each raftkv-renew@.service has asked, also that of root */
-    SETTLING_MS = 15 * 1000, /* until the nodes know that the old certificate is out of use */
-    IN_USE_S = 24 * 3600,    /* a certificate that was idle for longer may have been given up */
-    COPY_IN_USE_MS = 120000, /* the same for another address of a certificate that has moved */
+    TIMEOUT_MS = 60 * 1000, /* unless --timeout= is given */
+    /* The shortest wait, so that each raftkv-renew@.service, including root's, has asked a node. */
+    UNITS_MS = 6 * 1000,
+    /* An additional wait, until the nodes know that an old certificate is out of use. */
+    SETTLING_MS = 15 * 1000,
+    /* A certificate that has been idle for longer is not waited for. It may have been given up. */
+    IN_USE_S = 24 * 3600,
+    /* If a certificate has moved to the new CA at one address, its copy at another address is
+     * waited for only if that copy has been idle for less than this. */
+    COPY_IN_USE_MS = 120000,
 };
 
 typedef Raftkv__V1__ClientMachine Machine;
@@ -26,7 +31,8 @@ typedef Raftkv__V1__ClientMachine Machine;
 struct renewing_user {
     const char *name;
     const Raftkv__V1__User *record;
-    int64_t valid_from; /* the certificate of an earlier invitation is revoked or replaced */
+    /* The certificate from an invitation that was used before this time is revoked or replaced. */
+    int64_t valid_from;
     bool is_certified;
     /* From the latest responses: */
     bool has_new, presents_old;
@@ -109,7 +115,8 @@ int rotate_find_users(struct rotate *rotate, struct rotate_users *users) {
                           REQUEST_OF(INVITATIONS, invitations, &invitations), &users->invitations);
     if (r != 0)
         return r;
-    /* This fails in the middle of a switch, when the users have already moved. */
+    /* Ignore errors. The CA cannot be opened while its files are being switched, and by then the
+     * users have already moved to the new CA. */
     (void)issuer_open(&issuer, CONFIG_AUTHORITY_DIRECTORY, &ignored);
     access = users->access->access;
     users->list = xcalloc(access->n_users + 1, sizeof *users->list);
@@ -127,8 +134,8 @@ int rotate_find_users(struct rotate *rotate, struct rotate_users *users) {
 
 /* ---- what the members have seen ---- */
 
-/* Whether any member has seen this certificate with the new CA. An empty address matches any,
- * because the other members see a member's machine at another one. */
+/* Whether any member has seen this certificate in use with the new CA. An empty address matches any
+ * address, because the other members see a member's own machine at a different address. */
 static bool has_moved(const struct rotate *rotate, const char *user, uint64_t invitation,
                       const char *address) {
     for (size_t i = 0; i < rotate->count; i++) {
@@ -174,7 +181,8 @@ static void note_answer(const struct rotate *rotate, struct rotate_users *users,
     }
 }
 
-/* A machine that has just joined may not have connected yet. */
+/* Finds users' machines from their invitations, because a machine that has just joined may not have
+ * connected to any member yet. */
 static void note_invitations(const struct rotate *rotate, struct rotate_users *users,
                              bool knows_machines) {
     const Raftkv__V1__InvitationsResponse *list = users->invitations->invitations;
@@ -211,14 +219,15 @@ static void ask_members(struct rotate *rotate, struct rotate_users *users) {
         if (!answer)
             continue;
         note_answer(rotate, users, rotate->members[i].contact.name, answer);
-        knows_machines &= answer->authority_key[0] != '\0'; /* both came with release 0.6.0 */
+        /* Both authority_key and the list of machines were added in release 0.6.0. */
+        knows_machines &= answer->authority_key[0] != '\0';
     }
     note_invitations(rotate, users, knows_machines);
     rotate->node.survey.rotation.hides_machines = !knows_machines && users->count > 0;
 }
 
-/* Returns the users that are behind for a message (malloc'd), or NULL. Sets *is_settling if one of
- * them may only just have moved. */
+/* Fills users->behind and users->unknown. Returns a description of the users that are behind
+ * (malloc'd), or NULL. Sets *is_settling if one of them may only just have moved to the new CA. */
 static char *sort_users(struct rotate_users *users, bool *is_settling) {
     char *text = NULL;
 
@@ -266,7 +275,8 @@ void rotate_await_users(struct rotate *rotate, struct rotate_users *users) {
                "have it already, upgrade all members, and connect from there once more.");
     rotate->node.survey.rotation.has_users_behind = shown;
     rotate->node.survey.rotation.has_unknown_users = users->unknown;
-    /* A refusal needs room for its advice, and the notice has named them all. */
+    /* Shorten the list in a refusal, to leave room for the advice. The notice has already named all
+     * users. */
     hazard_set_subject(task, HAZARD_USERS_BEHIND, task->arguments->force ? "%s" : "%.190s",
                        shown ?: "");
     hazard_set_subject(task, HAZARD_NO_CERTIFICATE, "%s", users->unknown ?: "");

@@ -20,10 +20,10 @@ struct log_end {
 struct search {
     struct survivors *survivors;
     struct new_node *node;
-    bool knows_log;                 /* of this node */
-    struct log_end intact, damaged; /* the newest ones */
+    bool knows_log;                 /* the end of this node's log is known */
+    struct log_end intact, damaged; /* the newest log among intact and among damaged members */
     bool has_leader;
-    char *asked;                /* addresses */
+    char *asked;                /* the addresses that have been asked already */
     char *running, *unverified; /* lists for messages */
 };
 
@@ -70,7 +70,8 @@ static bool is_damaged(const MemberStatus *member) {
             health_repair_reason(member) != REPAIR_REASON(LATER_WRITES));
 }
 
-/* A stand-in reports neither the cluster nor the log of the damaged member. */
+/* Whether the status is from a stand-in for a damaged member. A stand-in reports neither the
+ * cluster nor the log of that member. */
 static bool hides_log(const MemberStatus *member) {
     return member->cluster_id == 0 && is_damaged(member) &&
            health_repair_reason(member) != REPAIR_REASON(EMPTY_DIRECTORY);
@@ -145,7 +146,8 @@ static void note_log(struct search *search, const char *name, const MemberStatus
 
 /* ---- all members ---- */
 
-/* After a restart without a leader, a member reports the role that it had at its last snapshot. */
+/* Takes the role from the member's latest configuration. After a restart without a leader,
+ * member->role is still the role at its last snapshot. */
 static bool is_voter(const MemberStatus *member) {
     for (size_t i = 0; i < member->n_latest_members; i++)
         if (strcmp(member->latest_members[i]->name, member->name) == 0)
@@ -173,7 +175,8 @@ static const MemberStatus *find_linked(const Raftkv__V1__StatusResponse *status,
     return strcmp(status->self->name, name) == 0 ? status->self : NULL;
 }
 
-/* A member without a link may still answer on its client port, and know of a leader. */
+/* Finds out the state of one member. If `listing` has no link to it, the member is asked directly:
+ * it may still answer on its client port, and know of a leader. */
 static enum survivor_state ask_member(struct search *search, struct contact *contact,
                                       const Response *listing) {
     const MemberStatus *member = listing ? find_linked(listing->status, contact->name) : NULL;
@@ -182,7 +185,8 @@ static enum survivor_state ask_member(struct search *search, struct contact *con
     struct survey *survey = &search->node->survey;
     enum survivor_state state;
 
-    contact->key_id = (struct certificate_text){0}; /* it gets a new key when it joins again */
+    /* Accept any key, because a member gets a new one when it joins again. */
+    contact->key_id = (struct certificate_text){0};
     if (!member && !is_self)
         asked = contact_status(search->node, contact, false);
     if (asked)
@@ -202,7 +206,8 @@ static enum survivor_state ask_member(struct search *search, struct contact *con
     return state;
 }
 
-/* `listing` is a member's status of the cluster, or NULL for the members that are known. */
+/* Asks all members, and sets the survey's `cluster`. `listing` is a status response that lists the
+ * members, or NULL to ask those that are already known. */
 static void ask_members(struct search *search, const Response *listing) {
     struct survivors *survivors = search->survivors;
     struct survey *survey = &search->node->survey;
@@ -229,8 +234,9 @@ static void ask_members(struct search *search, const Response *listing) {
 
 /* ---- the cluster of a node that cannot name its members ---- */
 
-/* A clone may have been given another address. It may be restored as a copy, but a recovery is
- * meant to replace the cluster, so there the member's name is enough. */
+/* Whether the status lists this node. For a recovery, a matching name is enough, because a clone
+ * may have been given another address, and a recovery is meant to replace the cluster. A restore
+ * needs the address to match too, because a clone may be restored as a copy. */
 static bool lists_this_node(const struct search *search, const Raftkv__V1__StatusResponse *status) {
     const struct task *task = search->node->task;
     bool goes_by_name =
@@ -298,7 +304,8 @@ static void ask_addresses(struct search *search, const char *list, bool are_peer
     }
 }
 
-/* A clone's configuration still has the address of the original, which may be the only member. */
+/* If this machine is a clone, asks the original. A clone's configuration still has the original's
+ * address, and the original may be the only member. */
 static void ask_original(struct search *search) {
     _cleanup_(response_free) Response *response = NULL;
     struct new_node *node = search->node;
@@ -337,7 +344,8 @@ static bool search_once(struct survivors *survivors, struct new_node *node) {
         member && survivors->members.count <= 1 && (!is_voter(member) || member->n_unlinked > 0);
     if (!own)
         ask_original(&search);
-    /* A node that names its members knows better than a list from the past. */
+    /* The saved peers count as members only if this node cannot name its members, because the saved
+     * list may be outdated. */
     ask_addresses(&search, survivors->peers, !member || survey->is_outsider, false);
     ask_addresses(&search, survivors->strangers, false, false);
     ask_addresses(&search, survivors->endpoints, false, true);
@@ -347,8 +355,8 @@ static bool search_once(struct survivors *survivors, struct new_node *node) {
     return search.has_leader;
 }
 
-/* A leader that was just lost is remembered for a while. One that stays has its majority among
- * members that this machine cannot reach. */
+/* A voter remembers a lost leader for a while. If a leader is still reported at the time limit, it
+ * must have its majority among members that this machine cannot reach. */
 void survivors_find(struct survivors *survivors, struct new_node *node) {
     bool has_leader = search_once(survivors, node);
     uint64_t deadline = task_deadline(node->task);

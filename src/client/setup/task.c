@@ -73,7 +73,7 @@ int task_check(struct task *task, hazard_set hazards) {
     return 0;
 }
 
-/* The lines that follow the first hazard. */
+/* Returns the lines of a refusal that follow the message about the first hazard (malloc'd). */
 static char *format_refusal(const struct task *task) {
     hazard_set rest = task->refused & ~HAZARD_BIT(first_of(select_blocking(task, task->refused)));
     hazard_set firm = task->refused & hazards_blocking(task->command, true);

@@ -4,8 +4,9 @@
 #include "library/internal.h"
 
 enum {
-    STABLE_MS = 3000, /* for which a unit must stay up after a crash */
-    DAEMON_MS = 5000, /* a process that a oneshot unit leaves for longer is its daemon */
+    STABLE_MS = 3000, /* how long a unit must stay up after a crash to count as stable */
+    /* A process that a oneshot unit leaves running for longer than this counts as its daemon. */
+    DAEMON_MS = 5000,
     RETRY_MS = 5000,
 };
 
@@ -34,7 +35,8 @@ void activity_end(struct activity *activity) {
     activity->put = raftkv_pending_cancel(activity->put);
 }
 
-/* With RemainAfterExit=yes, as for every init script, a unit stays active without its daemon. */
+/* Whether the unit's daemon has gone although the unit is active. That happens with
+ * RemainAfterExit=yes, which every init script has. */
 static bool has_lost_daemon(struct activity *activity, const struct manager *manager) {
     const struct unit_state *unit = &manager->units[0].state;
 

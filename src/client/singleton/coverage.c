@@ -37,7 +37,8 @@ static bool is_in_unit_directories(const char *subdirectory, const char *name) {
 
 /* Each of the following returns its sentences (malloc'd), or NULL. */
 
-/* An ordinary dependency is meant to run on each machine. One that is tied to the unit is not. */
+/* Finds a service that the unit only wraps, and that has no lock of its own. An ordinary dependency
+ * does not count, because it is meant to run on each machine. One that is tied to the unit does. */
 static char *find_wrapped(const struct unit *service) {
     const struct unit_state *state = &service->state;
     bool does_nothing = strcmp(basename(state->program), "true") == 0;
@@ -53,7 +54,8 @@ static char *find_wrapped(const struct unit *service) {
     return NULL;
 }
 
-/* A mount that a target pulls in is on each machine anyway. PrivateTmp= asks for tmp.mount. */
+/* Finds a mount that the service pulls in. Mounts that a target pulls in do not count, because they
+ * are on each machine anyway. Nor does tmp.mount, which PrivateTmp= pulls in. */
 static char *find_mount(const struct unit *service) {
     const char *list = service->state.pulls_in;
     char name[UNIT_NAME_SIZE];
@@ -95,7 +97,8 @@ static char *find_trigger(const struct manager *manager) {
     return NULL;
 }
 
-/* With SystemdService=, the bus asks systemd, which refuses on a standby. */
+/* Finds a D-Bus activation file that starts the service without systemd. A file with
+ * SystemdService= is safe: the bus then asks systemd, which refuses the start on a standby. */
 static char *find_bus_activation(const struct unit *service) {
     _cleanup_free_ char *pattern =
         xasprintf("{/etc,/run,/usr/local/share,/usr/share,/lib}/dbus-1/system-services/%s.service",
@@ -143,7 +146,8 @@ static char *find_enabled(const struct manager *manager) {
     return NULL;
 }
 
-/* The generator follows a changed Unit= at once, but the supervisor and the guard do not. */
+/* Detects that the unit now triggers another service. The generator follows a changed Unit= at
+ * once, but the supervisor and the guard do not. */
 static char *find_new_service(const struct manager *manager) {
     const struct unit *unit = &manager->units[0];
 

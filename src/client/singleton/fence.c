@@ -9,9 +9,11 @@
 
 enum {
     KILL_AGAIN_MS = 50,
-    STOP_COMMAND_MS = 200, /* for ExecStop= to notice that the daemon is dead */
-    REPEAT_MS = 250,       /* between a stop that was lost or cancelled and the next one */
-    RECHECK_MS = 10000,    /* in case the D-Bus daemon hangs, and delivers no signal */
+    STOP_COMMAND_MS = 200, /* how long ExecStop= gets to notice that the daemon is dead */
+    REPEAT_MS = 250,       /* the delay before a lost or cancelled stop is requested again */
+    /* How often to query the state during a stop, in case the D-Bus daemon hangs and delivers no
+     * signal. */
+    RECHECK_MS = 10000,
 };
 
 static bool have_ended(const struct manager *manager) {
@@ -25,7 +27,8 @@ bool fence_is_done(const struct manager *manager) {
 
 /* ---- the stop job ---- */
 
-/* A start replaces a stop job, and "systemctl daemon-reexec" drops calls. */
+/* Whether the stop must be requested again. A start request replaces a stop job, and "systemctl
+ * daemon-reexec" drops calls. */
 static bool is_stop_lost(const struct fence *fence, const struct manager *manager) {
     if (fence->losses != manager->losses)
         return true;
@@ -35,7 +38,8 @@ static bool is_stop_lost(const struct fence *fence, const struct manager *manage
     return false;
 }
 
-/* A timer comes before its job, so that it cannot start that again. */
+/* Asks systemd to stop the units. A timer is stopped before its service, so that it cannot start
+ * the service again. */
 static void request_stop(struct fence *fence, struct manager *manager, bool is_urgent) {
     fence->requested_at = loop_now();
     fence->is_urgent = is_urgent;
@@ -49,9 +53,10 @@ static void request_stop(struct fence *fence, struct manager *manager, bool is_u
     }
 }
 
-/* Returns when to call it again. */
+/* Requests the stop, and repeats the request if it was lost. Returns the time for the next call. */
 static uint64_t keep_stopping(struct fence *fence, struct manager *manager, bool is_urgent) {
-    if (manager->full_answers == 0) /* it may trigger another unit */
+    /* Wait for the unit's properties, because it may trigger another unit. */
+    if (manager->full_answers == 0)
         return LOOP_NEVER;
     if (fence->requested_at > 0 && (fence->is_urgent || !is_urgent)) {
         if (!is_stop_lost(fence, manager))
@@ -65,7 +70,8 @@ static uint64_t keep_stopping(struct fence *fence, struct manager *manager, bool
 
 /* ---- killing ---- */
 
-/* The main process may have moved to a cgroup of which only systemd knows. */
+/* Has systemd kill the processes that processes_kill() cannot see. For example, the main process
+ * may have moved to a cgroup that only systemd knows. */
 static void kill_through_systemd(struct manager *manager, struct kill_result result) {
     const struct unit *service = manager_service(manager);
     pid_t main_pid = (pid_t)service->state.main_pid;
@@ -80,8 +86,9 @@ static void kill_through_systemd(struct manager *manager, struct kill_result res
         manager_ask(manager, QUERY_ALL);
 }
 
-/* The ExecStop= of a daemon has nothing left to do after the kill, and delays ExecStopPost=. That
- * of any other unit undoes something. */
+/* Whether the service's ExecStop= command may be killed too. For a daemon, that command has nothing
+ * left to do after the kill, and only delays ExecStopPost=. For any other unit, it undoes
+ * something, and must run. */
 static bool may_kill_exec_stop(const struct fence *fence, const struct unit_state *service) {
     return *service->stop_program &&
            (!service->remains || (fence->has_killed && !unit_is_oneshot(service)));
@@ -102,8 +109,8 @@ static void kill_overdue(struct fence *fence, struct manager *manager, struct de
         kill_through_systemd(manager, result);
     fence->is_overdue = true;
 
-    /* Only systemd can tell ExecStop= from ExecStopPost=. It is asked once for each slow command.
-     */
+    /* Only systemd can tell whether the spared command is ExecStop= or ExecStopPost=. Ask it once
+     * for each slow command. */
     if (result.spared != fence->spared) {
         fence->spared = result.spared;
         fence->spared_until = loop_now() + STOP_COMMAND_MS;
@@ -113,7 +120,7 @@ static void kill_overdue(struct fence *fence, struct manager *manager, struct de
     }
 }
 
-/* Returns when to call it again. */
+/* Kills the unit's processes when that is due. Returns the time for the next call. */
 static uint64_t keep_killing(struct fence *fence, struct manager *manager,
                              struct deadlines deadlines) {
     uint64_t now = loop_now();

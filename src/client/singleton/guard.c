@@ -16,11 +16,11 @@ enum { HEAD_START_MS = 100 };
 struct guard {
     struct manager manager;
     struct fence fence;
-    uint64_t stop_at; /* of the lease to which the fence belongs */
+    uint64_t stop_at; /* the deadline of the lease for which `fence` was begun */
 };
 
-/* systemd should hear from only one of the two. A supervisor that has begun the stop gets longer.
- */
+/* Returns when the guard starts to stop the unit. That is after the supervisor's own deadline, so
+ * that only one of the two calls systemd. A supervisor that has begun the stop gets more time. */
 static uint64_t time_to_act(const char *unit, struct deadlines deadlines) {
     uint64_t halfway = deadlines.stop_at + (deadlines.kill_at - deadlines.stop_at) / 2;
 
@@ -28,7 +28,8 @@ static uint64_t time_to_act(const char *unit, struct deadlines deadlines) {
                                             : MIN(halfway, deadlines.stop_at + HEAD_START_MS);
 }
 
-/* Returns whether the unit may be running under a lease, and when to look again. */
+/* Stops the unit if its deadline has passed. Returns whether the unit may be running under a lease,
+ * and sets *ret_next to the time for the next call. */
 static bool enforce(struct guard *guard, uint64_t *ret_next) {
     const char *unit = guard->manager.units[0].name;
     struct deadlines deadlines = {0};

@@ -49,7 +49,8 @@ void heartbeat_set_warning(struct heartbeat *heartbeat, const char *warning) {
         log_event(LOG_WARNING, "%s", warning);
 }
 
-/* systemd handles these messages before its jobs, so they are as rare as the watchdog allows. */
+/* Returns the interval between notifications. It is as long as the watchdog allows, because systemd
+ * handles notifications before it runs its jobs. */
 static uint64_t interval_ms(void) {
     uint64_t watchdog_us;
 

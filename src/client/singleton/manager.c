@@ -32,14 +32,16 @@ void manager_ask(struct manager *manager, enum query query) {
 }
 
 static void mark_outdated(struct manager *manager) {
-    /* A summary would hide from query_after() that the other properties have changed. */
+    /* Query all properties unless only results matter. After a summary, query_after() would not
+     * notice that the other properties have changed. */
     manager_ask(manager, manager->interest == INTEREST_RESULTS ? QUERY_SUMMARY : QUERY_ALL);
 }
 
 /* ---- signals ---- */
 
 static enum query query_after(const struct unit *unit, const struct unit_state *signalled) {
-    /* An answer that is on its way may be older than the signal. */
+    /* Any signal is news while a query is in flight, because its answer may be older than the
+     * signal. */
     bool is_news = unit->sent || strcmp(signalled->sub, unit->state.sub) != 0 ||
                    signalled->has_job != unit->state.has_job;
 
@@ -64,7 +66,8 @@ static void take_change(struct unit *unit, sd_bus_message *message) {
         strcmp(interface, SYSTEMD ".Unit") != 0 || unit_state_read(message, &signalled) < 0)
         return;
     need(unit, query_after(unit, &signalled));
-    /* The next start is news then. It may use another slice. */
+    /* Forget the state, so that the next start causes a query. The unit may then be in another
+     * slice. */
     if (unit->manager->interest == INTEREST_STARTS && unit_has_ended(&signalled))
         unit->state.sub[0] = '\0';
 }

@@ -10,11 +10,11 @@
 #define FOLDER "locks/"
 #define TEMPLATE "raftkv-singleton@"
 
-/* A place in the queue of a lock. Without a host, it only says that the singleton exists. */
+/* A place in the queue of a lock. An entry without a host only shows that the singleton exists. */
 struct place {
     char *unit, *host, *state;
     uint64_t token;
-    bool is_singleton; /* rather than another user of the lock */
+    bool is_singleton; /* false for any other contender for the lock */
 };
 
 struct places {
@@ -43,7 +43,7 @@ static char *printable(const char *text) {
                                                                          : text_cell(text);
 }
 
-/* activity.h describes the value. */
+/* Adds the place that a key below locks/ stands for. activity.h describes the key's value. */
 static void add_key(struct places *places, const Raftkv__V1__KeyValue *item) {
     _cleanup_free_ char *key = xasprintf("%.*s", (int)item->key.len, (const char *)item->key.data);
     _cleanup_free_ char *value =
@@ -71,7 +71,8 @@ static int add_queues(struct places *places, struct invocation *invocation) {
 
     list.prefix = bytes_field_of(FOLDER);
     do {
-        _cleanup_(response_free) Response *previous = TAKE(page); /* has the continuation */
+        /* Keep the previous page during the call, because the continuation points into it. */
+        _cleanup_(response_free) Response *previous = TAKE(page);
         int status = invocation_call(invocation, REQUEST_OF(LIST, list, &list), &page);
 
         (void)previous;
@@ -84,7 +85,8 @@ static int add_queues(struct places *places, struct invocation *invocation) {
     return 0;
 }
 
-/* The cluster has no trace of a singleton that is stopped on all machines. */
+/* Adds the singletons that are enabled here, because the cluster has no trace of one that is
+ * stopped on all machines. */
 static void add_enabled(struct places *places) {
     _cleanup_(globfree) glob_t links = {0};
 

@@ -50,7 +50,8 @@ bool singleton_is_disabled(const char *instance) {
     return *state.file && !is_enabled(&state);
 }
 
-/* At boot, only the generator keeps it from starting, and only for a singleton that is enabled. */
+/* Fails if the unit is enabled but its singleton is not. At boot, only the generator keeps the unit
+ * from starting, and it does so only for an enabled singleton. */
 static int check_enabled_unit(struct invocation *invocation, const char *name) {
     const struct unit_state own =
         state_of("raftkv-singleton", invocation->arguments->positional[0]);
@@ -146,7 +147,8 @@ static int reload(struct invocation *invocation, struct manager *manager) {
     return refresh(invocation, manager);
 }
 
-/* Returns the unit (malloc'd) to which the generator has given the service instead, or NULL. */
+/* If the generator has assigned the service to another singleton, returns that singleton's unit
+ * (malloc'd). Otherwise returns NULL. */
 static char *find_other_owner(const struct manager *manager) {
     _cleanup_free_ char *owner = generator_find_owner(manager_service(manager)->name);
 
@@ -159,7 +161,8 @@ static int check_owner(struct invocation *invocation, struct manager *manager) {
 
     if (!earlier)
         return 0;
-    /* That singleton may have stopped since the generator ran. */
+    /* Reload and check again, because the other singleton may have stopped since the generator
+     * ran. */
     status = reload(invocation, manager);
     if (status != 0)
         return status;

@@ -16,7 +16,7 @@
 
 enum {
     FILE_MAX = 16 << 20,
-    ENVIRONMENT_MAX = 16 << 10, /* systemd's own variables come first */
+    ENVIRONMENT_MAX = 16 << 10, /* enough, because systemd's own variables come first */
     STAT_PARENT = 4,            /* fields of /proc/PID/stat */
     STAT_START = 22,
     CLOCK_TICK_MS = 10,
@@ -45,7 +45,7 @@ static uint64_t stat_field(pid_t pid, int number) {
     return at ? strtoull(at, NULL, 10) : 0;
 }
 
-/* As loop_now(), rounded up. */
+/* Returns when the process started, on the clock of loop_now(), rounded up. */
 static uint64_t started_at(pid_t pid) {
     return (stat_field(pid, STAT_START) + 1) * CLOCK_TICK_MS;
 }
@@ -55,7 +55,8 @@ struct environment {
     ssize_t size;
 };
 
-/* With a single read(), because a second one gets nothing if the process has called execve(). */
+/* Reads the process's environment with a single read(), because a second one gets nothing if the
+ * process has called execve(). */
 static void environment_read(pid_t pid, struct environment *ret) {
     _cleanup_free_ char *path = xasprintf("/proc/%d/environ", pid);
     _cleanup_close_ int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -75,7 +76,7 @@ static const char *environment_get(const struct environment *environment, const 
     return NULL;
 }
 
-/* Whether systemd has created it, and has not yet executed the unit's command in it. */
+/* Whether systemd has forked the process, but has not yet executed the unit's command in it. */
 static bool is_being_set_up(pid_t pid) {
     _cleanup_free_ char *path = xasprintf("/proc/%d/exe", pid);
     char program[256] = "";
@@ -132,7 +133,8 @@ static void add_cgroup(struct pids *pids, const char *cgroup) {
     }
 }
 
-/* A shell in which an administrator has set the lock's variables has no $INVOCATION_ID. */
+/* Whether the login session has a service's process with this lock key. $INVOCATION_ID is required
+ * too, to leave out a shell in which an administrator has set the lock's variables. */
 static bool session_has_key(const char *cgroup, const char *key) {
     _cleanup_(pids_deinit) struct pids pids = {0};
 
@@ -148,7 +150,8 @@ static bool session_has_key(const char *cgroup, const char *key) {
     return false;
 }
 
-/* pam_systemd moves a process out of its unit's cgroup, but the process keeps its variables. */
+/* Adds the processes of the login sessions that the unit has opened. pam_systemd moves a process
+ * out of its unit's cgroup, but the process keeps its variables, which identify it. */
 static void add_sessions(struct pids *pids, const struct manager *manager) {
     _cleanup_free_ char *key = variables_load_key(manager->units[0].name);
     _cleanup_(globfree) glob_t sessions = {0};
@@ -195,7 +198,8 @@ bool processes_exist(const struct manager *manager) {
     return has_known_session(manager);
 }
 
-/* su and similar programs open a session only if their caller has none, as in a service. */
+/* Whether the process is in a session that su or runuser has opened for an unknown service. Those
+ * programs open a session only if their caller has none, as in a service. */
 static bool is_in_session_of_unknown_service(pid_t pid) {
     _cleanup_free_ char *session = NULL, *service = NULL;
     struct environment environment;
@@ -215,7 +219,8 @@ bool processes_have_session(const struct manager *manager, uint64_t from, uint64
     for (size_t i = 0; i < sessions.gl_pathc; i++) {
         _cleanup_(pids_deinit) struct pids pids = {0};
 
-        add_cgroup(&pids, sessions.gl_pathv[i]); /* in the order in which they have entered it */
+        /* The processes are listed in the order in which they have entered the session. */
+        add_cgroup(&pids, sessions.gl_pathv[i]);
         if (pids.count > 0 && started_at(pids.of[0]) >= from && started_at(pids.of[0]) <= to &&
             is_in_session_of_unknown_service(pids.of[0]))
             return true;
@@ -229,7 +234,7 @@ static int compare_pids(const void *a, const void *b) {
     return *(const pid_t *)a - *(const pid_t *)b;
 }
 
-/* Its oldest ancestor among the sorted processes, or the process itself. */
+/* Returns the oldest ancestor of `pid` within the sorted list `pids`, or `pid` itself. */
 static pid_t root_of(const struct pids *pids, pid_t pid) {
     for (size_t depth = 0; depth < pids->count; depth++) {
         pid_t parent = (pid_t)stat_field(pid, STAT_PARENT);

@@ -51,7 +51,7 @@ int run_file_lock(const char *unit, const char *suffix) {
     fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0)
         return -errno;
-    /* The generator takes it for a moment. */
+    /* Try several times, because the generator takes this lock briefly. */
     for (int tries = 1; flock(fd, LOCK_EX | LOCK_NB) < 0; tries++) {
         if (tries == LOCK_TRIES)
             return -errno;
@@ -119,7 +119,7 @@ int drop_in_write(const char *unit, const char *target) {
                   unit, strcmp(strrchr(target, '.'), ".service") == 0 ? service : "");
     _cleanup_(buffer_deinit) struct buffer old = BUFFER_NULL;
 
-    /* A new file would make systemctl ask for a reload. */
+    /* Leave an identical file alone. Rewriting it would make systemctl ask for a reload. */
     if (file_load(path, 0, 4096, &old) >= 0 && strcmp((const char *)old.data, text) == 0)
         return 0;
     if (mkdir(directory, 0755) < 0 && errno != EEXIST)

@@ -20,11 +20,12 @@
 
 enum {
     READY_MS = 3000,     /* "systemctl start" waits this long for the cluster to accept or refuse */
-    PAUSE_MS = 5000,     /* before a machine whose unit has ended queues again */
-    SETTINGS_MS = 30000, /* for which it tries settings that have never worked */
-    REREAD_MS =
-        4000, /* after a reload, the singletons read their units between once and twice this */
-    SESSION_MS = 2000, /* after its start, for which a unit is watched closely for login sessions */
+    PAUSE_MS = 5000,     /* how long a machine waits to queue again after its unit has ended */
+    SETTINGS_MS = 30000, /* how long to try settings that have never worked */
+    /* After systemd reloads, a singleton waits once to twice this long to read its units again. */
+    REREAD_MS = 4000,
+    /* How long after its start a unit is watched closely for login sessions. */
+    SESSION_MS = 2000,
     SESSION_LATER_MS = 10000,
 };
 
@@ -32,11 +33,11 @@ struct singleton {
     const char *unit;
     struct manager *manager;
     struct contender contender;
-    struct raftkv_mirror *queue; /* only for the status */
+    struct raftkv_mirror *queue; /* the lock's queue; used only for the status text */
     uint64_t relist_at;
 
     bool is_holding;
-    struct deadlines deadlines; /* as published */
+    struct deadlines deadlines; /* the deadlines last written for the guard */
     bool cannot_publish;
     struct activity activity;
     struct fence fence;
@@ -84,7 +85,7 @@ static void step(struct singleton *s, uint64_t until) {
     s->is_ending |= poll(&signals, 1, 0) > 0;
     contender_process(&s->contender);
     if (s->is_holding)
-        publish(s); /* after a failure, the earlier deadlines apply */
+        publish(s); /* if this fails, the earlier deadlines apply */
 }
 
 /* ---- what the lock does not cover ---- */
@@ -100,7 +101,8 @@ static void find_session(struct singleton *s) {
         s->reviewed = 0;
 }
 
-/* "systemctl revert" deletes them, and with them the unit's fencing token. */
+/* Writes missing drop-ins again. "systemctl revert" deletes them, and the unit would then get no
+ * fencing token. */
 static void restore_drop_ins(struct singleton *s) {
     for (size_t i = 0; i < s->manager->count; i++) {
         const char *name = s->manager->units[i].name;
@@ -141,7 +143,8 @@ static void begin_stop(struct singleton *s, int priority, const char *reason, co
     activity_set(&s->activity, ACTIVITY_STOPPING, &s->heartbeat);
 }
 
-/* The lease is still renewed meanwhile, which moves the deadlines. */
+/* Stops the unit, and waits until it is dead. The lease is still renewed meanwhile, which postpones
+ * the deadlines. */
 static void stop_unit(struct singleton *s) {
     do
         step(s, fence_step(&s->fence, s->manager, s->deadlines));
@@ -153,7 +156,8 @@ static void stop_unit(struct singleton *s) {
     run_file_remove(s->unit, "env");
 }
 
-/* Another machine may start at any moment. The client does not run until this returns. */
+/* Stops the unit at once if the lock is lost, because another machine may start it at any moment.
+ * The libraftkv client is blocked until this callback returns. */
 static void on_lock(void *data, struct raftkv_lock *lock, int state) {
     struct singleton *s = data;
 
@@ -198,7 +202,8 @@ static void show_standby(struct singleton *s) {
     s->ready_at = 0;
 }
 
-/* Returns an exit status: 0 when it has the lock and the unit is dead, or is to end. */
+/* Waits until this machine has the lock and the unit is dead, or until the singleton is to end.
+ * Returns an exit status, which is 0 in both cases. */
 static int stand_by(struct singleton *s) {
     s->manager->interest = INTEREST_RESULTS;
     while (!s->is_ending) {
@@ -214,7 +219,8 @@ static int stand_by(struct singleton *s) {
         status = contender_stay_in_queue(&s->contender);
         if (status != 0 || (contender_has_acquired(&s->contender) && fence_is_done(s->manager)))
             return status;
-        /* systemd restarts it, and the machine may have joined its cluster by then. */
+        /* Exit if the settings have never worked. systemd then restarts the singleton, and the
+         * machine may have joined its cluster by then. */
         s->is_ending = !s->contender.had_lease && !s->contender.lease &&
                        loop_now() >= s->started_at + SETTINGS_MS;
         show_standby(s);
@@ -246,12 +252,13 @@ static int start_unit(struct singleton *s) {
               ".",
               s->unit, raftkv_lock_token(lock));
     run_file_remove(s->unit, "standby");
-    reset_failed(s->manager); /* and with it the start limit */
+    reset_failed(s->manager); /* this also resets the start limit */
     manager_call(s->manager, "StartUnit", "ss", s->unit, "replace");
     return 0;
 }
 
-/* Returns when the unit has to stop. If it has ended by itself, returns how. */
+/* Waits until the unit has ended or must be stopped. Returns "failed" or "stopped" if it has ended
+ * by itself, and otherwise NULL. */
 static const char *watch_unit(struct singleton *s) {
     const struct unit_state *unit = &s->manager->units[0].state;
 
@@ -281,7 +288,7 @@ static void log_outcome(const struct singleton *s, const char *outcome) {
                   "It did not become active. A dependency or a condition may have failed.");
 }
 
-/* Returns when the unit is dead again. */
+/* Runs while this machine holds the lock, and returns once the unit is dead again. */
 static void hold(struct singleton *s) {
     const char *loss, *outcome;
 
@@ -355,7 +362,8 @@ static int run_prepared(struct invocation *invocation, struct manager *manager) 
     if (s.contender.lease)
         contender_release(&s.contender);
     contender_leave(&s.contender);
-    /* A singleton that is only stopped still keeps the unit from being started by hand. */
+    /* Remove the standby file only if the singleton is disabled. One that is merely stopped still
+     * keeps the unit from being started by hand. */
     if (singleton_is_disabled(invocation->arguments->positional[0]))
         run_file_remove(unit, "standby");
     return status;

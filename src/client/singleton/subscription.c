@@ -26,8 +26,8 @@ static int subscribe(struct subscription *subscription) {
                                     subscription, "");
 }
 
-/* systemd saves and restores its subscribers when it reloads or is executed again. Subscribing
- * again is cheaper than a singleton that misses the end of its unit if that fails. */
+/* Subscribes again when systemd reloads or is executed again. systemd saves and restores its
+ * subscribers then, but if that failed, the singleton would miss the end of its unit. */
 static int on_reloading(sd_bus_message *message, void *data, sd_bus_error *unused) {
     int begins = 0;
 

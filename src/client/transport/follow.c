@@ -14,7 +14,7 @@ struct tcp_follow {
     struct follow *follow;
     struct failure *failure;
     const struct raftkv_client *client;
-    int result; /* non-zero once it has ended */
+    int result; /* non-zero once the watch has ended */
 };
 
 int follow_catch_signals(sigset_t *ret_mask) {

@@ -16,7 +16,7 @@
 enum {
     GREETING_MS = 5000,  /* for connecting to one address, and again for the handshake */
     ATTEMPT_MS = 30000,  /* for the answer of one member, which may hang */
-    PATIENCE_MS = 20000, /* for failures that do not look like work in progress */
+    PATIENCE_MS = 20000, /* how long to retry while no member is working on the request */
     RETRY_DELAY_MS = 200,
 };
 
@@ -26,7 +26,7 @@ struct attempt {
     uint64_t deadline;
     struct tcp_stream stream;
     bool was_begun;  /* the cluster has worked on an earlier attempt */
-    bool may_repeat; /* its failure is temporary */
+    bool may_repeat; /* this attempt's failure is temporary */
     bool may_have_written;
 };
 
@@ -77,7 +77,8 @@ static int greet(struct attempt *attempt, const struct invitation_token *token,
 static bool is_temporary(const struct attempt *attempt, const struct failure *failure) {
     enum error_code code = failure->code;
 
-    /* The cluster has given up on the node. Another attempt would only add it again. */
+    /* Unavailable after earlier work means that the cluster has given up on the joining node.
+     * Another attempt would only add that node again. */
     if (attempt->was_begun && code == ERROR_UNAVAILABLE && !failure->outcome_unknown)
         return false;
     return code == ERROR_NO_LEADER || code == ERROR_NOT_LEADER || code == ERROR_TIMEOUT ||
@@ -93,17 +94,20 @@ static int call(struct attempt *attempt, Raftkv__V1__Request *request, Raftkv__V
     /* Nodes before 0.9.0 do not set outcome_unknown if they stop during these requests. */
     attempt->may_have_written =
         r <= 0 || r == ERROR_TIMEOUT || r == ERROR_UNAVAILABLE || failure->outcome_unknown;
-    failure->outcome_unknown = false; /* the user needs the cause, and can always repeat */
+    /* Report only the cause, because the user can always repeat the command safely. */
+    failure->outcome_unknown = false;
     return r < 0 ? ERROR_UNAVAILABLE : r;
 }
 
 /* The failures of one pass over the token's addresses. */
 struct pass {
-    struct failure answer;                             /* the last one from a member */
-    char unreached[sizeof(struct failure){0}.message]; /* why the others were of no use */
+    /* The last error that a member has returned. */
+    struct failure answer;
+    /* Why the addresses that gave no answer have failed. */
+    char unreached[sizeof(struct failure){0}.message];
     bool may_repeat;
-    bool in_progress;       /* a member has worked on it for all the time that it was given */
-    bool was_begun;         /* the same, in this or an earlier pass */
+    bool in_progress;       /* a member has worked on the request until its timeout */
+    bool was_begun;         /* `in_progress` was set in this or an earlier pass */
     bool *may_have_written; /* see invitation_call() */
 };
 
@@ -168,7 +172,8 @@ int invitation_call(const struct invitation_token *token, Raftkv__V1__Request *r
     *field = NULL;
     if (r == 0)
         return 0;
-    if (pass.answer.code == ERROR_NO_LEADER) /* its message is about the last attempt only */
+    /* Replace the node's message, which describes only the last attempt. */
+    if (pass.answer.code == ERROR_NO_LEADER)
         return failure_set(failure, ERROR_NO_LEADER,
                            "The cluster has no leader. Repeat this command with the same token "
                            "once a majority of the voters is running.");

@@ -56,7 +56,8 @@ int login_check_options(char *const *argv, struct failure *failure) {
 
         if (is_option(argv[i], "--new-user-password", strlen("--new-user")))
             return refuse_secret("--new-user-password is not supported", "--file", failure);
-        /* With the name of a file it is a valid abbreviation of --password-file. */
+        /* --password is accepted if its value names a file, because it is then a valid abbreviation
+         * of --password-file. */
         if (is_option(argv[i], "--password", strlen("--pa")) && value && strcmp(value, "-") != 0 &&
             access(value, F_OK) != 0)
             return refuse_secret("--password is not supported", "--password-file", failure);

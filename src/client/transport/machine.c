@@ -9,7 +9,7 @@
 #include <poll.h>
 #include <stdio.h>
 
-/* After the headers of libc, whose definitions they leave alone. */
+/* These kernel headers must come after those of libc, so that they skip what libc has defined. */
 #include <linux/if_addr.h>
 #include <linux/in6.h>
 
@@ -26,7 +26,7 @@ enum { INTERFACE_ADDRESSES_MAX = 256 };
 struct interface_address {
     char interface[IF_NAMESIZE];
     char text[INET6_ADDRSTRLEN];
-    bool is_usable; /* other machines can rely on it */
+    bool is_usable; /* other machines can rely on this address */
 };
 
 struct interface_addresses {

@@ -13,10 +13,10 @@
 #include "base/saved_endpoints.h"
 #include "library/internal.h"
 
-/* In INHERITED_VARIABLE, before the entries: the endpoints are those of a client.conf. */
+/* The value of INHERITED_VARIABLE starts with this if the endpoints come from a client.conf. */
 #define FROM_FILE "file:"
 
-/* Like the environment, this belongs to the process. */
+/* What has been passed on to child processes. It is global, because the environment is too. */
 static struct {
     int fd; /* of the file that INHERITED_MEMBERS_VARIABLE names */
     char *endpoints, *members;
@@ -48,7 +48,8 @@ static void export_text(char **record, const char *variable, const char *value) 
         inheritance_pass(record, variable, value, source_of(variable, value));
 }
 
-/* The path is made absolute, because the child may change its directory. `word` is no path. */
+/* Exports a path as an absolute one, because the child may change its directory. If `path` equals
+ * `word`, a special value such as "-", it is exported unchanged. */
 static void export_path(char **record, const char *variable, const char *path, const char *word) {
     _cleanup_free_ char *absolute = path ? absolute_path(path) : NULL;
 
@@ -57,7 +58,8 @@ static void export_path(char **record, const char *variable, const char *path, c
                          source_of(variable, path));
 }
 
-/* A pipe has no real path, and the child could not read it again. */
+/* Exports the configuration file, or "none" if that is a pipe, which the child could not read
+ * again. */
 static void export_config(char **record, const char *config) {
     _cleanup_free_ char *real = config ? realpath(config, NULL) : NULL;
 
@@ -66,7 +68,8 @@ static void export_config(char **record, const char *config) {
 }
 
 static void export_tls(char **record, const struct tls_choice *tls) {
-    /* Under its earlier name, a child can override the key with either. */
+    /* Prefer the earlier name TLS_VARIABLE_KEY for the key. A child can then override the key with
+     * either variable. */
     const char *key_variable =
         environment_value(TLS_VARIABLE_KEY_FILE) ? TLS_VARIABLE_KEY_FILE : TLS_VARIABLE_KEY;
 
@@ -119,7 +122,8 @@ static bool is_from_file(const struct route *route) {
             endpoint_lists_overlap(route->endpoints, getenv("RAFTKV_ENDPOINTS")));
 }
 
-/* They keep their values. The record lets a child see that it has changed one. */
+/* Records the variables that select the user's directories, without changing their values. The
+ * record lets a child raftkvctl see that a script has changed one of them. */
 static void export_directories(char **record) {
     static const char *const variables[] = {"HOME", "XDG_CONFIG_HOME", "CREDENTIALS_DIRECTORY"};
 
@@ -140,7 +144,8 @@ void route_export(const struct route *route) {
     export_directories(&record);
     export_config(&record, route->config);
     export_tls(&record, &route->login.tls);
-    /* Without a certificate in a file, the child may prefer D-Bus. */
+    /* Export no endpoints if they are the local node's and the certificate is a temporary one. The
+     * child has no certificate file then, and may prefer D-Bus. */
     if (!route->is_local || !route->login.certify)
         export_endpoints(&record, route->endpoints);
     export_text(&record, "RAFTKV_USER", route->login.user);

@@ -47,7 +47,8 @@ static int look_up(struct tcp_stream *stream, const char *host, uint64_t deadlin
     return r == 0 && ret->error ? fail(stream, -EHOSTUNREACH, gai_strerror(ret->error)) : r;
 }
 
-/* Returns a socket or a negative errno. The last address also gets the whole timeout. */
+/* Tries the addresses, and returns a connected socket or a negative errno. After the last address
+ * has been dialled, waits for at most `timeout_ms` more. */
 static int connect_to(const struct host_addresses *found, unsigned port, uint64_t timeout_ms,
                       uint64_t deadline) {
     struct connector *connector;
