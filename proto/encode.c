@@ -8,7 +8,7 @@
 
 enum {
     MASK_FIELDS = 64,
-    MANY_FIELDS = 12, /* from here on, skipping a oneof pays */
+    MANY_FIELDS = 12, /* with this many fields, skipping those of a oneof saves time */
     CACHED_TYPES = 64,
 };
 
@@ -16,7 +16,8 @@ enum {
  * Calls between them would take longer than most fields do. */
 #define STEP __attribute__((always_inline)) static inline
 
-/* The last `size` bytes before `end` are written, or only counted. */
+/* The output grows backwards: it is the `size` bytes before `end`. Without `writes`, the bytes are
+ * only counted. */
 struct output {
     bool writes;
     uint8_t *end;

@@ -85,7 +85,8 @@ static bool follows(const struct survey *survey, const Raftkv__V1__MemberStatus 
     return survey->leader && member->answers && strcmp(member->leader, survey->leader->name) == 0;
 }
 
-/* Whether the cluster can rely on it. The other alarms only warn of trouble to come. */
+/* Whether the cluster can rely on the member. The alarms that are not tested here only warn of
+ * trouble to come. */
 static bool is_sound(const struct survey *survey, const Raftkv__V1__MemberStatus *member) {
     return follows(survey, member) && !member->not_ready[0] &&
            member->applied_index >= survey->due_index &&
@@ -113,7 +114,8 @@ static const Raftkv__V1__MemberStatus *find_leader(const Raftkv__V1__StatusRespo
 static struct survey survey_members(const Raftkv__V1__StatusResponse *status, uint64_t min_index) {
     struct survey survey = {.leader = find_leader(status), .due_index = min_index};
 
-    /* The log of a member without the leader may end in entries that will be discarded. */
+    /* Only members that follow the leader count. The log of any other may end in entries that will
+     * be discarded. */
     for (size_t i = 0; i < status->n_members; i++)
         if (follows(&survey, status->members[i]) &&
             status->members[i]->due_index > survey.due_index)
@@ -179,7 +181,8 @@ static bool is_late(const Raftkv__V1__MemberStatus *member) {
     return !member->answers && strcmp(member->error, HEALTH_ANSWER_IS_LATE) == 0;
 }
 
-/* Whether a member is known to follow this one, and the silent voters could complete a majority. */
+/* Whether `leader` may be leading: at least one member is known to follow it, and the voters that
+ * do not answer could complete its majority. */
 static bool may_lead(const Raftkv__V1__StatusResponse *status, const struct survey *survey,
                      const Raftkv__V1__MemberStatus *leader) {
     bool has_own_links = leader->answers && strcmp(leader->name, status->self->name) != 0;
@@ -233,7 +236,8 @@ static void add_outage(Raftkv__V1__Health *health, const Raftkv__V1__StatusRespo
         health_add_problem(health, "writes are refused, because too few voters have disk space");
 }
 
-/* Neither a finished repair nor data near its quota may hold up a rolling restart. */
+/* A finished repair and data near its quota are only warnings, because they must not hold up a
+ * rolling restart. Any other alarm is a problem. */
 static void add_alarm(Raftkv__V1__Health *health, const char *name,
                       const Raftkv__V1__Alarm *alarm) {
     if (strcmp(alarm->name, alarm_name(ALARM_REPAIRED)) == 0)
@@ -276,7 +280,8 @@ find_crl_only_member(const Raftkv__V1__StatusResponse *status) {
     return NULL;
 }
 
-/* A member without contact to the leader has been reported already. */
+/* Reports the voters that `from` cannot reach. Members without contact to the leader are skipped,
+ * because they have been reported already. */
 static void add_link_problems(Raftkv__V1__Health *health, const Raftkv__V1__StatusResponse *status,
                               const struct survey *survey, const Raftkv__V1__MemberStatus *from) {
     if (!is_voter(from) || !follows(survey, from))
@@ -336,8 +341,9 @@ static const char *first_settings(const Raftkv__V1__StatusResponse *status) {
     return "";
 }
 
-/* A setting only gives a warning. Otherwise it would hold up the rolling restart that changes it,
- * or the upgrade that first reveals it. */
+/* Reports CRLs and shared settings in which the members differ. A setting gives only a warning. As
+ * a problem, it would hold up the rolling restart that changes it, or the upgrade that first
+ * reveals it. */
 static void add_differences(Raftkv__V1__Health *health, const Raftkv__V1__StatusResponse *status) {
     _cleanup_free_ char *crls = list_if_different(status, NULL);
     struct shared_setting setting;
@@ -399,8 +405,9 @@ static size_t count_votes(const Raftkv__V1__StatusResponse *status, const struct
     return votes;
 }
 
-/* If more than `failures` voters have that many votes to spare, one of them survives and can lead.
- */
+/* Whether the cluster survives the loss of any `failures` voters. It does if more than that number
+ * of voters could each get a majority with `failures` votes to spare, because one of them then
+ * survives and can lead. */
 static bool tolerates(const Raftkv__V1__StatusResponse *status, const struct survey *survey,
                       size_t failures) {
     size_t majority = survey->voters / 2 + 1, candidates = 0;

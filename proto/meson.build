@@ -16,7 +16,7 @@ proto_generated = custom_target(
   command: [protoc_c, '--c_out=@OUTDIR@', '--proto_path=@CURRENT_SOURCE_DIR@', '@INPUT@'],
 )
 
-# What protoc-c generates is not held to our warnings.
+# The code that protoc-c generates is compiled without warnings enabled.
 lib_proto_generated = static_library(
   'proto-generated',
   proto_generated,
@@ -32,7 +32,7 @@ lib_proto = static_library(
   include_directories: [includes, include_directories('.')],
 )
 
-# For the libraries in src: the generated headers. What is linked is listed where executables are made.
+# Gives the libraries in src the generated headers. It links nothing: each executable lists its own libraries.
 dep_proto = declare_dependency(
   sources: [proto_generated[1], proto_generated[3], proto_generated[5], proto_generated[7]],
   dependencies: libprotobuf_c.partial_dependency(compile_args: true, includes: true),

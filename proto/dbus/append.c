@@ -12,7 +12,7 @@ enum { SIGNATURE_SIZE = 256 }; /* the limit of D-Bus, with the NUL */
 
 enum style {
     STYLE_REQUEST,  /* dictionaries omit fields that are 0, false or empty */
-    STYLE_RESPONSE, /* they omit only absent messages, and the unset fields of a oneof */
+    STYLE_RESPONSE, /* dictionaries omit only absent messages, and unset fields of a oneof */
     STYLE_CLEANED,  /* likewise, and strings go through text_clean() */
     STYLE_TEXT,     /* like STYLE_RESPONSE, and a single item has strings if it is text */
 };

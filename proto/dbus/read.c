@@ -10,7 +10,8 @@
 #include "proto/dbus/irregular.h"
 #include "proto/requests.h"
 
-/* Each level of a reply takes five containers, and the bus disconnects a sender above 64. */
+/* The deepest nesting of transactions. Each level of a reply takes five D-Bus containers, and the
+ * bus disconnects a sender that nests more than 64. */
 enum { TRANSACTION_LEVELS_MAX = 10 };
 
 /* The message that receives the entries of a dictionary. */
@@ -18,7 +19,8 @@ struct target {
     ProtobufCMessage *message;
     const char *const *allowed; /* names of fields, or NULL for all */
     uint64_t seen;              /* one bit for each field */
-    struct target *next;        /* receives the names that this one lacks; may be NULL */
+    /* Gets the entries that are not fields of this message; may be NULL. */
+    struct target *next;
 };
 
 struct reader {
@@ -245,7 +247,8 @@ static int read_array(const struct reader *reader, const ProtobufCFieldDescripto
                       ProtobufCMessage *message) {
     size_t *count = field_count(field, message), size = field_size(field), capacity = 0;
     uint8_t **values = field_value(field, message);
-    /* No valid request has more, and an empty element takes more memory here than on the bus. */
+    /* Limit the number of elements. No valid request has more, and an empty element takes more
+     * memory here than on the bus. */
     size_t most =
         field->type == PROTOBUF_C_TYPE_UINT64 ? LEASES_RENEWED_MAX : OPERATIONS_OF_TRANSACTION_MAX;
     const char *contents;

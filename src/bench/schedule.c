@@ -2,7 +2,8 @@
 
 #define SECOND UINT64_C(1000000000)
 
-/* Avoids the product of a large number and a second, which would overflow 64 bits. */
+/* Returns when the operation with this number is due. The division comes first, because number *
+ * SECOND could overflow 64 bits. */
 static uint64_t due_at(const struct schedule *schedule, uint64_t number) {
     uint64_t rate = schedule->rate;
 

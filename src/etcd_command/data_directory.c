@@ -18,10 +18,11 @@
 #include "store/fs/sync.h"
 #include "store/repair/repair.h"
 
-/* It is empty, so that it fits on a full disk. */
+/* The file that marks an unfinished restore. It is empty, so that it fits on a full disk. */
 #define RESTORE_MARKER "restore-unfinished"
-/* etcd takes a directory with this entry for that of a v2 proxy, and fails because it is a file. A
- * file `member` would do too, but backup jobs take that as a sign of etcd's data. */
+/* A file that keeps etcd from starting in this directory. etcd takes an entry `proxy` for the
+ * directory of a v2 proxy, and fails because it is a file. A file named `member` would work too,
+ * but backup jobs take that name as a sign of etcd's data. */
 #define ETCD_GUARD "proxy"
 
 static int find_wal(void *data, const char *name) {
@@ -39,7 +40,7 @@ static bool is_directory_of_node(const char *path) {
            initial_state_read(path, &initial) == 0;
 }
 
-/* Whether it is a directory `member` of etcd, under any name. */
+/* Whether `path` is a `member` directory of etcd, even if it has been renamed. */
 static bool has_database(const char *path) {
     _cleanup_free_ char *database = xasprintf("%s/snap/db", path);
     struct stat status;
@@ -47,8 +48,8 @@ static bool has_database(const char *path) {
     return stat(database, &status) == 0 && S_ISREG(status.st_mode);
 }
 
-/* etcd's tools copy a snapshot to its place before they open it, and then fail on raftkv's format.
- */
+/* Fails if etcdutl or etcdctl has tried to restore a raftkv backup here. Those tools copy the file
+ * into place before they open it, and then fail on raftkv's format. */
 static int check_failed_restore(const char *top, const char *directory, struct failure *failure) {
     _cleanup_free_ char *database = xasprintf("%s/member/snap/db", top);
     _cleanup_close_ int fd = open(database, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
@@ -68,7 +69,8 @@ static int check_failed_restore(const char *top, const char *directory, struct f
             : "Then run `raftkv-etcd snapshot restore` with the same file and flags.");
 }
 
-/* A --data-dir that is one level too deep would get an empty cluster next to the data. */
+/* Refuses a --data-dir that is one level too deep. The node would otherwise create an empty cluster
+ * next to the data. */
 static int check_level(const struct settings *settings, const char *top, struct failure *failure) {
     if (has_database(top))
         return settings_refuse(settings, "data-dir", failure,
@@ -135,7 +137,8 @@ static void find_restored_address(const struct initial_state *initial, const cha
     strcpy(ret, own ? own->address : "");
 }
 
-/* Such a member has no readable cluster id: its identity is damaged, or is that of a successor. */
+/* Whether the data directory belongs to a member that is being repaired. Such a member has no
+ * readable cluster id: its identity is damaged, or is that of a successor. */
 static bool is_in_repair(const char *directory, bool has_identity) {
     const struct last_repair last = last_repair_read(directory);
     struct data_survey survey;
@@ -146,7 +149,7 @@ static bool is_in_repair(const char *directory, bool has_identity) {
            survey.is_of_node;
 }
 
-/* What is wrong with a file that cannot be read is reported by raftkvd. */
+/* Errors from unreadable files are ignored here, because raftkvd reports them. */
 bool data_directory_read(const struct settings *settings, struct stored_member *ret) {
     _cleanup_free_ char *directory = translate_data_directory(settings), *identity = NULL;
     struct initial_state initial;
@@ -162,7 +165,8 @@ bool data_directory_read(const struct settings *settings, struct stored_member *
     return cluster_id != 0 || ret->is_restored || is_in_repair(directory, identity != NULL);
 }
 
-/* Each new directory is synced in its parent: the data would be lost with it. */
+/* Creates the directory and its parents. Each new entry is synced, because a crash could otherwise
+ * lose the directory with all the data in it. */
 static int make_directories(const char *path) {
     _cleanup_free_ char *copy = xstrdup(path);
     const char *parent = dirname(copy);
@@ -184,7 +188,8 @@ static int fail_to_create(const char *path, int error, struct failure *failure) 
                        strerror(-error));
 }
 
-/* etcd would not see the node's data, and start as a healthy, empty store. */
+/* Creates the file ETCD_GUARD. Without it, etcd would not see the node's data, and would start as a
+ * healthy, empty store. */
 static void keep_etcd_out(const char *directory) {
     _cleanup_free_ char *copy = xstrdup(directory);
     const char *top = dirname(copy);
@@ -196,7 +201,7 @@ static void keep_etcd_out(const char *directory) {
     r = store_replace_file(top, ETCD_GUARD,
                            "This file keeps etcd from starting here without the data, which is "
                            "raftkv's. See raftkv-etcd(8).\n");
-    /* An empty file fits on a full disk. */
+    /* Fall back to an empty file, which fits on a full disk. */
     if (r < 0 && mknod(guard, S_IFREG | 0644, 0) < 0 && errno != EEXIST)
         journal(LOG_WARNING,
                 "Cannot create %s: %s. Without it, etcd would start on this directory as an empty "
@@ -229,7 +234,7 @@ int data_directory_mark_restore(const struct settings *settings, struct failure 
     return r < 0 ? fail_to_create(marker, r, failure) : 0;
 }
 
-/* A marker that stays has no effect while the directory holds data. */
+/* Errors are ignored, because a leftover marker has no effect while the directory holds data. */
 void data_directory_unmark_restore(const struct settings *settings) {
     _cleanup_free_ char *top = translate_data_dir(settings);
 

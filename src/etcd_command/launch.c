@@ -64,7 +64,8 @@ int launch_redirect_log(struct settings *settings, struct failure *failure) {
     return 0;
 }
 
-/* The one next to this program, or else the installed one: installers copy `etcd` elsewhere. */
+/* Returns the path (malloc'd) of the raftkvd next to this program, or else of the installed one.
+ * The fallback is needed because installers copy this program elsewhere as `etcd`. */
 static char *find_daemon(void) {
     _cleanup_free_ char *self = realpath("/proc/self/exe", NULL);
     _cleanup_free_ char *neighbour = self ? xasprintf("%s/raftkvd", dirname(self)) : NULL;

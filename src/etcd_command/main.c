@@ -67,7 +67,7 @@ static void print_etcd_help(void) {
     print_settings(REFUSED, "Refused, unless they make no difference");
 }
 
-/* Installers look for the first line. */
+/* The first line has etcd's format, because installers look for it. */
 static void print_etcd_version(void) {
     printf("etcd Version: " ETCD_VERSION "\nraftkv Version: %s\n", raftkv_version);
 }
@@ -153,7 +153,8 @@ int main(int argc, char **argv) {
 
     if (argc < 1)
         return EXIT_WRONG_USAGE;
-    /* Otherwise the configuration could become standard error. */
+    /* Open /dev/null for any closed standard stream. Otherwise the file with the generated
+     * configuration could get the descriptor of standard error. */
     for (int fd = 0; fd <= STDERR_FILENO; fd++)
         if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", O_RDWR) != fd)
             return EXIT_FAILURE;

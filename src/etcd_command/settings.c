@@ -67,7 +67,8 @@ static const char *parse(const struct setting *setting, const char *text, int64_
     return NULL;
 }
 
-/* Returns NULL unless the setting is a number. The default of the quota, 0, would turn it off. */
+/* Returns an example value for a numeric setting, or NULL for other settings. A default of 0 is not
+ * used as the example, because 0 would turn the quota off. */
 static const char *example_of(const struct setting *setting) {
     if (setting->type != SETTING_COUNT && setting->type != SETTING_INTEGER)
         return NULL;

@@ -40,11 +40,11 @@ void settings_deinit(struct settings *settings);
 int settings_set(struct settings *settings, const char *name, const char *text, const char *origin,
                  struct failure *failure);
 
-/* In these, `name` must be in the table. */
+/* In the following functions, `name` must be a setting in the table (table.h). */
 /* Changes a text or a list, and keeps its origin. */
 void settings_replace(struct settings *settings, const char *name, const char *text);
 bool settings_has(const struct settings *settings, const char *name);
-/* Whether it is given, with another value than its default. */
+/* Whether the setting is given, with a value other than its default. */
 bool settings_differs(const struct settings *settings, const char *name);
 /* The value or the default. Never NULL. */
 const char *settings_text(const struct settings *settings, const char *name);
@@ -52,9 +52,9 @@ int64_t settings_number(const struct settings *settings, const char *name);
 /* Sets the message "ORIGIN: ...". */
 int settings_refuse(const struct settings *settings, const char *name, struct failure *failure,
                     const char *format, ...) __attribute__((format(printf, 4, 5)));
-/* Notes "ORIGIN has no effect: REASON." if the setting is given. */
+/* If the setting is given, adds the log message "ORIGIN has no effect: REASON." */
 void settings_ignore(struct settings *settings, const char *name, const char *reason);
-/* Notes "ORIGIN: ...". */
+/* Adds the log message "ORIGIN: ...". */
 void settings_remark(struct settings *settings, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

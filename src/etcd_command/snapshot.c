@@ -20,7 +20,7 @@ enum {
     INITIAL_CLUSTER_TOKEN,
     ADVERTISE_PEER_URLS,
     WAL_DIR,
-    /* The rest of restore */
+    /* The other options of restore */
     SKIP_HASH_CHECK,
     BUMP_REVISION,
     CONTINUE_REVISIONS,
@@ -28,7 +28,7 @@ enum {
     MEMORY_MAP_SIZE,
     /* export */
     ROOT_PASSWORD_FILE,
-    /* etcdctl's options for a connection, which these commands do not use there either */
+    /* etcdctl's connection options, which its own snapshot status and restore ignore too */
     FIRST_UNUSED,
 };
 
@@ -77,7 +77,7 @@ static const struct command_option options[] = {
     UNUSED("insecure-discovery", NULL),
     UNUSED("insecure-skip-tls-verify", NULL),
     UNUSED("insecure-transport", NULL),
-    UNUSED("timeout", "TIME"), /* etcdutl waits that long for the lock of a file */
+    UNUSED("timeout", "TIME"), /* in etcdutl, the time to wait for a file lock */
     UNUSED("debug", NULL),
     UNUSED("hex", NULL),
 };
@@ -124,7 +124,8 @@ static int wrong(const char *text) {
 
 /* ---- the command line ---- */
 
-/* Returns the "=" in a word that gives a value to an option without one, or NULL. */
+/* If `word` is --NAME=VALUE for an option that takes no value, returns a pointer to the "=".
+ * Otherwise returns NULL. */
 static char *find_boolean_value(char *word) {
     for (size_t i = 0; i < OPTIONS_COUNT && starts_with(word, "--"); i++) {
         size_t length = strlen(options[i].name);

@@ -98,7 +98,8 @@ int snapshot_export(const struct export_request *request, const struct backup_co
 
     notice_program = "raftkv-etcd";
     progress_init();
-    /* A container may have no other place to write to. */
+    /* Put temporary files beside the output by default, because a container may have no other place
+     * to write to. */
     options.context.temporary = environment_value("TMPDIR") ?: dirname(path);
     options.context.progress = show_progress;
     options.context.data = &progress_due;

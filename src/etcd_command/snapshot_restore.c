@@ -1,4 +1,4 @@
-/* Leaves an initial state in the data directory, with which the node forms the new cluster. */
+/* snapshot restore: writes the initial state from which the node later forms a new cluster. */
 #include <inttypes.h>
 #include <libgen.h>
 #include <stdio.h>
@@ -12,7 +12,8 @@
 #include "offline/offline.h"
 #include "store/fs/owner.h"
 
-/* A container may have no other place to write to. The caller frees the result. */
+/* Returns $TMPDIR, or else the data directory or its closest existing parent (malloc'd). A
+ * container may have no other place to write to. */
 static char *choose_temporary_directory(const char *data_directory) {
     const char *variable = environment_value("TMPDIR");
     char *path = xstrdup(variable ?: data_directory);

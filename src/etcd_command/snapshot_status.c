@@ -13,7 +13,7 @@ struct cells {
     size_t count;
 };
 
-/* With decimal units, and a fraction only below 10. */
+/* Formats a size with decimal units (kB, MB), and with a fraction only for numbers below 10. */
 static void format_size(uint64_t size, char ret[static CELL_SIZE]) {
     static const char *const units[] = {"B", "kB", "MB", "GB", "TB"};
     uint64_t unit = 1, tenths;

@@ -99,7 +99,8 @@ int flags_parse(struct settings *settings, char *const *arguments, enum action *
 
 #define PREFIX "ETCD_"
 
-/* ETCD_DATA_DIR is data-dir. Returns NULL if it is no setting. */
+/* Returns the flag (malloc'd) for a variable, such as "data-dir" for ETCD_DATA_DIR, or NULL if
+ * there is no such setting. */
 static char *flag_of(const char *variable) {
     _cleanup_free_ char *name = xstrdup(variable + strlen(PREFIX));
 
@@ -127,7 +128,8 @@ static int take_variable(struct settings *settings, const char *assignment,
                       variable);
         return 0;
     }
-    /* Each version of etcd knows only one name of a twin, and ignores the other variable. */
+    /* A setting may be given both with and without "experimental-". That is no conflict, because
+     * each version of etcd knows only one of the two names. */
     earlier = &settings->values[setting_find(name, &is_twin) - setting_table];
     if (earlier->text && earlier->is_twin == is_twin)
         return settings_refuse(settings, name, failure, "%s is also set; use only one of them.",
@@ -173,7 +175,7 @@ static int use_file(struct settings *flags, const char *path, char *const *envir
 
     if (r != 0)
         return r;
-    /* etcd does not even parse the variables in this case, so invalid ones are no error. */
+    /* Ignore invalid variables. With a configuration file, etcd does not even parse them. */
     for (; *environment; environment++)
         (void)take_variable(&variables, *environment, NULL);
     override(&file, flags);

@@ -11,8 +11,8 @@
 #include "base/starts_with.h"
 #include "etcd_command/translation.h"
 
-/* Calls rewrite() for each entry of a list. It returns the new entry, malloc'd, or NULL for none.
- */
+/* Returns a copy of a list setting (malloc'd) with each entry passed through rewrite(). That
+ * callback returns the new entry (malloc'd), or NULL to drop it. */
 static char *rewrite_list(const struct settings *settings, const char *name,
                           char *(*rewrite)(char *entry, void *data), void *data) {
     _cleanup_free_ char *copy = xstrdup(settings_text(settings, name));
@@ -32,7 +32,8 @@ static char *rewrite_list(const struct settings *settings, const char *name,
 
 /* ---- names ---- */
 
-/* The checksum keeps different texts apart. Malloc'd. */
+/* Turns any text into a valid name (malloc'd). A checksum is appended, so that different texts get
+ * different names. */
 static char *make_name(const char *text) {
     enum { KEPT = MEMBER_NAME_MAX - (sizeof "-01234567" - 1) };
     char *name = xasprintf("%.*s-%08x", KEPT, text, (unsigned)crc32c(0, text, strlen(text)));
@@ -80,8 +81,8 @@ void substitute_names(struct settings *settings) {
 
 /* ---- URLs ---- */
 
-/* The socket stays open, so that no other process is given its port. It never listens, so the node
- * can still bind that port. Returns 0 if there is none. */
+/* Returns a free TCP port, or 0. Its socket stays open, so that no other process is given the port.
+ * The socket never listens, so the node can still bind the port. */
 static unsigned reserve_port(void) {
     union {
         struct sockaddr any;
@@ -101,11 +102,12 @@ static unsigned reserve_port(void) {
 
 struct url_rewrite {
     bool listens;
-    unsigned first_port; /* that is listened on; it stands for 0 in the advertised URLs */
+    unsigned first_port; /* the first listening port; replaces port 0 in the advertised URLs */
     bool has_new_port, has_unix;
 };
 
-/* Also takes an entry of --initial-cluster. */
+/* Replaces port 0 in a URL, and drops a Unix socket. `entry` may also be a NAME=URL from
+ * --initial-cluster. */
 static char *rewrite_url(char *entry, void *data) {
     struct url_rewrite *rewrite = data;
     char *scheme = strchr(entry, '=') ? strchr(entry, '=') + 1 : entry, host[ADDRESS_MAX + 1];

@@ -3,7 +3,8 @@
 
 #include "etcd_command/settings.h"
 
-/* Member names and the cluster token. Every member derives the same replacements. */
+/* Replaces member names and a cluster token that raftkv does not accept. Every member derives the
+ * same replacements. */
 void substitute_names(struct settings *settings);
 /* Port 0 becomes a free port, which stays reserved for the life of the process. Unix sockets are
  * left out where a TCP address remains. */

@@ -18,7 +18,7 @@ enum setting_type {
 enum treatment {
     HONOURED,  /* the translation reads it */
     NO_EFFECT, /* logged if it is given */
-    REFUSED,   /* unless it has its default, or makes no difference */
+    REFUSED,   /* an error, unless it has its default or makes no difference */
 };
 
 enum {
@@ -31,7 +31,7 @@ struct setting {
     const char *preset; /* the default */
     enum setting_type type;
     enum treatment treatment;
-    const char *note; /* what it becomes, or the reason for its treatment */
+    const char *note; /* what the setting is translated to, or why it is not */
     unsigned flags;
     const char *choices; /* separated by "|" */
 };

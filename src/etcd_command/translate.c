@@ -1,4 +1,4 @@
-/* The whole translation, and the keys that make a node behave as etcd does with any settings. */
+/* Runs all parts of the translation, and sets the keys that always make a node behave like etcd. */
 #include "etcd_command/translation.h"
 
 static bool has_plain_url(const struct settings *settings, const char *name) {
@@ -11,10 +11,11 @@ static bool is_dispensable(const struct settings *settings, const char *name, bo
     if (strcmp(name, "host-whitelist") == 0)
         return !has_plain_url(settings, "listen-client-urls") &&
                !has_plain_url(settings, "listen-client-http-urls");
-    /* Whoever can send JSON can send gRPC, except on the ports that have only the gateway. */
+    /* Turning the gateway off protects nothing, because a client that can send JSON can also send
+     * gRPC. The exception is a port that serves only the gateway. */
     if (strcmp(name, "enable-grpc-gateway") == 0)
         return !settings_has(settings, "listen-client-http-urls");
-    return is_member; /* discovery and the proxy apply only without data */
+    return is_member; /* discovery and the proxy matter only to a node without data */
 }
 
 /* Refuses or notes the given settings that are not honoured. */
@@ -35,11 +36,12 @@ int translate(struct settings *settings, const struct stored_member *stored,
     int r = review(settings, stored != NULL, failure);
 
     translation_set(translation, KEY_CLIENTS_ON_ETCD_PORT, "yes");
-    translation_set(translation, KEY_ALLOW_JOIN, "no"); /* only after MemberAdd */
+    translation_set(translation, KEY_ALLOW_JOIN, "no"); /* nodes join only after MemberAdd */
     translation_set(translation, KEY_PLAIN_PASSWORDS, "yes");
     translation_set(translation, KEY_ETCD_ACCESS_RULES, "yes");
     translation_set(translation, KEY_ETCD_LIFECYCLE, "yes");
-    /* Never "empty": the programs that manage etcd wipe a member in order to add it again. */
+    /* Never use Repair=empty, because the programs that manage etcd wipe a member in order to add
+     * it again. */
     translation_set(translation, KEY_REPAIR,
                     settings_number(settings, "raftkv-repair") ? "yes" : "no");
     translation_set(translation, KEY_TLS_ETCD_RULES, "yes");

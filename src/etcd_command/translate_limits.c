@@ -11,11 +11,12 @@ enum { NS_PER_MS = 1000000, HOUR_MS = 3600 * 1000, ELECTION_MAX_MS = 50000 };
 
 #define JWT_LIFETIME_NS (INT64_C(300000) * NS_PER_MS)
 
-/* A setting that is 0 has its default, and a default of 0 leaves the key unset. */
+/* The numeric settings that map directly to a key. The value 0 selects the setting's default. If
+ * that default is 0 too, the key stays unset. */
 static const struct number {
     const char *name;
     int key;
-    unsigned factor; /* to the key's unit; durations are converted by their type */
+    unsigned factor; /* converts to the key's unit; not used for durations */
 } numbers[] = {
     {"heartbeat-interval", KEY_HEARTBEAT, 1},
     {"election-timeout", KEY_ELECTION_TIMEOUT, 1},
@@ -77,7 +78,8 @@ static void translate_number(struct settings *settings, const struct number *row
                    translation);
 }
 
-/* etcd's quota covers the data and its history. Without the setting, no write is refused. */
+/* etcd's quota covers the data and its history, so it sets the limits of both. Without the setting,
+ * no write is refused. */
 static void translate_quota(struct settings *settings, struct translation *translation) {
     const char *name = "quota-backend-bytes";
     const struct option_key *history = &option_keys[KEY_HISTORY_BYTES];
@@ -85,7 +87,8 @@ static void translate_quota(struct settings *settings, struct translation *trans
 
     if (bytes > 0)
         set_number(settings, name, KEY_QUOTA_BYTES, (uint64_t)bytes, translation);
-    /* A remark on the history's limits would be taken to mean the quota. */
+    /* Clamp the history's limit first, so that set_number() logs nothing about it. The user would
+     * take such a message to be about the quota. */
     if (bytes != 0)
         set_number(settings, name, KEY_HISTORY_BYTES,
                    bytes > 0 ? nearest_allowed(history, (uint64_t)bytes) : history->maximum,
@@ -117,7 +120,8 @@ static int translate_retention(struct settings *settings, struct translation *tr
         return settings_refuse(settings, name, failure, "\"%.100s\" is invalid; expected %s.", text,
                                by_revision ? "a number of revisions"
                                            : "a number of hours, or a duration such as 30m");
-    /* etcd would take the nanoseconds for a number of revisions. */
+    /* Ignore a duration in revision mode, where etcd would take its nanoseconds for a number of
+     * revisions. */
     if (ns < 0 || (ns > 0 && by_revision)) {
         settings_ignore(settings, name,
                         by_revision ? "it is not a number of revisions" : "it is negative");

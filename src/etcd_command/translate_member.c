@@ -16,7 +16,8 @@
 #define CLUSTER "initial-cluster"
 
 struct entry {
-    char name[MEMBER_NAME_MAX + 2]; /* one that is too long stays invalid */
+    /* One extra byte, so that a name that is too long stays invalid. */
+    char name[MEMBER_NAME_MAX + 2];
     struct url url;
 };
 
@@ -36,7 +37,8 @@ char *translate_data_dir(const struct settings *settings) {
     return path;
 }
 
-/* Not the directory itself, which is often a mount point or a home with other files in it. */
+/* The node's data goes into a subdirectory, because --data-dir is often a mount point, or a home
+ * directory with other files in it. */
 char *translate_data_directory(const struct settings *settings) {
     _cleanup_free_ char *top = translate_data_dir(settings);
 
@@ -45,7 +47,8 @@ char *translate_data_directory(const struct settings *settings) {
 
 /* ---- addresses ---- */
 
-/* To connect to a wildcard address is to connect to this machine. */
+/* Replaces a wildcard host with localhost, because a connection to a wildcard reaches this
+ * machine. */
 static void replace_wildcard(struct url *url) {
     char host[ADDRESS_MAX + 1];
     unsigned port;
@@ -60,8 +63,8 @@ static bool is_numeric(const char *host) {
     return inet_pton(AF_INET, host, &ignored) == 1 || inet_pton(AF_INET6, host, &ignored) == 1;
 }
 
-/* etcd resolves host names to compare two URLs. Here the initial members verify who is at an
- * address. */
+/* Whether two addresses may be names for the same node. etcd resolves host names to compare two
+ * URLs. raftkv need not, because the initial members verify which node is at an address. */
 static bool may_be_alias(const char *a, const char *b) {
     char host_a[ADDRESS_MAX + 1], host_b[ADDRESS_MAX + 1];
     unsigned port_a, port_b;
@@ -97,7 +100,8 @@ static int add_entry(struct settings *settings, struct entries *entries, char *t
     memcpy(entry.name, text, strnlen(text, sizeof entry.name - 1));
     same = entry.name[0] ? find_entry(entries, entry.name) : NULL;
     if (same) {
-        /* All nodes must choose the same URL, whatever the order. */
+        /* The member has several URLs. Keep the lowest, so that all nodes choose the same one
+         * whatever the order. */
         if (strcmp(entry.url.address, same->url.address) < 0)
             *same = entry;
         settings_remark(settings, CLUSTER, "a member has one peer URL; for %s, %s is used.",
@@ -111,7 +115,8 @@ static int add_entry(struct settings *settings, struct entries *entries, char *t
     return 0;
 }
 
-/* The list stays empty if it has its default, which stands for this node alone. */
+/* Parses --initial-cluster into `entries`. They stay empty if the setting has its default, which
+ * stands for this node alone. */
 static int read_entries(struct settings *settings, struct entries *entries,
                         struct failure *failure) {
     _cleanup_free_ char *copy = xstrdup(settings_text(settings, CLUSTER));
@@ -156,7 +161,7 @@ static int choose_address(struct settings *settings, const struct stored_member 
     return 0;
 }
 
-/* A node connects to all of its peers in the same way. */
+/* Refuses a mix of http and https, because a node connects to all of its peers in the same way. */
 static int check_schemes(const struct settings *settings, const struct url *own,
                          const struct entries *entries, struct failure *failure) {
     for (size_t i = 0; i < entries->count; i++)
@@ -169,7 +174,8 @@ static int check_schemes(const struct settings *settings, const struct url *own,
     return 0;
 }
 
-/* As in etcd, this does not prevent a start: a member that is alone needs no peers. */
+/* Warns if the node listens for peers with another scheme than it advertises. As in etcd, that does
+ * not prevent a start, because a member that is alone needs no peers. */
 static void review_listened(struct settings *settings, const struct url *own) {
     struct urls listened = {0};
 

@@ -58,8 +58,8 @@ static int copy(const struct settings *settings, struct copied copied,
     return translation_set_text(translation, copied.key, value, settings, copied.name, failure);
 }
 
-/* The setting that makes a certificate mandatory, or NULL. In etcd, a CA file is enough for that.
- */
+/* Returns the name of the setting that makes a certificate mandatory, or NULL. In etcd, naming a CA
+ * file is enough for that. */
 static const char *find_demand(const struct settings *settings, const struct side *side) {
     if (settings_number(settings, side->authenticates))
         return side->authenticates;
@@ -76,7 +76,8 @@ static void ignore_flag(struct settings *settings, const char *name, const char 
         settings_ignore(settings, name, reason);
 }
 
-/* A warning, because the administrator may believe that the port is protected. */
+/* Reports that a setting that requires client certificates has no effect. This is a warning,
+ * because the administrator may believe that the port is protected. */
 static void ignore_demand(struct settings *settings, const struct side *side, const char *reason) {
     const char *demand = find_demand(settings, side);
 
@@ -246,7 +247,8 @@ static void set_native_address(const char *advertised, const struct urls *listen
         translation_set(translation, KEY_ADVERTISE_CLIENTS, address);
 }
 
-/* Without a value, raftkvd derives one from the addresses that it listens on. */
+/* Translates --advertise-client-urls. Without that setting, raftkvd derives a URL from the
+ * addresses that it listens on. */
 static int translate_advertised(struct settings *settings, const struct urls *listened,
                                 struct translation *translation, struct failure *failure) {
     const char *name = "advertise-client-urls";

@@ -11,8 +11,10 @@ struct translation {
 
 /* What the data directory of a cluster's member says. */
 struct stored_member {
-    char peer_address[ADDRESS_MAX + 1]; /* of the last start, or the restore; may be empty */
-    bool is_restored; /* it has yet to found its cluster, with the members of the restore */
+    char peer_address[ADDRESS_MAX + 1]; /* as of the last start or the restore; may be empty */
+    /* The node was restored, and has yet to form its cluster with the members named in the
+     * restore. */
+    bool is_restored;
 };
 
 void translation_deinit(struct translation *translation);

@@ -21,7 +21,7 @@ int url_parse(const struct settings *settings, const char *name, const char *tex
 int urls_add(struct urls *urls, const struct settings *settings, const char *name,
              struct failure *failure);
 size_t urls_count_https(const struct urls *urls);
-/* With blanks between them. Malloc'd. */
+/* Returns the URLs separated by spaces, in a malloc'd string. */
 char *urls_format(const struct urls *urls);
 const char *url_scheme(const struct url *url);
 /* The first URL that other machines can connect to, or else the first. NULL if there is none. */

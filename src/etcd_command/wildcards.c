@@ -12,7 +12,7 @@ enum { IPV4 = 1, IPV6 = 2 };
 
 /* ---- where the node is reached ---- */
 
-/* Loopback and link-local addresses do not count. */
+/* Returns IPV4 or IPV6, or 0 for a loopback or link-local address. */
 static unsigned routable_family(const struct sockaddr *address) {
     enum { LINK_LOCAL_NET = 169 << 8 | 254 };
 
@@ -52,7 +52,8 @@ static unsigned families_of_address(const char *address) {
     resolve_host(host, &found);
     for (size_t i = 0; i < found.count; i++)
         families |= found.addresses[i].ss_family == AF_INET6 ? IPV6 : IPV4;
-    /* The name of a container often appears in the DNS only after its start. */
+    /* If the name does not resolve, use the machine's address families. A container's name often
+     * appears in the DNS only after its start. */
     return families ?: families_of_machine();
 }
 

@@ -8,13 +8,13 @@
 #include "base/check.h"
 #include "etcd_command/sources.h"
 
-/* Aliases can make a small file repeat or contain itself. */
+/* Limits on the traversal, because YAML aliases can make a small file repeat or contain itself. */
 enum { DEPTH_MAX = 8, NODES_MAX = 10000 };
 enum { NESTING_MAX = 64 }; /* of lists and mappings */
 
 struct section {
     const char *name;
-    const char *prefix; /* makes a key the name of a flag */
+    const char *prefix; /* prepended to a key of the section to get its flag's name */
 };
 
 static const struct section top_level = {"", ""};
@@ -183,7 +183,8 @@ static int take_setting(struct reader *reader, const struct section *section,
                         setting->type == SETTING_LIST ? "a list of texts" : "a single value");
     if (r == 0 || setting->treatment != NO_EFFECT)
         return r;
-    /* Not every flag is a key in etcd's file, so etcd may never have looked at this value. */
+    /* An invalid value of a setting that has no effect is no error. Not every flag is a key in
+     * etcd's file, so etcd may never have looked at this value. */
     settings_note(reader->settings, LOG_NOTICE, "%s has no effect: %s.", origin, setting->note);
     return 0;
 }

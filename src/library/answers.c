@@ -48,7 +48,8 @@ static void fill_items(struct raftkv_answer *answer, Raftkv__V1__KeyValue *const
 
 static void fill_get(struct raftkv_answer *answer, const Raftkv__V1__GetResponse *get) {
     answer->revision = get->revision;
-    fill_items(answer, &get->item, get->item != NULL); /* within a transaction there may be none */
+    /* In a transaction, a get of a missing key succeeds without an item. */
+    fill_items(answer, &get->item, get->item != NULL);
 }
 
 static void fill_list(struct raftkv_answer *answer, const Raftkv__V1__ListResponse *list) {
@@ -221,7 +222,7 @@ static void fill(struct raftkv_answer *answer, const Raftkv__V1__Response *respo
         answer->revision = response->revision_time->revision;
         break;
     case RAFTKV__V1__RESPONSE__BODY_GRANT_LEASE:
-        /* Release 0.1.0 reports only the ID, which is the revision there. */
+        /* Release 0.1.0 reports only the lease's ID, which in that release equals the revision. */
         answer->revision = response->grant_lease->revision ?: response->grant_lease->lease;
         fill_granted(answer, response->grant_lease->lease);
         break;

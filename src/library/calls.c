@@ -11,7 +11,7 @@
 enum {
     ANSWER_MARGIN_MAX_MS = 500,
     RETRY_DELAY_MAX_MS = 1000,
-    LOGINS_MAX = 5, /* for one call */
+    LOGINS_MAX = 5, /* how often one call is retried after a new login */
 };
 
 static const struct call_hooks no_hooks;
@@ -29,7 +29,8 @@ void failure_of(struct failure *ret, const Raftkv__V1__Error *error) {
 
 /* ---- lists ---- */
 
-/* A partly written frame must be completed, or the node would read the next frame as its rest. */
+/* Leaves a copy of a partly sent call in the queue, to send the rest of its frame. Otherwise the
+ * node would read the next frame as that rest. */
 static void leave_rest(struct raftkv_pending *call) {
     struct raftkv_pending *rest = xmemdup(call, sizeof *call);
 
@@ -132,7 +133,7 @@ static void encode(struct raftkv_pending *call, const Raftkv__V1__Request *messa
         call->frame = pack(&message->get->base, FRAME_HEAD_MAX, &call->size); /* any kind of body */
         return;
     }
-    whole.id = whole.timeout_ms = 0; /* they are in the head */
+    whole.id = whole.timeout_ms = 0; /* write_head() adds these for each try */
     call->frame = pack(&whole.base, FRAME_HEAD_MAX, &call->size);
 }
 
@@ -228,7 +229,8 @@ static void finish(struct raftkv_pending *call, Raftkv__V1__Response *response,
     response_release(response);
 }
 
-/* Prepares the final failure of a call that may have taken effect. */
+/* Sets the final failure's `outcome_unknown` for a call that may have taken effect. A harmless call
+ * never reports it. */
 static void keep_doubt(const struct raftkv_pending *call, struct failure *failure) {
     if (call->is_harmless)
         failure->outcome_unknown = false;
@@ -257,7 +259,8 @@ void calls_deliver(struct raftkv_client *client) {
 
         TAILQ_REMOVE(&client->ended, call, entry);
         call->list = NULL;
-        check(TAILQ_FIRST(&client->ended) != call); /* or it would be answered twice */
+        /* Otherwise the call would be answered twice. */
+        check(TAILQ_FIRST(&client->ended) != call);
         finish(call, NULL, &failure);
     }
 }
@@ -282,7 +285,8 @@ static bool try_again(struct raftkv_pending *call, const struct failure *failure
 
     if (call->tries > 0)
         delay = backoff(call->tries - 1, RETRY_DELAY_MAX_MS);
-    /* Within the margin, the response might not arrive in time. */
+    /* Do not start a try within the margin before the deadline, because its response might not
+     * arrive in time. */
     if (call->deadline != LOOP_NEVER && call->deadline <= now + delay + call->margin)
         return false;
     if (!call->reason)
@@ -341,8 +345,9 @@ static bool is_final(struct raftkv_pending *call, const Raftkv__V1__Error *error
     return call->refusals >= candidates_count(call->client);
 }
 
-/* Setting a password ends the user's logins, even if it is the same as before. Returns true if the
- * call is retried after a new one. If that is refused, login.c fails the call. */
+/* Retries a call that the node has refused because the login has ended, and returns whether it did.
+ * Setting a user's password ends their logins, even if the password stays the same. If the new
+ * login is refused, login.c fails the call. */
 static bool retry_after_login(struct raftkv_pending *call, const struct failure *failure) {
     struct connection *connection = call->connection;
 
@@ -354,9 +359,9 @@ static bool retry_after_login(struct raftkv_pending *call, const struct failure 
     return call->retry != RETRY_NEVER && call->logins++ < LOGINS_MAX && try_again(call, failure);
 }
 
-/* Whether the error is the result of all tries. With RETRY_ALWAYS, a session ensures that, or else
- * the creator of the call checks `was_in_doubt`. Any other write may fail because of its own first
- * try. */
+/* Whether this error also settles the outcome of the call's earlier tries. That needs RETRY_ALWAYS:
+ * either a session makes all tries one write, or the call's creator checks `was_in_doubt`. Any
+ * other write may fail just because its own first try took effect. */
 static bool ends_doubt(const struct raftkv_pending *call, enum error_code code) {
     return call->retry == RETRY_ALWAYS && error_ends_doubt(code);
 }
@@ -408,8 +413,9 @@ static bool fits(const struct raftkv_pending *call, const Raftkv__V1__Response *
            response_fits(call->kind, call->awaits_operation, response);
 }
 
-/* A node cannot tell a request that is newer than itself from one without a body, and reports the
- * latter. Only the text distinguishes that from the other uses of the error code. */
+/* Replaces the error message of a node that is too old for the request. To such a node, an unknown
+ * request looks like one without a body, and it reports that. Only the text distinguishes this case
+ * from other uses of ERROR_UNSUPPORTED. */
 static void explain_unknown_request(const struct raftkv_pending *call, Raftkv__V1__Error *error) {
     if ((int)error->code != ERROR_UNSUPPORTED || !request_kind(call->kind) ||
         !starts_with(error->message, REQUEST_HAS_NO_BODY))
@@ -421,7 +427,8 @@ static void explain_unknown_request(const struct raftkv_pending *call, Raftkv__V
 bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) {
     if (!fits(call, response))
         return false;
-    /* A node that can do nothing else still lists the members. */
+    /* The answer to the library's own request for the members does not show that the node works,
+     * because even a node that can do nothing else lists its members. */
     if (call->retry != RETRY_NEVER || call->kind != RAFTKV__V1__REQUEST__BODY_MEMBERS) {
         call->client->answered_at = call->connection->heard;
         call->connection->has_answered = true;
@@ -443,7 +450,7 @@ bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) 
 
 /* ---- time ---- */
 
-/* A connection whose node has not answered in its trial so far, or NULL. */
+/* Returns a connection under test (trial.c) that still awaits an answer from its node, or NULL. */
 static const struct connection *silent_trial(const struct raftkv_client *client) {
     const struct connection *connection;
 

@@ -5,7 +5,8 @@
 #include "base/saved_endpoints.h"
 #include "library/client.h"
 
-/* Values of `tried` up to this one are the random order of learned candidates. */
+/* A learned candidate starts with a random `tried` up to this value, which gives such candidates a
+ * random order. */
 enum { UNTRIED_MAX = 1 << 30 };
 
 void candidate_stop_dials(struct candidate *candidate) {
@@ -35,7 +36,8 @@ struct candidate *candidate_unresolved(const struct endpoint *endpoint) {
     return find(endpoint, &(union socket_address){0});
 }
 
-/* The list is in the order of the endpoints. Returns the element after this one's candidates. */
+/* Returns the list element that follows this endpoint's candidates. The list is in the order of the
+ * endpoints. */
 static struct list *find_end(const struct endpoint *endpoint) {
     struct list *end = &endpoint->client->candidates;
 

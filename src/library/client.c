@@ -66,8 +66,9 @@ static void free_closed(struct raftkv_client *client) {
     }
 }
 
-/* With a backlog, one turn can outlast a lease. Neither its renewal nor the report that it is in
- * doubt can wait for the end of the turn. */
+/* Keeps sessions and locks current between the program's callbacks. With a backlog, one turn of the
+ * loop can outlast a lease. So neither the renewal of a lease nor the report that it may have
+ * expired can wait for the end of the turn. */
 static void after_callback(struct raftkv_client *client, uint64_t started) {
     if (!spare_is_due(client))
         return;
@@ -76,8 +77,9 @@ static void after_callback(struct raftkv_client *client, uint64_t started) {
     locks_turn(client);
 }
 
-/* A program may daemonize and continue in the child. The ID of a thread's clock changes with a fork
- * too, and the C library knows it without a system call. */
+/* Updates client->process after a fork, because a program may daemonize and continue in the child.
+ * The fork is detected by the ID of the thread's CPU clock, which unlike getpid() needs no system
+ * call. */
 static void note_process(struct raftkv_client *client) {
     clockid_t clock = 0;
 
@@ -112,7 +114,7 @@ static void on_turned(struct loop *loop) {
         connection_check(connection, now);
         close_if_unused(connection, now);
     }
-    /* Calls that have ended may still point to their connection. */
+    /* Keep closed connections while there are ended calls, which may still point to them. */
     if (TAILQ_EMPTY(&client->ended))
         free_closed(client);
     else

@@ -6,8 +6,8 @@
 
 /* ---- conditions ---- */
 
-/* Sets the single condition of a put or delete. It has no key, because it applies to the request's
- * own. */
+/* Sets the single condition of a put or delete. The condition is sent without a key, because it
+ * applies to the request's own key. */
 static void set_condition(struct raftkv_request *request, struct raftkv_bytes key,
                           Raftkv__V1__Compare *condition) {
     bool is_put = request->message.body_case == BODY(PUT);

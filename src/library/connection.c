@@ -38,8 +38,8 @@ static size_t size_in_head(const uint8_t head[static 4]) {
     return (size_t)head[0] << 24 | (size_t)head[1] << 16 | (size_t)head[2] << 8 | head[3];
 }
 
-/* Only the rest of a large frame may exceed READ_SIZE. The callbacks for a whole backlog of frames
- * would hold up the program's event loop. */
+/* Returns how many bytes to read next: READ_SIZE, or more only to complete a large frame. Reading a
+ * whole backlog of frames at once would hold up the program's event loop with their callbacks. */
 static size_t size_to_read(const struct buffer *input) {
     size_t end = input->size >= 4 ? 4 + size_in_head(input->data) : 0;
 
@@ -277,7 +277,7 @@ static void take_response(struct connection *connection, const uint8_t *data, si
         take_last_word(connection, response);
     else if (response->id == RECEIPT_ID)
         connection->receipt_at = connection->heard;
-    /* Otherwise its call has already ended. */
+    /* Any other response is for a call that has already ended. */
     response_release(response);
 }
 
@@ -368,7 +368,8 @@ struct connection *connection_new(struct raftkv_client *client, int fd, const ch
 
     connection->source = (struct source){.fd = fd, .ready = on_ready};
     r = secure_begin(&connection->tls, &client->files, address, can_wait, failure);
-    /* Files that have worked are probably being replaced, or getting a new owner. */
+    /* If the TLS files have worked before, treat the error as temporary. They are probably being
+     * replaced, or getting a new owner. */
     if (r != 0 && client->answered_at > 0)
         failure->code = ERROR_UNAVAILABLE;
     if (r == 0 && loop_add(&client->loop, &connection->source, EPOLLIN) < 0)
@@ -386,7 +387,7 @@ struct connection *connection_new(struct raftkv_client *client, int fd, const ch
     TAILQ_INIT(&connection->output);
     TAILQ_INIT(&connection->sent);
     TAILQ_INIT(&connection->watches);
-    connection->next_id = 1; /* 0 is the connection itself */
+    connection->next_id = 1; /* id 0 is for errors about the connection itself */
     connection->heard = connection->checked_at = loop_now();
     return connection;
 }

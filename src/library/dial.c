@@ -8,7 +8,8 @@
 #include "base/check.h"
 #include "base/memory.h"
 
-/* An unanswered SYN holds no place in a queue, so a new dial is as good as a retransmission. */
+/* The timeout of one dial. It can be short, because an unanswered SYN holds no place in the node's
+ * queue, so a new dial is as good as a retransmission. */
 enum { DIAL_TIME_MS = 2000 };
 
 void dial_stop(struct dial *dial) {

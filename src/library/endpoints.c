@@ -130,7 +130,8 @@ void endpoints_replace(struct raftkv_client *client, const char *text) {
 
 /* ---- further endpoints ---- */
 
-/* Those next to the client's TLS files. */
+/* Returns the endpoints that raftkvctl has saved next to the client's TLS files (malloc'd), or
+ * NULL. */
 static char *read_saved(const struct raftkv_client *client) {
     _cleanup_free_ char *directory = client->files.given
                                          ? secure_files_directory(&client->files)
@@ -147,8 +148,9 @@ static void add_list(struct raftkv_client *client, const char *list, enum endpoi
             add(client, address, origin);
 }
 
-/* The endpoint that the client uses may be in another cluster with the same CA as the saved ones.
- */
+/* Adds the saved and the inherited endpoints. They may lead to another cluster with the same CA, so
+ * once the client knows its members, they count only as learned. The exception is a saved list that
+ * includes a member, in a client that has the default endpoint. */
 static void add_saved(struct raftkv_client *client) {
     _cleanup_free_ char *saved = read_saved(client);
     _cleanup_free_ char *inherited = client->inherits_endpoints ? inherited_members_read() : NULL;

@@ -4,16 +4,18 @@
 #include "library/client.h"
 
 enum {
-    RETRY_DELAY_MAX_MS = 1000, /* for a candidate that has failed */
-    BUSY_DELAY_MAX_MS = 4000,  /* if its node has spent a handshake to turn the client away */
+    RETRY_DELAY_MAX_MS = 1000, /* the longest delay before a failed candidate is tried again */
+    /* The same limit after a Busy error. It is longer, because each refusal costs the node a
+     * handshake. */
+    BUSY_DELAY_MAX_MS = 4000,
     LAST_CHANCE_MS = 750,
     REFUSED_MS = 5000, /* longer than it takes to replace a certificate and its key */
 };
 
 /* ---- candidates that fail ---- */
 
-/* A TLS error says more than a refused connection, and an address that the user has chosen says
- * more than a learned one. */
+/* Returns the most informative failure of all candidates. A TLS error says more than a refused
+ * connection, and an address that the user has chosen says more than a learned one. */
 static const struct failure *most_telling(const struct candidate *best) {
     const struct raftkv_client *client = best->endpoint->client;
 
@@ -52,7 +54,9 @@ static void give_up_if_exhausted(struct raftkv_client *client) {
     }
 }
 
-/* One node with a bad certificate must not turn an outage of the others into a refusal. */
+/* Whether all addresses have failed, at least half of them with a TLS error. One node with a bad
+ * certificate must not make an outage of the others look like a refusal of the client's
+ * certificate. */
 static bool is_refused(const struct raftkv_client *client) {
     size_t count = 0, refusals = 0;
 
@@ -93,15 +97,16 @@ static void tell_waiting(const struct candidate *candidate) {
         next = TAILQ_NEXT(call, entry);
         if (candidate->failures == 1 && call_missed(call))
             continue;
-        call->reached_node =
-            client->unreachable.code != ERROR_UNAVAILABLE &&
-            client->unreachable.code != ERROR_INVALID_ARGUMENT; /* about the local TLS files */
+        call->reached_node = client->unreachable.code != ERROR_UNAVAILABLE &&
+                             /* An error in the local TLS files. */
+                             client->unreachable.code != ERROR_INVALID_ARGUMENT;
         if (call->reason)
             *call->reason = client->unreachable;
     }
 }
 
-/* `had_calls`: they have been told by call_lost(). */
+/* Records a candidate's failure, and delays its next attempt. `had_calls` means that the failed
+ * connection had calls, to which call_lost() has already reported the failure. */
 static void note_failure(struct candidate *candidate, enum stage stage,
                          const struct failure *failure, bool had_calls) {
     struct raftkv_client *client = candidate->endpoint->client;
@@ -125,7 +130,8 @@ static void note_failure(struct candidate *candidate, enum stage stage,
 
 void client_dial_failed(struct candidate *candidate, enum stage stage,
                         const struct failure *failure) {
-    /* Its name may turn out to have other addresses, or another attempt may still pass. */
+    /* The candidate is not exhausted while a lookup may find other addresses for its name, or while
+     * another attempt may still succeed. */
     candidate->is_exhausted = !candidate->endpoint->lookup && !candidate_attempt(candidate);
     note_failure(candidate, stage, failure, false);
 }
@@ -151,8 +157,9 @@ static void note_unanswered(const struct connection *connection, const struct fa
 
     if (!candidate)
         return;
-    /* A node that has stopped may be back at once. One that is busy or slow is worth waiting for,
-     * and so is another cluster that trial.c accepts as the last resort. */
+    /* The first failure does not exhaust a candidate, because a node that has stopped may be back
+     * at once. A busy or slow node is worth waiting for too, and so is another cluster that trial.c
+     * may accept as a last resort. */
     candidate->is_exhausted =
         candidate->failures > 0 && failure->code != ERROR_BUSY && failure->code != ERROR_TIMEOUT &&
         !candidate->endpoint->lookup &&
@@ -191,7 +198,8 @@ void client_suspect(struct connection *connection, const struct failure *failure
     if (connection->client->current == connection) {
         connection->trial.is_wanted = true;
         TAILQ_FOREACH(call, &connection->watches, entry) {
-            call->hooks->cancelled(call); /* or the node would serve it twice */
+            /* Cancel the watch at this node, which could otherwise serve it twice. */
+            call->hooks->cancelled(call);
         }
     }
     client_abandon(connection, failure);
@@ -213,7 +221,8 @@ void client_divert_renewals(struct connection *connection, const struct failure 
     }
 }
 
-/* A write without a session cannot move, and would block its program for the whole timeout. */
+/* Shortens the deadlines of the writes in the list. A write without a session cannot move to
+ * another node, and would block its program for the whole timeout. */
 static void limit_writes(struct call_list *list) {
     struct raftkv_pending *call;
 

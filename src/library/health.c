@@ -23,7 +23,8 @@ static int queued(const struct connection *connection, unsigned long queue) {
     return ioctl(connection->source.fd, queue, &size) < 0 ? 0 : size;
 }
 
-/* On a slow link or in a slow program, the check waits behind other data. */
+/* Whether data is still moving on the connection. On a slow link or in a slow program, the leader
+ * check waits behind that data, so its delay does not show that the node hangs. */
 static bool is_transferring(const struct connection *connection, bool was_silent) {
     return queued(connection, SIOCINQ) > 0 ||
            queued(connection, SIOCOUTQ) < connection->unacknowledged ||
@@ -35,7 +36,8 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     struct connection *connection = data;
     struct raftkv_client *client = connection->client;
     bool was_silent = !*response && connection->heard <= connection->check_started;
-    /* On a busy node, the check waits behind calls whose success proves as much. */
+    /* On a busy node, the check waits behind other calls. If one that needs a leader has succeeded
+     * meanwhile, that proves as much as the check. */
     bool has_served = connection->served_at > connection->check_started;
 
     connection->check_started = 0;
@@ -54,7 +56,7 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     } else if (was_silent || client->current != connection) {
         client_suspect(connection, failure);
     } else if (candidates_count(client) > 1) {
-        /* It keeps its calls until another node turns out to be better. */
+        /* The node answers, but has no leader. It keeps its calls until a better node is found. */
         client->seeks_leader = true;
         candidates_forget_failures(client);
     }

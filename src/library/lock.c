@@ -20,7 +20,8 @@ struct raftkv_lock {
     TAILQ_ENTRY(raftkv_lock) entry;
     struct list due;    /* of client->due_locks */
     bool has_successor; /* another lock waits to use the same key */
-    bool freed;         /* by the program; destroyed once its key is deleted */
+    /* The program has freed the lock; it is destroyed once its key is deleted. */
+    bool freed;
     raftkv_lock_callback callback;
     void *data;
 
@@ -28,7 +29,7 @@ struct raftkv_lock {
     ProtobufCBinaryData value;
     char *key;        /* the folder and the lease's id; NULL: not started */
     uint64_t created; /* the key's create revision; 0: it does not exist */
-    uint64_t token;   /* the same, once no older key is in the queue */
+    uint64_t token;   /* equals `created` once no older key is in the queue; otherwise 0 */
     bool may_exist;   /* the put of the key has failed with an unknown outcome */
     int told;
     struct failure failure; /* why it was lost; code 0 otherwise */
@@ -116,8 +117,8 @@ static void delete_key(struct raftkv_lock *lock) {
 static void leave(struct raftkv_lock *lock) {
     bool is_there = lock->key && (lock->created > 0 || lock->may_exist);
 
-    /* A backup may have the key. After a restore, it would block the queue while its lease lives.
-     */
+    /* A backup may contain the key. After a restore, that key would block the queue for as long as
+     * its lease lives, so the session must end then. */
     if (lock->key)
         session_end_at_restore(lock->session);
     lock->watch = raftkv_pending_cancel(lock->watch);
@@ -151,7 +152,8 @@ static void lose_key(struct raftkv_lock *lock) {
     lose(lock, &deleted);
 }
 
-/* A holder cannot become a waiter again, because its program would not stop working. */
+/* Loses a held lock after a restore has brought back an earlier holder. The lock cannot go back to
+ * waiting, because its program would not stop working. */
 static void lose_to_earlier_holder(struct raftkv_lock *lock) {
     struct failure restored;
 
@@ -260,7 +262,9 @@ static void ask_for_page(struct raftkv_lock *lock) {
     lock->call = begin(lock, REQUEST_OF(LIST, list, &body), take_page);
 }
 
-/* Keys created between pages are behind the lock's own, and the watch reports deletions. */
+/* Lists the queue to find the key that precedes this lock's. The pages need not be from one
+ * revision: keys that are created meanwhile come after the lock's own, and the watch reports
+ * deletions. */
 static void find_place(struct raftkv_lock *lock) {
     lock->before = lock->revision = 0;
     lock->listed = false;
@@ -304,7 +308,7 @@ static void put_key(struct raftkv_lock *lock) {
 /* Starts the lock when its session is ready. Returns 0, or the error with which it is lost. */
 static int check_session(struct raftkv_lock *lock, struct failure *failure) {
     const struct raftkv_failure *ended = raftkv_session_failure(lock->session);
-    struct raftkv_lock **owner; /* of the key */
+    struct raftkv_lock **owner; /* the lock that uses this key */
 
     if (lock->failure.code)
         return 0;
@@ -375,7 +379,7 @@ void locks_turn(struct raftkv_client *client) {
         if (lock->freed)
             continue;
         if (check_session(lock, &failure) != 0) {
-            lose(lock, &failure); /* which makes it due again */
+            lose(lock, &failure); /* this puts the lock on the list of due locks again */
             continue;
         }
         if (lock->told == raftkv_lock_get_state(lock))

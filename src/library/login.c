@@ -30,8 +30,9 @@ static bool is_refusal(enum error_code code) {
            code == ERROR_INVALID_ARGUMENT || code == ERROR_TOO_LARGE || code == ERROR_UNSUPPORTED;
 }
 
-/* Fails the calls that depend on a refused login. After another error from the node they keep
- * waiting if there is time for another login, and report that error if they time out. */
+/* Reports a failed login to the waiting calls that need it. If the login was refused, they fail.
+ * After any other error, they keep waiting if there is time for another login, and report this
+ * error if they time out. */
 static void tell_waiting(struct raftkv_client *client, const struct failure *failure,
                          uint64_t retry_at) {
     struct raftkv_pending *call, *next;
@@ -71,7 +72,8 @@ static void login_failed(struct connection *connection, const struct failure *fa
 
 /* ---- logging in ---- */
 
-/* Ends with the last waiting call, so that the node's error arrives in time to be reported. */
+/* Returns the timeout for a login. It ends with the latest deadline of the waiting calls, so that
+ * the node's error arrives in time to be reported. */
 static uint32_t login_timeout(const struct raftkv_client *client) {
     uint64_t now = loop_now(), end = now + LOGIN_SLOW_MS;
     const struct raftkv_pending *call;
@@ -99,7 +101,8 @@ static void authenticate(struct connection *connection, const char *user, const 
     connection->login_started = loop_now();
 }
 
-/* An error that closes the connection, as from a port that requires TLS, has no response. */
+/* Whether the node has refused the login itself. An Unauthenticated error without a response does
+ * not count: it has closed the connection, as a port that requires TLS does. */
 static bool credentials_are_wrong(const Raftkv__V1__Response *response,
                                   const struct failure *failure) {
     return response && failure && failure->code == ERROR_UNAUTHENTICATED;
@@ -117,7 +120,8 @@ static void take_login(void *data, Raftkv__V1__Response **response, const struct
     connection->client->failed_logins = 0;
 }
 
-/* Earlier releases of raftkvctl made the byte order mark of a file part of a new password. */
+/* If the password without its byte order mark is refused, tries it with the mark. Earlier releases
+ * of raftkvctl made a file's byte order mark part of a new password. */
 static void take_login_without_bom(void *data, Raftkv__V1__Response **response,
                                    const struct failure *failure) {
     struct connection *connection = data;
@@ -150,7 +154,8 @@ static void take_probe(void *data, Raftkv__V1__Response **response, const struct
         send_login(connection);
 }
 
-/* A node that does not recognize the probe hashes it, which is cheap for a token. */
+/* Sends the dummy login. Its password has the form of a token, because a node that does not
+ * recognize the probe hashes the password, and that is cheap for a token. */
 static void send_probe(struct connection *connection) {
     char dummy[TOKEN_LENGTH + 1] = TOKEN_PREFIX;
 
@@ -170,7 +175,8 @@ void connection_log_in(struct connection *connection) {
 
 /* ---- waiting calls ---- */
 
-/* Public calls wait a little, so that they normally still report a wrong password. */
+/* Returns a waiting call that needs no login and may be sent now, or NULL. Such calls first wait a
+ * little for the login, so that they normally still report a wrong password. */
 static struct raftkv_pending *next_public_call(struct connection *connection) {
     uint64_t started = connection->login_started;
     struct raftkv_pending *call;

@@ -81,7 +81,7 @@ void loop_close(struct loop *loop, struct source *source) {
         close(fd);
 }
 
-/* The time may be in the past. */
+/* Sets the timer to loop->wake, which may be in the past. */
 static void arm(struct loop *loop) {
     struct itimerspec time = {0};
 
@@ -89,7 +89,8 @@ static void arm(struct loop *loop) {
         return;
     if (loop->wake != LOOP_NEVER) {
         time.it_value.tv_sec = (time_t)(loop->wake / 1000);
-        time.it_value.tv_nsec = (long)(loop->wake % 1000) * 1000000 + 1; /* 0 would disarm it */
+        /* The extra nanosecond keeps the time from being 0, which would disarm the timer. */
+        time.it_value.tv_nsec = (long)(loop->wake % 1000) * 1000000 + 1;
     }
     check(timerfd_settime(loop->timer, TFD_TIMER_ABSTIME, &time, NULL) == 0);
     loop->armed = loop->wake;
@@ -103,8 +104,9 @@ void loop_wake(struct loop *loop, uint64_t when) {
         arm(loop);
 }
 
-/* A program that calls without a timeout has seen an event, and that is nearly always a response.
- * EXPECTED_MAX keeps the other sources from starving. */
+/* Tries to read a response without epoll_wait(). A program that calls without a timeout has seen an
+ * event, and that is nearly always a response. EXPECTED_MAX keeps the other sources from
+ * starving. */
 static bool take_expected(struct loop *loop) {
     if (++loop->expected < EXPECTED_MAX && loop->expect(loop))
         return true;

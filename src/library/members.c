@@ -23,12 +23,14 @@ static char *list_addresses(const Raftkv__V1__MembersResponse *response, bool lo
     return list;
 }
 
-/* A loopback address means another node on each machine, so it is the last resort. */
+/* Loopback addresses are used only if there are no others, because they lead to a different node on
+ * each machine. */
 char *members_list_addresses(const Raftkv__V1__MembersResponse *response) {
     return list_addresses(response, false) ?: list_addresses(response, true);
 }
 
-/* The new cluster would accept a revision of the old one as soon as it has reached that number. */
+/* Handles a change of the cluster's ID. The watches must fail, because the new cluster would accept
+ * a revision of the old one as soon as it has reached that number. */
 static void change_cluster(struct connection *connection, uint64_t cluster_id) {
     struct failure failure = {0};
 
@@ -73,7 +75,8 @@ static void take_members(void *data, Raftkv__V1__Response **response,
 
     connection->members_heard = connection->heard;
     connection->members_at = needs_login(failure) ? LOOP_NEVER : loop_now() + INTERVAL_MS;
-    /* The node refuses the calls for the same reason, and they should report that. */
+    /* If the node requires a login, let the waiting calls go. The node refuses them for the same
+     * reason, and they should report that error. */
     if (needs_login(failure))
         connection->needs_cluster_id = false;
     if (failure && connection->needs_cluster_id)
@@ -95,7 +98,8 @@ struct raftkv_pending *members_ask(struct connection *connection, uint32_t timeo
 
 void members_check(struct connection *connection) {
     const struct raftkv_client *client = connection->client;
-    /* Its own answers do not count, or health.c would never find a watch silent. */
+    /* Answers to this function's own requests do not count as traffic. Otherwise health.c would
+     * never find a watch silent. */
     bool is_busy =
         !TAILQ_EMPTY(&client->waiting) ||
         (!TAILQ_EMPTY(&connection->watches) && connection->heard > connection->members_heard);

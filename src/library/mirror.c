@@ -18,15 +18,18 @@ struct raftkv_mirror {
     struct mirror_options options;
     bool busy, freed; /* if freed while busy, it is destroyed afterwards */
 
-    struct raftkv_request *list, *watch; /* templates; only their start changes */
+    /* Templates for the requests; only their starting point changes. */
+    struct raftkv_request *list, *watch;
     struct raftkv_pending *listing, *watching;
-    unsigned round; /* counts the lists; an entry of an older round was deleted */
-    bool begun;     /* a node has responded, so it now waits for nodes indefinitely */
+    /* Counts how often the range has been listed. After a complete list, an entry from an older
+     * round is a key that was deleted. */
+    unsigned round;
+    bool begun; /* a node has responded, so the mirror now waits for nodes indefinitely */
     bool listed;
     uint64_t listed_revision; /* of the last page */
     uint64_t applying;        /* the revision of the last event */
     uint64_t watched;         /* all changes up to this revision have arrived */
-    uint64_t revision;        /* 0: it is not exact */
+    uint64_t revision;        /* the revision that the copy reflects; 0 while it is incomplete */
     struct raftkv_answer *failed;
     struct ordered items;
     STAILQ_HEAD(, batch) batches;
@@ -58,7 +61,8 @@ static void take_item(struct raftkv_mirror *mirror, const Raftkv__V1__KeyValue *
     struct ordered_entry *entry = ordered_put(&mirror->items, item.key);
     struct raftkv_item before = entry->item;
     bool was_deleted = entry->deleted;
-    /* A reload cannot go by revisions, because the cluster may have been restored or replaced. */
+    /* When the range is listed again, a different item wins even with a lower revision, because the
+     * cluster may have been restored or replaced. */
     bool is_replaced = entry->round != mirror->round && !is_same_item(&item, &before);
 
     entry->round = mirror->round;
@@ -135,8 +139,8 @@ static void drop_batches(struct raftkv_mirror *mirror) {
         drop_first_batch(mirror);
 }
 
-/* A large revision arrives in several responses. Its events wait for the last of them, or the
- * program could read half a transaction. */
+/* Applies the events of the revisions that have arrived completely. A large revision arrives in
+ * several responses, and the program must not see half a transaction. */
 static void apply_whole_revisions(struct raftkv_mirror *mirror) {
     while (!STAILQ_EMPTY(&mirror->batches)) {
         Raftkv__V1__WatchResponse *changes = STAILQ_FIRST(&mirror->batches)->response->watch;

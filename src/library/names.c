@@ -7,12 +7,12 @@
 #include "library/client.h"
 
 enum {
-    /* From the end of a lookup to the next one. */
+    /* The time from the end of one lookup to the start of the next. */
     SEARCHING_MS = 1000,
     UNRESOLVED_MS = 10 * 1000,
     RESOLVED_MS = 5 * 60 * 1000,
 
-    /* How long a candidate keeps its turn while its name is looked up. */
+    /* How long connecting to an endpoint is delayed while its name is being looked up. */
     FIRST_GRACE_MS = 250,
     GRACE_MS = 50,
 };

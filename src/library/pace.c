@@ -1,16 +1,17 @@
 /*
  * pace: when a further attempt may start beside those that are unanswered.
  *
- * The kernel accepts connections for a hung node as it does for one with a long queue of
- * handshakes. Further attempts get past the first, but add to the load of the second. So the delay
- * grows with the number of unanswered attempts, and two facts each shorten it: the last node has
- * gone silent or lost its leader, and more than running watches are waiting.
+ * The kernel accepts connections both for a hung node and for a busy one with a long queue of
+ * handshakes. Further attempts get past a hung node, but add to the load of a busy one. So the
+ * delay grows with the number of unanswered attempts. It is shorter if the last node has gone
+ * silent or lost its leader, and also if calls other than running watches are waiting.
  */
 #include <sys/param.h>
 
 #include "library/client.h"
 
-/* Milliseconds after one unanswered attempt, multiplied by `factor` for each further one. */
+/* The delay before a further attempt, in milliseconds: `first` after one unanswered attempt,
+ * multiplied by `factor` for each further one, up to `max`. */
 struct delay {
     uint32_t first, factor, max;
 };
@@ -24,18 +25,21 @@ static const struct {
     [PACE_URGENT] = {{50, 1, 50}, {250, 1, 250}},
 };
 
-/* This joins the same queue, and helps only if something in between has lost the connection. */
+/* The delay before another attempt at the same member. It is long, because that attempt joins the
+ * same queue, and helps only if something in between has lost the first connection. */
 static const struct delay same_member = {30000, 2, 120000};
 
-/* A dial that is not accepted costs no node anything. */
+/* The delays after unanswered dials. They are short, because a dial that is not accepted puts no
+ * load on a node. */
 enum { FIRST_DIAL_MS = 250, FURTHER_DIAL_MS = 100 };
 
-/* A node that was only busy will probably fall silent again, and so will the others. */
+/* The delay after a silent node has turned out to be only busy. Such a node will probably fall
+ * silent again, and so will the others. */
 enum { AFTER_RECOVERY_MS = 8000 };
 
 struct unanswered {
     size_t count;
-    uint64_t since; /* of the newest */
+    uint64_t since; /* when the newest of the attempts started */
 };
 
 static void add(struct unanswered *all, uint64_t since) {

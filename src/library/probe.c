@@ -25,7 +25,7 @@ static void conclude(struct connection *connection, uint32_t protocol) {
     }
 }
 
-/* Writes in flight still get their answers on this one. */
+/* Abandons the connection after a failed probe. Writes in flight still get their answers on it. */
 static void try_another_connection(struct connection *connection, const struct failure *failure) {
     struct raftkv_client *client = connection->client;
 
@@ -36,8 +36,8 @@ static void try_another_connection(struct connection *connection, const struct f
     client_abandon(connection, failure);
 }
 
-/* The node has version 3, but its next leader may not. It gets the calls that it answers itself;
- * the others are retried, with a new probe. */
+/* Ends the probe of a node that has version 3 but no leader. Its next leader may be older, so only
+ * the calls that the node answers itself are sent. The others are retried, with a new probe. */
 static void conclude_without_leader(struct connection *connection, const struct failure *failure) {
     struct raftkv_pending *call, *next;
 
@@ -66,9 +66,9 @@ static void take_trial(void *data, Raftkv__V1__Response **response, const struct
         conclude_without_leader(data, failure);
 }
 
-/* Versions 1 and 3 were released without reporting their number. A read-only transaction tells them
- * apart. It also reveals a leader of version 1, to which a node of version 3 forwards any option.
- */
+/* Sends a read-only transaction to tell protocol versions 1 and 3 apart, which were released
+ * without reporting their number. The transaction also reveals a leader of version 1, to which a
+ * node of version 3 would forward any option. */
 static void send_trial(struct connection *connection) {
     Raftkv__V1__TransactionRequest body = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
     Raftkv__V1__Compare compare = RAFTKV__V1__COMPARE__INIT, *compares = &compare;
@@ -84,7 +84,8 @@ static void send_trial(struct connection *connection) {
 
 static void take_status(void *data, Raftkv__V1__Response **response,
                         const struct failure *failure) {
-    /* Only nodes of version 6 or later can restrict the status. They check options themselves. */
+    /* A node that requires a login for the status has at least version 6. Such nodes check the
+     * options of requests themselves. */
     if (needs_login(failure) && *response)
         conclude(data, PROTOCOL_V6);
     else if (failure)

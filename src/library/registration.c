@@ -20,11 +20,12 @@ struct raftkv_registration {
     struct raftkv_session *session; /* NULL: it has failed, or waits for restart_at */
     uint64_t restart_at;
     struct raftkv_pending *call; /* the put, and then the watch */
-    bool is_put;                 /* in this session */
-    bool has_started;            /* in any session */
+    bool is_put;                 /* the key has been put in the current session */
+    bool has_started;            /* the key has been put at least once, in any session */
     bool is_putting;             /* `call` is the put */
     bool needs_put;              /* no put of the latest value is in flight or has succeeded */
-    bool is_in_doubt;            /* a put may have taken effect since it was last current */
+    /* A put may have taken effect since the registration was last current. */
+    bool is_in_doubt;
     bool told_active, told_current;
     struct raftkv_answer *failed;
 };
@@ -88,8 +89,9 @@ static void take_deletes(void *data, Response **response, const struct failure *
     registration->call = NULL;
     if (failure->code == ERROR_COMPACTED)
         put_key(registration);
-    else if (failure->code == ERROR_PERMISSION_DENIED) /* a user may only be allowed to write */
-        session_end_at_restore(registration->session); /* no watch will report a restore */
+    else if (failure->code == ERROR_PERMISSION_DENIED) /* the user may only write */
+        /* Without a watch, nothing else would notice a restore. */
+        session_end_at_restore(registration->session);
     else
         take_failure(registration, failure);
 }

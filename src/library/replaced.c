@@ -6,8 +6,9 @@
  * 2. A client that knows of any asks each node for its cluster before it sends a call. The old
  *    nodes know nothing of their replacement, and may run any release.
  *
- * A cluster speaks only for its own CA. One with another CA may be a staging copy.
- * Revisions cannot tell the clusters apart, because --continue-revisions repeats them.
+ * A cluster can replace only clusters with the same CA, because one with another CA may be a
+ * staging copy. Clusters are told apart by their IDs, because --continue-revisions repeats
+ * revisions.
  */
 #include <inttypes.h>
 
@@ -15,7 +16,8 @@
 #include "library/client.h"
 #include "tls/user.h"
 
-/* A named CA file may be in a directory of the system or of another program. */
+/* Whether the directory of the TLS files is raftkv's own, so that records may be written there. A
+ * CA file that the program has named may be in a directory of the system or of another program. */
 static bool is_directory_of_raftkv(const struct secure_files *files, const char *directory) {
     _cleanup_free_ char *chosen = files->given ? NULL : tls_directory_of_user(files->choice);
     _cleanup_free_ char *path = xasprintf("%s/" SAVED_ENDPOINTS_FILE, directory);
@@ -51,7 +53,8 @@ static void save(const struct connection *connection) {
     struct replaced_places places = places_of(client, tls, authority_of(connection));
 
     places.only_reads_tls = tls && !is_directory_of_raftkv(&client->files, tls);
-    /* A program without a writable directory remembers them while it runs. */
+    /* Ignore errors. Without a writable directory, the replaced clusters are remembered only in
+     * memory. */
     (void)replaced_files_save(&places, &connection->replaces);
 }
 
@@ -113,7 +116,7 @@ bool replaced_refuse(struct connection *connection, uint64_t cluster_id) {
     if (!connection->client->replaced || check_cluster(connection, &failure) == 0)
         return false;
     connection->stage = STAGE_REPLACED;
-    connection->has_answered = false; /* so that its address counts as failed */
+    connection->has_answered = false; /* so that the node's address counts as failed */
     client_lost(connection, &failure, false);
     return true;
 }

@@ -98,8 +98,9 @@ char *replaced_files_find(const struct replaced_places *places, uint64_t cluster
     return found;
 }
 
-/* Root must neither follow another user's links, nor leave directories that this user cannot write.
- * Only a directory that it creates gets `mode`, regardless of the umask. */
+/* Creates the directory and its parents, but only below a directory that the caller owns. Root must
+ * neither follow another user's links, nor leave directories that this user cannot write. A new
+ * directory gets `mode` regardless of the umask, and an existing one is left unchanged. */
 static bool make_own_directory(const char *path, mode_t mode) {
     _cleanup_free_ char *copy = xstrdup(path);
     const char *parent = dirname(copy);

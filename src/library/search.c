@@ -7,7 +7,7 @@
 #include "library/client.h"
 
 enum {
-    PREFERRED_DELAY_MS = 750, /* how long the preferred endpoint is the only one */
+    PREFERRED_DELAY_MS = 750, /* how long only the preferred endpoint is tried */
     REFRESH_MS = 1000,
 };
 
@@ -29,7 +29,8 @@ static enum demand find_demand(const struct raftkv_client *client) {
 
     if (client->current && !client->seeks_leader)
         return DEMAND_NONE;
-    /* By the time of the next renewal, the nodes may have long queues. */
+    /* A live session needs a node now. By the time of its next renewal, the nodes may have long
+     * queues. */
     if (sessions_any_alive(client))
         return DEMAND_CALLS;
     add_demand(&demand, &client->waiting);
@@ -53,7 +54,8 @@ static enum pace choose_pace(const struct raftkv_client *client, enum demand dem
 
 /* ---- attempts ---- */
 
-/* At the limit, the newest attempt gives way. The older ones keep their places in the queues. */
+/* If the address has ATTEMPTS_MAX attempts, closes the newest. The older ones keep their places in
+ * the node's queue. */
 static void make_room(const struct candidate *candidate) {
     struct connection *connection;
     size_t count = 0;
@@ -80,7 +82,8 @@ static void on_dialled(struct dial *dial, int result) {
         connection = connection_new(endpoint->client, result, endpoint->address,
                                     find_demand(endpoint->client) == DEMAND_WATCHES, &failure);
     if (!connection) {
-        candidate_stop_dials(candidate); /* their timeouts would count against later calls */
+        /* Stop the other dials, whose timeouts would count against later calls. */
+        candidate_stop_dials(candidate);
         client_dial_failed(candidate, result < 0 ? STAGE_DIAL : STAGE_LOCAL, &failure);
         return;
     }
@@ -90,7 +93,8 @@ static void on_dialled(struct dial *dial, int result) {
     trial_begin(connection);
 }
 
-/* See client_keep(). One with watches may have been left because it has room for no more. */
+/* Returns a connection to this address that client_keep() has kept open, or NULL. One with watches
+ * is not reused, because the client may have left it for lack of room for more watches. */
 static struct connection *find_kept(const struct candidate *candidate, uint64_t now) {
     struct connection *connection;
 
@@ -138,7 +142,8 @@ static bool is_available(const struct candidate *candidate, enum pace pace, uint
     const struct endpoint *endpoint = candidate->endpoint;
     struct raftkv_client *client = endpoint->client;
 
-    /* While there is a current node, each failed health check permits one round. */
+    /* While the client has a current node, each other address is tried only once for each failed
+     * leader check (health.c). */
     if (endpoint->origin == ORIGIN_NONE || (client->current && candidate->failures > 0))
         return false;
     if (!candidate_is_resolved(candidate) && endpoint->lookup)

@@ -61,7 +61,8 @@ static int load(struct tls_credentials **ret, const struct secure_files *files,
     return files->authority ? tls_credentials_load(ret, &given, failure) : 0;
 }
 
-/* Appends the file's mode and contents. Returns false for one that cannot be read twice. */
+/* Appends the file's mode and contents. Returns false if the file is unreadable, or cannot be read
+ * twice, like a pipe. */
 static bool describe_file(const char *path, struct buffer *text) {
     struct stat status = {0};
 
@@ -85,7 +86,8 @@ static bool describe_directory(const struct tls_choice *choice, struct buffer *t
     return directory != NULL;
 }
 
-/* Hashes all that load() reads. Returns false if that is not known, as with the system's CAs. */
+/* Computes a digest of all files that load() reads. Returns false if those are not known, as with
+ * the system's CAs. */
 static bool digest_files(const struct secure_files *files, uint8_t *ret) {
     _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
     bool is_known = files->given ? files->authority && describe_file(files->authority, &text) &&
@@ -107,7 +109,8 @@ static int load_if_changed(struct secure_files *files, struct failure *failure) 
     return load(&files->parsed, files, failure);
 }
 
-/* Without its certificate the client would be anonymous, and the nodes would refuse its calls. */
+/* Fails if the client's certificate has disappeared since an earlier connection. The client would
+ * otherwise be anonymous, and the nodes would refuse its calls. */
 static int check_certificate_remains(struct secure_files *files, struct failure *failure) {
     if (files->parsed && tls_credentials_have_certificate(files->parsed))
         files->had_certificate = true;

@@ -21,7 +21,8 @@ struct secure_files {
     /* The parsed TLS files. They are cached, because parsing takes longer than a TLS handshake. */
     struct tls_credentials *parsed;       /* may be NULL */
     uint8_t digest[TLS_FINGERPRINT_SIZE]; /* the files' digest when they were parsed */
-    bool had_certificate;                 /* an earlier connection has shown one */
+    /* An earlier connection has presented a client certificate. */
+    bool had_certificate;
 };
 
 void secure_files_set(struct secure_files *files, const char *authority, const char *certificate,

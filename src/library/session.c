@@ -34,14 +34,16 @@ struct raftkv_session {
     uint64_t renew_at, spare_at;
     struct raftkv_pending *call;     /* the grant or renewal in flight */
     struct failure failure;          /* why it has ended */
-    struct raftkv_failure explained; /* the same as the public type */
+    struct raftkv_failure explained; /* `failure`, converted to the public type */
     raftkv_session_callback callback;
     void *data;
 
     struct call_list waiting; /* writes that wait for the grant or for earlier writes */
     uint64_t last_number;
     uint64_t answered;
-    bool ended[SESSION_WRITES_MAX]; /* writes above `answered`, by their numbers */
+    /* Which of the writes with numbers above `answered` have ended, indexed by number modulo the
+     * array's size. */
+    bool ended[SESSION_WRITES_MAX];
 };
 
 static void abandon(struct raftkv_session *session, const char *why);
@@ -59,7 +61,8 @@ static void number_writes(struct raftkv_session *session) {
     }
 }
 
-/* While a lock uses an abandoned session, the lease gives its holder time to stop. */
+/* Revokes the lease of an abandoned session once nothing uses the session. While a lock still does,
+ * the lease gives the lock's holder time to stop. */
 static void revoke_if_unused(struct raftkv_session *session) {
     if (session->must_revoke && session->users == 0)
         revoke_lease(session);
@@ -100,8 +103,9 @@ static void on_write_sending(struct raftkv_pending *call) {
     call->answered = session->answered;
 }
 
-/* A lease that was restored from an archive can be renewed, but accepts no writes. If the grant was
- * early, the lease may never have existed, and session_replace() deals with that. */
+/* Abandons the session if the cluster refuses its write with SESSION_ENDED. Renewals would not
+ * reveal that: a lease that was restored from an archive can be renewed, but accepts no writes. An
+ * early session is left to session_replace(), because its lease may never have existed. */
 static bool on_write_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) {
     if (response->error && (int)response->error->code == ERROR_SESSION_ENDED &&
         !session_began_early(call->owner))
@@ -128,7 +132,7 @@ void session_take(struct raftkv_session *session, struct raftkv_pending *call) {
         .sending = on_write_sending, .answered = on_write_answered, .freed = on_write_freed};
 
     if (call->list == &session->client->ended)
-        return; /* it was refused already */
+        return; /* the call has already failed */
     call->hooks = &hooks;
     call->owner = session;
     call->retry = RETRY_ALWAYS;
@@ -184,13 +188,15 @@ static uint64_t certain_until(const struct raftkv_session *session) {
     return session->confirmed_at + session->ttl_ms - session->ttl_ms / 6;
 }
 
-/* Either way, half of the TTL is left for a renewal before the program stops its work. */
+/* Returns a third of the TTL, or a sixth for an eager session. In both cases, half of the TTL is
+ * left for a renewal before the program stops its work. */
 static uint64_t renewal_interval(const struct raftkv_session *session) {
     return session->ttl_ms / RENEWALS / (session->eager ? 2 : 1);
 }
 
 static void note_renewed(struct raftkv_session *session, uint64_t sent_at) {
-    /* A lock may already have reported what the clock says. */
+    /* First record the state that follows from the clock, because a lock may already have reported
+     * that state. */
     set_state(session, (enum raftkv_session_state)raftkv_session_get_state(session));
     if (sent_at > session->confirmed_at)
         session->confirmed_at = sent_at;
@@ -225,7 +231,8 @@ static uint32_t renewal_timeout(const struct raftkv_session *session) {
 
 static void reconnect_at_once(const struct raftkv_session *session, const struct failure *failure) {
     struct raftkv_client *client = session->client;
-    /* A connection that has begun its login since then has not seen the renewal. */
+    /* Whether the renewal was sent on the current connection. It was not if that connection began
+     * its login later. */
     bool was_asked = client->current && client->current->login_started <= client->sent_at;
 
     if (!client->reached_node)
@@ -263,8 +270,9 @@ static void take_spare_renewed(void *data, Raftkv__V1__Response **response,
         take_renewal(session, *response, session->client->spare->sent_at);
 }
 
-/* A node's message may name the grant and report that it can still take effect. The program did not
- * request a lease, and an unused one expires, so only the cause is reported. */
+/* Ends a session whose lease could not be granted. The node's message may name the grant, and say
+ * that it can still take effect. Such a message is replaced with just the cause, because the
+ * program did not request a lease, and an unused one expires. */
 static void fail_to_start(struct raftkv_session *session, const struct failure *failure) {
     const char *grant = request_kind(RAFTKV__V1__REQUEST__BODY_GRANT_LEASE)->name;
     bool names_grant = strstr(failure->message, grant) != NULL;
@@ -300,8 +308,9 @@ static void take_granted(void *data, Raftkv__V1__Response **response,
     number_writes(session);
 }
 
-/* The search for a node does not count, or a renewal could time out while its answer is on the way.
- * After further tries it does end, because a new one starts without their growing delays. */
+/* Restarts the renewal's timeout when it is first sent. If the search for a node counted, the
+ * renewal could time out while its answer is on the way. Later tries keep the deadline, because a
+ * new renewal is better then: it starts without their growing delays. */
 static void on_renewal_sending(struct raftkv_pending *call) {
     if (call->tries <= 1)
         call_set_deadline(call, loop_now() + renewal_timeout(call->receiver.data));

@@ -42,7 +42,8 @@ bool spare_is_due(struct raftkv_client *client) {
     return false;
 }
 
-/* A renewal is also overdue after a slow change of nodes. More handshakes would not help then. */
+/* Whether a backlog may be the reason for an overdue renewal. The reason may also be a slow change
+ * of nodes, and then the handshakes of a spare connection would not help. */
 static bool may_have_backlog(const struct raftkv_client *client) {
     return client->backlog_ms >= BACKLOG_MS ||
            (client->current && client->current->received >= BACKLOG_BYTES);

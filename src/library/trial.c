@@ -16,7 +16,8 @@
 
 enum {
     QUESTION_INTERVAL_MS = 500,
-    HOPELESS_MS = 60 * 1000, /* of a handshake; calls that do not wait for nodes then fail */
+    /* After a handshake has taken this long, calls that do not wait for nodes fail. */
+    HOPELESS_MS = 60 * 1000,
 };
 
 static void end(struct connection *connection) {
@@ -42,7 +43,8 @@ void trials_stop(struct raftkv_client *client) {
     }
 }
 
-/* The other attempts continue if this node is only better than none. */
+/* Makes the connection the current one. Without `is_good`, its node is only better than none, so
+ * the other attempts continue. */
 static void adopt(struct connection *connection, bool is_good) {
     struct raftkv_client *client = connection->client;
 
@@ -96,9 +98,12 @@ static bool all_others_have_failed(const struct connection *connection) {
     return true;
 }
 
-/* A restore gives the cluster a new id. A cluster that does not name the known one as replaced is
- * accepted at an address that the user has chosen, but only when the known cluster cannot be
- * reached. While a name is being looked up, its old addresses may belong to somebody else. */
+/*
+ * Whether the client may use this node's cluster. It may if that is the known cluster, or names the
+ * known one as replaced, as after a restore. Any other cluster is accepted only at an address that
+ * the user has chosen, and only when the known cluster cannot be reached. It is not accepted while
+ * the host name is being looked up, because the old addresses may belong to somebody else by now.
+ */
 static bool is_acceptable(const struct connection *connection, const Raftkv__V1__Response *response,
                           const struct failure *failure) {
     const struct raftkv_client *client = connection->client;

@@ -6,9 +6,11 @@
 #include "library/client.h"
 #include "library/position.h"
 
-/* A leader refuses a future revision at once; any other node waits for it first. */
+/* A refusal of a future revision that arrives within this time counts as the leader's. Any other
+ * node first waits for the revision. */
 enum { REFUSED_AT_ONCE_MS = 1000 };
-/* Longer than a change of nodes, which the program need not know about. */
+/* How long a watch may be without a node before the program is told. That is longer than a change
+ * of nodes, which the program need not know about. */
 enum { UNSERVED_MS = 5000 };
 
 struct watch {
@@ -17,12 +19,12 @@ struct watch {
     uint64_t report_at;   /* while it is in that list */
     struct position position;
     size_t missed;            /* consecutive endpoints that failed */
-    struct failure compacted; /* the Compacted error of one of them, if any */
+    struct failure compacted; /* the Compacted error of one of those endpoints, if any */
     uint32_t limit_ms;        /* 0: none */
     bool no_leader;           /* as last reported to the receiver */
     bool started;             /* its current node has answered */
     bool wants_progress;
-    uint64_t progress_revision; /* the lowest that satisfies the request */
+    uint64_t progress_revision; /* the lowest revision that satisfies the request for progress */
 };
 
 static void watch_free(struct raftkv_pending *call) {
@@ -76,7 +78,8 @@ static void watch_end(struct raftkv_pending *call) {
 
 /* ---- progress marks ---- */
 
-/* The mark arrives as a response to the watch. If the request fails, a periodic mark follows. */
+/* Asks the node for a progress mark, which arrives as a response to the watch. A failure is
+ * ignored, because the node also sends marks periodically. */
 static void ask_for_progress(struct raftkv_pending *call) {
     Raftkv__V1__WatchProgressRequest body = RAFTKV__V1__WATCH_PROGRESS_REQUEST__INIT;
     const struct watch *watch = call->owner;
@@ -129,12 +132,12 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
 
     list_remove(&watch->unserved);
     watch->no_leader = changes->no_leader;
-    /* The health check looks for a node that has one. */
+    /* Start a leader check (health.c), which looks for a node that has a leader. */
     if (watch->no_leader && candidates_count(call->client) > 1)
         call->connection->check_due = true;
     call->tries = call->logins = 0;
     call->give_up = GIVE_UP_AT_DEADLINE;
-    call->deadline = LOOP_NEVER; /* it applied only to the first response */
+    call->deadline = LOOP_NEVER; /* the timeout applied only to the first response */
     watch->missed = 0;
     watch->compacted.code = ERROR_OK;
     if (known > 0) /* `events` may be NULL */
@@ -145,7 +148,8 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
     response_release(response);
 }
 
-/* Reports what a node without a leader would report. May end the watch. */
+/* Gives the program a response with `no_leader`, as a node without a leader would send it. The
+ * callback may end the watch. */
 static void report_no_leader(struct raftkv_pending *call) {
     Raftkv__V1__WatchResponse body = RAFTKV__V1__WATCH_RESPONSE__INIT;
     Raftkv__V1__Response *response;
@@ -181,14 +185,16 @@ void watches_turn(struct raftkv_client *client, uint64_t now) {
     }
 }
 
-/* A watch that waits for nodes has its revision from the cluster, so only the leader may call that
- * invalid. Any other node that does so is behind without knowing it. */
+/* Whether a node that calls the watch's revision invalid is merely behind. A watch that has started
+ * got its revision from the cluster, so only the leader's refusal counts. Any other node that
+ * refuses it is behind without knowing it. */
 static bool is_node_behind(const struct raftkv_pending *call, const Raftkv__V1__Error *error) {
     return (int)error->code == ERROR_INVALID_ARGUMENT && call->give_up == GIVE_UP_AT_DEADLINE &&
            (!*error->leader_name || loop_now() - call->sent_at >= REFUSED_AT_ONCE_MS);
 }
 
-/* The node has entered a cluster since it was asked. A new connection finds out which one. */
+/* Retries the watch on a new connection. The node has joined a cluster since the client asked for
+ * its cluster ID, and the new connection finds out which one. */
 static void ask_again(struct raftkv_pending *call) {
     struct failure failure = {0};
 
@@ -243,7 +249,8 @@ static bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *re
 
 /* ---- another node ---- */
 
-/* Fails the watch when one endpoint has compacted its changes and no other has helped. */
+/* Counts an endpoint that has failed the watch. Fails the watch, and returns true, once all have
+ * been tried and one of them has compacted the changes that the watch needs. */
 static bool watch_missed(struct raftkv_pending *call) {
     struct watch *watch = call->owner;
 
