@@ -1,4 +1,4 @@
-# What src/api/dbus serves, documented; tests/unit/api/test_bus_introspection.py compares the two.
+# The documented interfaces of src/api/dbus. tests/unit/api/test_bus_introspection.py compares them with the code.
 bus_interfaces = files(
   'org.raftkv1.Access.xml',
   'org.raftkv1.Cluster.xml',

@@ -1,5 +1,5 @@
-# What systemd reads goes where the systemd of this machine looks: Debian 12 and 13 differ in that. A
-# prefix of its own is for trying out, and nothing leaves it then.
+# With the prefix /usr, install into the directories that this machine's systemd uses, which differ between Debian
+# 12 and 13. Any other prefix is for testing, and all files then stay below it.
 systemd_pc = dependency('systemd', required: false)
 if systemd_pc.found() and get_option('prefix') == '/usr'
   unit_directory = systemd_pc.get_variable('systemdsystemunitdir')

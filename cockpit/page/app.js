@@ -95,7 +95,7 @@ function content() {
         return emptyState("node", `${status.Name} has not joined a cluster`,
             ["Add it from a member of the cluster, with the peer address ", h("code", status.PeerAddress), "."]);
     }
-    // A member that replays its log has no role for a moment either, so the text names no cause.
+    // The text names no cause, because even a current member briefly has no role while it replays its log.
     if (status.Role === "none" && !status.Leader) {
         return [alarms(status), emptyState("node", `${status.Name} is not an active member`,
             "Use another member to see the cluster. The status of this node's service gives the reason.")];

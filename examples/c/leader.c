@@ -25,7 +25,7 @@ struct service {
 static void on_lock(void *data, struct raftkv_lock *lock, int state) {
     struct service *service = data;
 
-    /* While it is not sure that this instance leads, another one may lead already. */
+    /* Stop leading as soon as the lock is in doubt, because another instance may lead already. */
     if (service->leads != (state == RAFTKV_LOCK_HELD)) {
         service->leads = !service->leads;
         puts(service->leads ? "leads" : "waits");

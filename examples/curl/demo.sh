@@ -12,7 +12,7 @@ if [[ $ETCD_ENDPOINTS == *https:* ]]; then
     curl+=(--cacert "${RAFTKV_TLS:?https needs it}/ca.crt" --cert "$RAFTKV_TLS/tls.crt" --key "$RAFTKV_TLS/tls.key")
 fi
 node=0          # the index of the endpoint in use
-tls_failures=() # has an element for each node with one since the last response
+tls_failures=() # an element for each node whose TLS has failed since the last response
 
 fail() {
     echo "$1" >&2
@@ -81,7 +81,8 @@ close_watch() {
     watcher=
 }
 
-# Sets $line. A node that hangs looks like one without changes, so it checks the node while the watch is silent.
+# Reads the watch's next response into $line. It checks the node while the watch is silent, because a node that
+# hangs looks like one without changes.
 read_watch() {
     local part
     line=

@@ -49,7 +49,7 @@ class Client {
         this.directory = directory;
         this.endpoints = endpoints;
         this.current = 0;
-        this.tlsFailures = new Set(); // the endpoints with one since the last response
+        this.tlsFailures = new Set(); // the endpoints whose TLS has failed since the last response
     }
 
     // The files are read each time, because they are renewed.
@@ -76,7 +76,7 @@ class Client {
             mayAsk = false;
         };
         request.on("socket", socket => socket.on("timeout", onSilence).on("connect", () => connected = true));
-        request.on("error", () => {}); // it also ends the waits below
+        request.on("error", () => {}); // an error also ends the waits below
         try {
             request.write(JSON.stringify(body));
             const [response] = await once(path === "watch" ? request : request.end(), "response");

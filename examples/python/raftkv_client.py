@@ -28,7 +28,8 @@ TEMPORARY_ERRORS = {
     raftkv.ERROR_CODE_TIMEOUT,
     raftkv.ERROR_CODE_UNAVAILABLE,
 }
-# The error of a retried read is its result. For any other request, an earlier attempt may have taken effect.
+# The requests that change nothing. After a retry of any other request, an earlier attempt may have taken
+# effect.
 READS = {"get", "list", "history", "revision_time", "leases", "status", "members", "access", "who_am_i"}
 
 
@@ -116,7 +117,7 @@ class Client(AbstractContextManager["Client"]):
         self.timeout, self.endpoints = timeout, endpoints
         self._idle: dict[int, Connection] = {}  # by process ID, so that a fork shares no connection
         self._node, self._node_count = 0, 1
-        self._tls_failures: set[int] = set()  # the nodes with one since the last response
+        self._tls_failures: set[int] = set()  # nodes whose TLS has failed since the last response
 
     def __exit__(self, *_: object) -> None:
         self.close()

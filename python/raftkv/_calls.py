@@ -73,7 +73,8 @@ async def execute(driver: Driver, request: Request[T]) -> T:
         except (SessionEnded, TooLarge, NoSpace, Busy) as error:
             if error.outcome_unknown or not in_session:
                 raise
-            # The session may be the obstacle: it needs a lease, and its responses must be small.
+            # Unless the session has merely ended, retry without one. The session itself may be the cause: it
+            # needs a lease, and its responses must be small.
             in_session = isinstance(error, SessionEnded)
 
 
@@ -95,7 +96,7 @@ async def execute_if(driver: Driver, operation: Operation[T], only_if: Condition
 async def transact(driver: Driver, transaction: Transaction) -> TransactionResult:
     try:
         return await execute(driver, transaction)
-    except CompareFailed:  # which a node reports if there is no other branch
+    except CompareFailed:  # a false condition, and no `otherwise`
         return TransactionResult(False, 0, [])
 
 

@@ -18,7 +18,8 @@ from ._thread_driver import ThreadDriver
 from ._values import Data, Item, encode, item_of
 
 ATTEMPT_MS = 100
-QUICK_SECONDS = 0.01  # after a slower get, an attempt would save little, and might time out
+# After a get that took longer than this, a direct attempt would save little, and might time out.
+QUICK_SECONDS = 0.01
 
 
 class Getter:

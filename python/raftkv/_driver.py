@@ -28,7 +28,8 @@ os.register_at_fork(after_in_child=lambda: forks.append(None))
 
 
 def this_process() -> Process:
-    """Neither part is enough: a process can get the ID of a dead ancestor, and uWSGI runs no fork hooks."""
+    """Identifies this process by its ID and the number of forks. Neither is enough alone: a process can get
+    the ID of a dead ancestor, and uWSGI runs no fork hooks."""
     return os.getpid(), len(forks)
 
 
@@ -77,7 +78,8 @@ class Handle:
             raise copy.copy(self.error)  # a shared exception would collect every traceback
 
     def launch(self) -> None:
-        # In this order, a concurrent shut_down() either ends the handle or makes the check fail.
+        # Add the handle before the check. A concurrent shut_down() then either ends the handle or makes the
+        # check fail.
         self.driver.handles.add(self)
         try:
             self.driver.check()
@@ -140,7 +142,8 @@ class Driver(ABC):
             raise Closed("The client is closed.")
 
     def note_contact(self) -> None:
-        """A wrong address is reported at once, but a cluster that has answered is worth waiting for."""
+        """Makes requests wait for nodes once the cluster has answered. Until then they fail at once, so that
+        a wrong address is reported quickly."""
         if not self.had_contact:
             self.had_contact = True
             lib.raftkv_client_set_wait_for_nodes(self.client, True)

@@ -27,7 +27,8 @@ class Drivers(Generic[D]):
         process = this_process()
         if driver := self.drivers.get(process):
             return driver
-        # The mutex only saves work. A finalizer or signal handler may get here while its thread holds it.
+        # The mutex only avoids creating a driver twice. The wait is limited, because a finalizer or signal
+        # handler may get here while its own thread holds the mutex.
         mutex = self.mutexes.setdefault(process, threading.Lock())
         has_mutex = mutex.acquire(timeout=CREATION_SECONDS)
         try:

@@ -25,7 +25,7 @@ class Interrupted(BaseException):
     """A lock was lost. "except Exception" lets this pass, and the with statement turns it into LockLost."""
 
 
-blocks: list["Block"] = []  # that threads are in
+blocks: list["Block"] = []  # the with blocks that threads are currently in
 shielded: dict[int, bool] = {}  # the threads that must not be interrupted now
 os.register_at_fork(after_in_child=blocks.clear)
 os.register_at_fork(after_in_child=shielded.clear)
@@ -63,11 +63,12 @@ class Block:
         blocks.append(self)
 
     def is_due(self) -> bool:
-        """While one exception unwinds, a second would interrupt its clean-up."""
+        """Whether to interrupt the block now. Not while an earlier interruption of the thread unwinds,
+        because a second exception would interrupt its clean-up."""
         return self.entered and self.wanted and not any(block.raised for block in blocks_of(self.thread))
 
     def interrupt(self) -> None:
-        """For another thread. Returns when the block has been interrupted or left."""
+        """Interrupts the block from another thread. Returns when it has been interrupted or left."""
         set_exception = ctypes.pythonapi.PyThreadState_SetAsyncExc
         thread, exception = ctypes.c_ulong(self.thread), ctypes.py_object(Interrupted)
         self.wanted = True
@@ -75,7 +76,8 @@ class Block:
             if self.signal:
                 signal.pthread_kill(self.thread, self.signal)
             elif self.is_due() and self.entered and self.thread not in shielded:
-                # Without a call since the last two conditions, Python has not switched threads.
+                # The last two conditions still hold here, because Python cannot have switched threads without
+                # a call in between.
                 self.raised = True
                 set_exception(thread, exception)
                 waiting_threads.get(self.thread, lambda: None)()
@@ -101,20 +103,22 @@ class Block:
 
 
 class CallNext(chain[Any]):
-    """Calling it advances an iterator and calls the element, without any bytecode of its own."""
+    """An iterator of functions. Calling it calls its next element, without running any bytecode of its
+    own."""
 
     __call__ = property(next)
 
 
 class Shield:
-    """An exception at the very start of __exit__() would skip that method, and no try statement covers that
-    point. But a generator can resume within one, so the with statement first resumes begin()."""
+    """Protects __exit__() from being interrupted. An exception at the very start of that method would skip
+    it, and no try statement can cover that point. But a generator can resume inside a try statement, so the
+    with statement first resumes the generator begin()."""
 
     def __init__(self, method: Callable[..., None]) -> None:
         self.method = method
 
     def __get__(self, owner: object, kind: object = None) -> object:
-        if owner is None:  # as for ExitStack
+        if owner is None:  # looked up on the class, as ExitStack does
             return self.run
         generator = self.begin(owner, threading.get_ident())
         next(generator)

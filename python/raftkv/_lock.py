@@ -27,8 +27,8 @@ from ._values import TTL_MAX, Data, c_string, encode, milliseconds, wait_limit
 
 REJOIN_SECONDS = 0.5
 POLL_SECONDS = 0.005
-CONFIRM_SECONDS = 1  # for the cluster to confirm another holder after a timeout
-STOP_SECONDS = 1  # for an interrupted block, before the loss is logged
+CONFIRM_SECONDS = 1  # after a timeout, how long the cluster has to confirm another holder
+STOP_SECONDS = 1  # how long an interrupted block has to end before the loss is logged
 NOT_RENEWED = "Its lease could not be renewed in time."
 
 logger = logging.getLogger("raftkv")
@@ -42,7 +42,8 @@ class Claim:
 
     @property
     def step_seconds(self) -> float:
-        """The time for noticing a loss, and again for printing it. Both fit in the last sixth of the TTL."""
+        """The time allowed for noticing a loss, and again for printing it. Both steps fit into the last sixth
+        of the TTL."""
         return min(self.ttl_ms / 1000 / 24, 1)
 
     def __str__(self) -> str:
@@ -64,12 +65,13 @@ def claim_of_election(name: str, value: Data, ttl: float) -> Claim:
 
 
 def error_of_loss(loss: str, exception: BaseException | None) -> LockLost:
-    """LockLost replaces the exception of the block, which may have reported an unknown outcome."""
+    """Returns the LockLost that replaces the block's exception. It keeps that exception's outcome_unknown."""
     return LockLost(loss, isinstance(exception, Error) and exception.outcome_unknown)
 
 
 class LockHandle(Handle):
-    """One place in the queue. With a session of its own, it also excludes the client's other threads."""
+    """One place in a lock's queue. It has its own session, so it also excludes other threads of the same
+    client."""
 
     session: int | None = None
     loss: str | None = None  # stays set, even if the lease turns out to have survived
@@ -95,7 +97,8 @@ class LockHandle(Handle):
         lib.raftkv_lock_free(pointer)
 
     def must_outlast_program(self) -> bool:
-        """A daemon thread may work in the block until the very end, so its lock is left to expire."""
+        """True while a daemon thread may still be working in the block. The lock is then not released at
+        exit, but left to expire."""
         return self.ends_process and self.on_loss is not None
 
     def end(self, error: Error) -> None:
@@ -132,7 +135,8 @@ class LockHandle(Handle):
             self.lose(NOT_RENEWED)
 
     def is_held(self) -> bool:
-        """The library reads the clock, so this is also right directly after a suspension."""
+        """Whether the lock is held. The library checks the clock, so the result is right even directly after
+        a suspension."""
         if not self.pointer:
             return False
         state: int = lib.raftkv_lock_get_state(self.pointer)
@@ -140,7 +144,8 @@ class LockHandle(Handle):
         return state == LOCK_HELD and not self.loss
 
     def log_if_entered(self) -> None:
-        """The block may be in a long system call, or have caught its interruption."""
+        """Logs the loss if the block is still running. It may be in a long system call, or have caught its
+        interruption."""
         if self.on_loss:
             logger.error("%s The with block is still running.", self.loss)
 
@@ -173,7 +178,8 @@ class LockHandle(Handle):
         return call.ready
 
     async def look_for_loss(self) -> None:
-        """The refusal of a guarded write can arrive before the event that reports the deleted key."""
+        """Asks the cluster whether the lock's key still exists. A guarded write may be refused before the
+        event that reports the deleted key arrives."""
         with suppress(Error):
             try:
                 await self.confirm_key(self.driver.timeout_ms / 1000)
@@ -181,7 +187,8 @@ class LockHandle(Handle):
                 self.driver.query(partial(self.lose, "Its key was deleted."))
 
     async def wait_to_enter(self, on_loss: Callable[[], object], end: float | None, queues: bool) -> bool:
-        """Returns False at the time `end`. Unless it `queues`, it raises LockTaken for another holder."""
+        """Waits for the lock, and returns False if the time `end` comes first. Without `queues`, raises
+        LockTaken if there is another holder."""
         while not (self.ready and self.driver.query(partial(self.enter, on_loss))):
             self.check()
             if not queues and self.driver.query(self.is_contended):

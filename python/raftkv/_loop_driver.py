@@ -9,7 +9,7 @@ from contextlib import suppress
 
 from ._driver import Driver, Handle, T
 
-SLICE_SECONDS = 0.001  # for which a task can take queued results before other tasks run
+SLICE_SECONDS = 0.001  # how long a task may take queued results before other tasks get to run
 
 
 class LoopDriver(Driver):
@@ -26,8 +26,9 @@ class LoopDriver(Driver):
             raise RuntimeError("An AsyncClient can only be used in the event loop that used it first.")
 
     def on_readable(self) -> None:
-        """A signal handler may raise in a callback, where ctypes only reports the exception. It is raised
-        again here. The callback has missed an answer, so the client cannot continue."""
+        """Processes the client's events. If a signal handler raises inside a callback, ctypes only reports
+        the exception, so it is raised again here. The callback has then missed an answer, and the client
+        cannot continue."""
         if self.is_inherited():
             return
         if threading.current_thread() is not threading.main_thread():

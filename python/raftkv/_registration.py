@@ -16,7 +16,7 @@ class RegistrationHandle(Handle):
         self.name = key
         self.key, self.value = argument(encode(key, "key")), argument(encode(value, "value"))
         self.ttl_ms = milliseconds(ttl, "ttl", 1, TTL_MAX)
-        self.changes = self.changes_written = 0  # of the value
+        self.changes = self.changes_written = 0  # count the changes of the value
 
     def open(self) -> None:
         client = self.driver.client
@@ -78,7 +78,7 @@ class BaseRegistration:
 
     @property
     def active(self) -> bool:
-        """Whether the key is known to exist. Raises the error if it will not return."""
+        """Whether the key is known to exist. Raises the error if the registration has failed for good."""
         self._handle.check()
         return not self._handle.error and self._handle.driver.query(self._handle.is_active)
 

@@ -28,7 +28,8 @@ waiting_threads: dict[int, Callable[[], object]] = {}
 
 
 class ThreadState(threading.local):
-    """The garbage collector can run a finalizer in any thread, even in one that others are waiting for."""
+    """Records whether this thread is running the library. The garbage collector can run a finalizer in any
+    thread, even in one that other threads are waiting for."""
 
     runs_library = False
 
@@ -56,7 +57,8 @@ def check_interpreter() -> None:
 
 
 class Pipe:
-    """It is closed with its last reference, so that no thread can write to a descriptor that was reused."""
+    """A pipe that is closed only with its last reference, so that no thread can write to a descriptor that
+    has been reused."""
 
     ends: tuple[int, ...] = ()
 

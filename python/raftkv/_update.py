@@ -60,15 +60,15 @@ class Turn(Handle):
             del queues[self.name]
 
     async def wait(self) -> None:
-        """Waits for the turn, but only while the queue advances. In an outage, the updates must not time out
-        one after another. The function of the first update may also be waiting for this update."""
+        """Waits for the turn, but only while the queue advances. Otherwise, in an outage, the updates would
+        time out one after another. Also, the function of the first update may be waiting for this one."""
         progress = None
         while not self.ready and progress != self.queue.progress:
             progress = self.queue.progress
             seconds = min(self.stall_seconds, self.driver.timeout_ms / 1000)
             await self.driver.wait(self, lambda: self.ready, seconds)
             self.check()
-            self.stall_seconds = 2 * seconds  # for slow functions and long queues
+            self.stall_seconds = 2 * seconds  # wait longer next time, for slow functions and long queues
         self.queue.progress += self.ready
 
 

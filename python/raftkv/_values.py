@@ -34,7 +34,7 @@ def c_string(text: Data, what: str) -> bytes:
 
 
 def unsigned(number: int, what: str, least: int = 0) -> int:
-    """ctypes would silently truncate the number."""
+    """Checks that the number fits into a uint64_t, because ctypes would silently truncate it."""
     if not isinstance(number, int):
         raise TypeError(f"{what} must be int, not {type(number).__name__}")
     if not least <= number < 1 << 64:

@@ -5,7 +5,7 @@ import { call } from "./bus.js";
 const BUS_PREFIX = "org.raftkv1.";
 const STATUS_TIMEOUT_MS = 5000;
 const CHANGE_TIMEOUT_MS = 3700 * 1000; // longer than the node's own limit
-const NO_HISTORY = ["Compacted", "Unavailable", "Unsupported", "InvalidArgument"]; // the last is from older nodes
+const NO_HISTORY = ["Compacted", "Unavailable", "Unsupported", "InvalidArgument"]; // older nodes send InvalidArgument
 const OPTION_TYPES = { limit: "u", roles: "as", sort: "s" };
 
 function variant(value, type) {
