@@ -13,8 +13,10 @@ enum { SIGNATURE_SIZE = 256 }; /* the limit of D-Bus, with the NUL */
 enum style {
     STYLE_REQUEST,  /* dictionaries omit fields that are 0, false or empty */
     STYLE_RESPONSE, /* dictionaries omit only absent messages, and unset fields of a oneof */
-    STYLE_CLEANED,  /* likewise, and strings go through text_clean() */
-    STYLE_TEXT,     /* like STYLE_RESPONSE, and a single item has strings if it is text */
+    STYLE_CLEANED,  /* like STYLE_RESPONSE, but strings go through text_clean() */
+    /* Like STYLE_RESPONSE, but a KeyValue that is not in an array has its key and value as strings
+     * instead of bytes, if both are valid text. */
+    STYLE_TEXT,
 };
 
 static int append_field(sd_bus_message *message, const ProtobufCFieldDescriptor *field,

@@ -93,8 +93,9 @@ static void on_dialled(struct dial *dial, int result) {
     trial_begin(connection);
 }
 
-/* Returns a connection to this address that client_keep() has kept open, or NULL. One with watches
- * is not reused, because the client may have left it for lack of room for more watches. */
+/* Returns a connection to this address that client_keep() has kept open, or NULL. Skips
+ * connections that still have watches: the node may have refused a further watch there because the
+ * connection is at its limit, and would refuse it again. */
 static struct connection *find_kept(const struct candidate *candidate, uint64_t now) {
     struct connection *connection;
 

@@ -143,8 +143,9 @@ static void log_contradiction(struct member *member, uint64_t from, uint64_t ind
              name[0] ? name : "another member", index);
 }
 
-/* Records a leader whose messages are ignored. That leader has had a majority if an entry of its
- * term is committed. */
+/* Stops following the leader `from`, whose log has diverged from this member's. If the two logs
+ * contradict each other and this member has no other leader, the member becomes suspect. That needs
+ * proof that `from` has had a majority: a committed entry of its term. */
 static void note_other_leader(struct member *member, uint64_t from, bool contradicts) {
     const struct lineage *other = &member->divergence.other;
     const struct term_span *newest = &other->spans[other->count - 1];

@@ -367,7 +367,8 @@ static void last_writes_are_damaged(void) {
     for (unsigned i = majority + 1; i <= machine_count; i++)
         machine_crash(&machines[i], "it is to miss writes");
     scenario_pass(10 * SECOND);
-    /* Keep the writes out of n1's state, which would otherwise reveal their loss too. */
+    /* Stall the flushes of n1's state, so that only its log has the writes on disk. Otherwise n1
+     * could detect the damage just by finding that its state is ahead of its log. */
     machines[1].lanes[LANE_MERGE].hangs_until = world_now() + 4 * SECOND;
     for (uint64_t count = chance_between(1, 5); count > 0; count--) {
         scenario_write();

@@ -71,7 +71,7 @@ void lost_writes_note(const struct system_call *call, bool fails) {
         file->from = file->to = 0;
 }
 
-/* ---- the next process ---- */
+/* ---- the process that starts after the failed sync ---- */
 
 static struct lost_blocks lost;
 static int lost_fd = -1; /* follows the file if it is renamed or replaced */

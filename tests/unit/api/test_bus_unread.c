@@ -211,7 +211,7 @@ int main(void) {
         TEST(a_write_whose_answer_is_not_read_is_not_executed_again),
         TEST(who_does_not_read_what_sd_bus_answers_keeps_nobody_out),
     };
-    /* dbus-broker disconnects such a monitor. */
+    /* Only for dbus-daemon: dbus-broker itself disconnects a monitor that does not read. */
     const struct CMUnitTest of_daemon[] = {
         TEST(a_node_takes_a_new_connection_when_a_monitor_does_not_read),
     };
