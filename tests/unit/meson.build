@@ -132,6 +132,12 @@ unit_tests = [
 
   {'folder': 'peer', 'names': ['link-queue', 'links', 'links-cut', 'links-incoming', 'links-moved'], 'link': net_libraries},
   {'folder': 'peer', 'names': ['links-names'], 'link': net_libraries, 'link_args': '-Wl,--wrap=getaddrinfo'},
+  {
+    'folder': 'peer',
+    'names': ['links-probes'],
+    'sources': ['../support/net/fake_network.c', '../support/net/fake_network_unused.c'],
+    'link': [lib_peer, proto_libraries],
+  },
 
   {'folder': 'proto', 'names': ['health', 'unpack', 'versions'], 'link': proto_libraries},
   {'folder': 'proto', 'names': ['encode'], 'link': proto_libraries, 'dependencies': dep_etcd_proto},

@@ -159,6 +159,7 @@ static void keep_failure(struct dial *dial, const struct failure *failure) {
 }
 
 static void try_addresses(struct dial *dial);
+static void use_fallback(struct dial *dial);
 
 /* Others are tried, unless the link was up already. */
 static void fail_attempt(struct attempt *attempt, const struct failure *failure) {
@@ -201,6 +202,10 @@ static void on_deadline(struct deadline *deadline) {
     struct failure failure;
     char reason[64];
 
+    if (dial->state == STATE_RESOLVING && dial->options.fallback) {
+        use_fallback(dial);
+        return;
+    }
     snprintf(reason, sizeof reason, "%s within %llu ms",
              dial->state == STATE_RESOLVING    ? "its name was not resolved"
              : dial->state == STATE_CONNECTING ? "no connection"
@@ -521,10 +526,23 @@ static void on_found(void *data, const struct host_addresses *found) {
     connect_all(dial);
 }
 
-static void begin(struct dial *dial) {
-    const struct dial_options *options = &dial->options;
+/* A lookup may never fail: it waits for all queries for its name, and other dials add new ones. */
+static void use_fallback(struct dial *dial) {
+    lookup_cancel(dial->lookup);
+    on_found(dial, &(struct host_addresses){.error = EAI_AGAIN});
+}
+
+static uint64_t name_timeout(const struct dial_options *options) {
     bool asked = options->purpose == RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_IDENTIFY &&
                  options->timeout_ms >= HELLO_TIMEOUT_MS;
+
+    if (options->fallback)
+        return HELLO_TIMEOUT_MS;
+    return asked && options->timeout_ms < ASKED_NAME_MS ? ASKED_NAME_MS : options->timeout_ms;
+}
+
+static void begin(struct dial *dial) {
+    const struct dial_options *options = &dial->options;
     struct host_addresses found;
     char *host = dial->host;
 
@@ -541,8 +559,7 @@ static void begin(struct dial *dial) {
         return;
     }
     dial->lookup = lookup_start(options->network, host, on_found, dial);
-    set_deadline(dial, asked && options->timeout_ms < ASKED_NAME_MS ? ASKED_NAME_MS
-                                                                    : options->timeout_ms);
+    set_deadline(dial, name_timeout(options));
 }
 
 struct dial *dial_start(const struct dial_options *options) {

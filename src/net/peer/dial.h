@@ -23,7 +23,8 @@ struct dial_options {
     const char *expected_name, *expected_address;
     uint64_t timeout_ms; /* for its name, and again from there to the welcome */
     uint64_t first;      /* the place of the address to begin with, modulo their number */
-    /* Is used if the name does not resolve. May be NULL. It must outlive the dial. */
+    /* Is used if the name does not resolve within HELLO_TIMEOUT_MS. May be NULL. It must outlive
+     * the dial. */
     const struct sockaddr_storage *fallback;
 
     /* Whether this welcome ends the dial; otherwise the other addresses have their turn. May be

@@ -1,0 +1,318 @@
+/*
+ * The probes by which a node tells a paused member from a lost one, on the real links and a fake
+ * network. Each seed chooses the proxies, their timeouts, the listen backlog, the length of the
+ * pause, and when and how DNS fails. The simulator cannot test this, as it has links of its own.
+ *
+ * A node admits another incarnation of a member as soon as it has no link to or from that member
+ * (node/peers/copies.c). That must never happen while the member is paused, and must happen soon
+ * after it is lost.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/memory.h"
+#include "net/peer/links.h"
+#include "tests/support/net/fake_network.h"
+
+enum {
+    SEEDS = 200,
+    SECOND = 1000,
+    SOON = 10 * SECOND,
+    LOOKUPS = 30 * SECOND, /* what the dials and probes may wait for a name, one after the other */
+    HEARTBEAT = 250,
+};
+
+struct node {
+    struct fake_machine *machine;
+    struct identity identity;
+    struct links *links;
+    size_t received;
+};
+
+static struct node observer, member;
+static unsigned seed, random_state;
+static bool sends_heartbeats; /* the observer, as a leader does */
+static enum fake_dns dns_failure;
+static uint64_t dns_fails_at;
+
+/* ---- nodes ---- */
+
+static const struct identity *on_identity(void *data) {
+    return &((struct node *)data)->identity;
+}
+
+static int on_hello(void *data, const struct identity *from, uint64_t expected,
+                    struct failure *failure) {
+    (void)data, (void)from, (void)expected, (void)failure;
+    return 0;
+}
+
+static int on_receive(void *data, uint64_t from, const uint8_t *message, size_t size,
+                      const char **ret_reason) {
+    (void)from, (void)message, (void)size, (void)ret_reason;
+    ((struct node *)data)->received++;
+    return 0;
+}
+
+static void on_describe(void *data, uint64_t member_id, struct journal_event *event) {
+    (void)data, (void)member_id, (void)event;
+}
+
+static void start_node(struct node *node, unsigned number, const char *address) {
+    struct links_options options = {
+        .loop = &fake_network.machines[number].loop,
+        .handler = {.data = node,
+                    .identity = on_identity,
+                    .admit = on_hello,
+                    .check_welcome = on_hello,
+                    .receive = on_receive,
+                    .describe = on_describe},
+    };
+    struct failure failure;
+
+    *node = (struct node){
+        .machine = &fake_network.machines[number],
+        .identity = {.cluster_id = 77, .member_id = number + 1, .incarnation = 1},
+    };
+    snprintf(node->identity.name, sizeof node->identity.name, "node%u", number);
+    strcpy(node->identity.peer_address, address);
+    strcpy(node->identity.client_address, "127.0.0.1:4711");
+    assert_int_equal(links_open(&node->links, &options, &failure), 0);
+}
+
+static void stop_node(struct node *node) {
+    if (node->links)
+        links_close(TAKE(node->links), NULL, NULL);
+}
+
+static void dial(struct node *from, const struct node *to) {
+    struct peer peer = {.member_id = to->identity.member_id};
+
+    strcpy(peer.address, to->identity.peer_address);
+    links_set_peers(from->links, &peer, 1);
+}
+
+static void send_message(struct node *from, const struct node *to) {
+    links_send(from->links, to->identity.member_id, true, xcalloc(1, 1), 1);
+}
+
+static bool admits_another_incarnation(void) {
+    uint64_t id = member.identity.member_id;
+
+    return !links_hears(observer.links, id) && !links_linked(observer.links, id);
+}
+
+/* ---- time ---- */
+
+static void step(void) {
+    if (fake_network.now >= dns_fails_at)
+        fake_network.dns = dns_failure;
+    if (sends_heartbeats && fake_network.now % HEARTBEAT == 0)
+        send_message(&observer, &member);
+    fake_network_step();
+}
+
+static void run_for(uint64_t duration) {
+    for (uint64_t end = fake_network.now + duration; fake_network.now < end;)
+        step();
+}
+
+static bool admits_within(uint64_t duration) {
+    uint64_t end = fake_network.now + duration;
+
+    while (!admits_another_incarnation() && fake_network.now < end)
+        step();
+    return admits_another_incarnation();
+}
+
+static bool both_links_deliver(void) {
+    observer.received = member.received = 0;
+    send_message(&observer, &member);
+    send_message(&member, &observer);
+    run_for(HEARTBEAT);
+    return observer.received > 0 && member.received > 0;
+}
+
+/* ---- seeds ---- */
+
+static unsigned below(unsigned limit) {
+    return (unsigned)rand_r(&random_state) % limit;
+}
+
+static unsigned one_of(unsigned a, unsigned b, unsigned c) {
+    return (unsigned[]){a, b, c}[below(3)];
+}
+
+static void start_seed(void) {
+    random_state = seed;
+    fake_network_start(seed);
+    fake_network.backlog = one_of(8, 16, LISTEN_BACKLOG);
+    fake_network.has_arp = below(2);
+    fake_network.dns_timeout = one_of(10, 30, 60) * SECOND;
+    fake_network.proxies = one_of(PROXIES_NONE, PROXIES_LOCAL, PROXIES_CENTRAL);
+    fake_network.proxy_connect_timeout = one_of(3 * SECOND, 15 * SECOND, FAKE_SYN_TIMEOUT_MS);
+    fake_network.proxy_keepalive = one_of(0, 0, 60 * SECOND);
+    sends_heartbeats = below(2);
+    dns_failure = one_of(DNS_WORKS, DNS_NAME_DELETED, DNS_TIMES_OUT);
+    dns_fails_at = UINT64_MAX;
+    start_node(&observer, 0, "10.0.0.0:4712");
+    start_node(&member, 1, "machine1:4712");
+    dial(&observer, &member);
+    dial(&member, &observer);
+    run_for(SECOND + below(5 * SECOND));
+    assert_true(both_links_deliver());
+    dns_fails_at = fake_network.now + one_of(0, below(20 * SECOND), below(200 * SECOND));
+}
+
+static void stop_seed(void) {
+    stop_node(&observer);
+    stop_node(&member);
+    fake_network_stop();
+}
+
+static void run_seeds(void (*scenario)(void)) {
+    for (seed = 1; seed <= SEEDS; seed++) {
+        start_seed();
+        scenario();
+        stop_seed();
+    }
+}
+
+static int tear_down(void **state) {
+    (void)state;
+    if (observer.links)
+        print_message("Seed %u: proxies %d, DNS failure %d, backlog %u.\n", seed,
+                      fake_network.proxies, dns_failure, fake_network.backlog);
+    stop_seed();
+    return 0;
+}
+
+/* ---- faults ---- */
+
+/* Such a proxy closes every dial to a member with a full backlog, as it does if the member is lost.
+ * docs/reference/copies.md names this limit. */
+static void avoid_impatient_proxy_with_full_backlog(void) {
+    if (fake_network.proxies != PROXIES_NONE &&
+        fake_network.proxy_connect_timeout < HELLO_TIMEOUT_MS)
+        fake_network.backlog = LISTEN_BACKLOG;
+}
+
+static void pause_member(uint64_t duration) {
+    avoid_impatient_proxy_with_full_backlog();
+    member.machine->is_paused = true;
+    assert_false(admits_within(duration));
+}
+
+static void cut_power(void) {
+    fake_network_power_off(member.machine);
+    stop_node(&member);
+}
+
+/* How long the observer may take to find that a machine has lost power. */
+static uint64_t time_to_notice(void) {
+    uint64_t connecting = fake_network.proxies == PROXIES_CENTRAL
+                              ? fake_network.proxy_connect_timeout
+                              : FAKE_SYN_TIMEOUT_MS;
+
+    if (fake_network.proxies == PROXIES_NONE)
+        return SOON;
+    if (fake_network.proxies == PROXIES_LOCAL && dns_failure == DNS_WORKS)
+        return 2 * SOON;
+    return 2 * SOON + (dns_failure == DNS_TIMES_OUT ? LOOKUPS : 0) +
+           (fake_network.has_arp ? 0 : connecting);
+}
+
+/* ---- tests ---- */
+
+static unsigned full_backlogs, stuck_proxies;
+
+static void pause_and_resume(void) {
+    pause_member(below(400 * SECOND));
+    full_backlogs += fake_network_backlog_is_full(member.machine);
+    dns_failure = DNS_WORKS;
+    member.machine->is_paused = false;
+    run_for(SOON + LOOKUPS);
+    assert_true(both_links_deliver());
+}
+
+static void no_copy_is_admitted_while_the_original_is_paused(void **state) {
+    (void)state;
+    run_seeds(pause_and_resume);
+    assert_true(full_backlogs >= SEEDS / 10);
+}
+
+static void lose_power(void) {
+    cut_power();
+    assert_true(admits_within(time_to_notice()));
+}
+
+static void a_member_that_has_lost_power_can_move(void **state) {
+    (void)state;
+    run_seeds(lose_power);
+}
+
+static void hang_and_die(void) {
+    pause_member(below(200 * SECOND));
+    stop_node(&member);
+    assert_true(admits_within(SOON + (dns_failure == DNS_TIMES_OUT ? LOOKUPS : 0)));
+}
+
+static void a_member_that_was_killed_while_it_hung_can_move(void **state) {
+    (void)state;
+    run_seeds(hang_and_die);
+}
+
+/* Behind a central proxy without keepalive, this looks like a pause with a full backlog. The
+ * refusal then advises to restart the proxy. */
+static void hang_and_lose_power(void) {
+    pause_member(below(200 * SECOND));
+    cut_power();
+    if (admits_within(time_to_notice() + fake_network.proxy_keepalive))
+        return;
+    assert_true(fake_network.proxies == PROXIES_CENTRAL && fake_network.proxy_keepalive == 0);
+    stuck_proxies++;
+    fake_network_restart_proxies();
+    assert_true(admits_within(SECOND));
+}
+
+static void a_member_that_lost_power_while_it_hung_can_move(void **state) {
+    (void)state;
+    run_seeds(hang_and_lose_power);
+    assert_true(stuck_proxies > 0);
+}
+
+/* The failing dials and probes must not free the link that they belong to. */
+static void lose_power_and_be_removed(void) {
+    cut_power();
+    run_for(below(SOON));
+    links_set_peers(observer.links, NULL, 0);
+    run_for(time_to_notice());
+    sends_heartbeats = false;
+    run_for(SOON);
+    assert_false(links_linked(observer.links, member.identity.member_id));
+}
+
+static void a_member_can_be_removed_while_it_is_probed(void **state) {
+    (void)state;
+    run_seeds(lose_power_and_be_removed);
+}
+
+#define TEST(function) cmocka_unit_test_teardown(function, tear_down)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(no_copy_is_admitted_while_the_original_is_paused),
+        TEST(a_member_that_has_lost_power_can_move),
+        TEST(a_member_that_was_killed_while_it_hung_can_move),
+        TEST(a_member_that_lost_power_while_it_hung_can_move),
+        TEST(a_member_can_be_removed_while_it_is_probed),
+    };
+
+    journal_set_level(LOG_ERR);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
