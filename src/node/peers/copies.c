@@ -175,8 +175,8 @@ int copies_check(struct node *node, const struct identity *from, struct failure 
     return failure_set(
         failure, ERROR_BUSY,
         "Member %s is already connected from %s. If it was restarted, that connection closes in a "
-        "few seconds, or when the proxies between the members are restarted; otherwise this is a "
-        "copy of its data directory.",
+        "few seconds; otherwise this is a copy of its data directory. If its old process has ended "
+        "and this refusal lasts, restart the proxies between the members.",
         from->name, known->peer_address);
 }
 
