@@ -2,6 +2,7 @@
 
 import socket
 import threading
+from collections import Counter
 from contextlib import ExitStack, suppress
 
 from lib.proxy import Proxy
@@ -15,7 +16,11 @@ class LosingProxy(Proxy):
 
     def __init__(self, target):
         self.hellos, self.lost = {}, set()  # by the dialler's socket
+        self.replies = Counter()  # the same: welcomes and receipts
         super().__init__(target)
+
+    def count_hellos(self, name):
+        return sum(name.encode() in hello for hello in dict(self.hellos).values())
 
     def lose(self, name=""):
         """Silences the open connections whose hello has this name as its sender or its receiver."""
@@ -29,7 +34,9 @@ class LosingProxy(Proxy):
     def _pump(self, source, sink, events):
         with suppress(OSError):
             while data := source.recv(1 << 16):
-                if sink not in self.hellos:
+                if sink in self.hellos:
+                    self.replies[sink] += 1
+                else:
                     self.hellos.setdefault(source, data)
                 if not self.lost & {source, sink}:
                     sink.sendall(data)
@@ -62,6 +69,25 @@ class Proxied(ExitStack):
         node.write_configuration()
         return proxy.address
 
+    def proxy_of(self, node):
+        """The proxy at the node's first address."""
+        return self.proxies[self.cluster.nodes.index(node)]
+
+    def pause_until_probes_time_out(self, node):
+        """Each other member opens a probe, and after its timeout the long probe and the next probe."""
+        node.pause()
+        proxy = self.proxy_of(node)
+        before = {each.name: proxy.count_hellos(each.name) for each in self.cluster.nodes if each is not node}
+        wait_until("all probe again", lambda: all(proxy.count_hellos(n) >= before[n] + 3 for n in before))
+
+    def wait_for_receipts(self, nodes, count):
+        """Until each of the nodes has sent that many more on one link."""
+        counters = [self.proxy_of(node).replies for node in nodes]
+        for counter in counters:
+            counter.clear()
+        for counter in counters:
+            wait_until("receipts pass", lambda each=counter: max(dict(each).values(), default=0) >= count)
+
     def lose_connections(self, name=""):
         for proxy in self.proxies:
             proxy.lose(name)
@@ -74,7 +100,7 @@ class Proxied(ExitStack):
 
     def cut_power_with_proxy(self, node):
         """As if the proxy ran on the node's machine: new connections to it get no reaction at all."""
-        proxy = self.proxies[self.cluster.nodes.index(node)]
+        proxy = self.proxy_of(node)
         address = proxy.listener.getsockname()
         proxy.listener.shutdown(socket.SHUT_RDWR)
         proxy.listener.close()

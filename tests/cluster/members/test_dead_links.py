@@ -1,7 +1,6 @@
 """Links that a proxy keeps open although nothing gets through."""
 
 import shutil
-import time
 
 import pytest
 
@@ -42,7 +41,7 @@ def test_a_member_returns_after_a_power_failure(proxied, moves):
 
 def test_a_member_moves_away_from_a_proxy_that_is_slow_to_give_up(proxied):
     node = proxied.cluster.followers()[0]
-    proxied.proxies[proxied.cluster.nodes.index(node)].gives_up_after = 6  # longer than a hello may take
+    proxied.proxy_of(node).gives_up_after = 6  # longer than a hello may take
     proxied.cut_power(node)
     node.peer_port = free_port()
     proxied.put_behind_proxy(node)
@@ -59,14 +58,29 @@ def test_a_member_moves_away_from_a_machine_that_was_lost_with_its_proxy(proxied
     proxied.wait_until_it_works()
 
 
+def test_a_member_that_hung_before_it_lost_power_moves_after_the_advised_restart_of_its_proxy(proxied):
+    node = proxied.cluster.followers()[0]
+    old_proxy = proxied.proxy_of(node)
+    old_proxy.gives_up_after = 6  # longer than a hello may take
+    proxied.pause_until_probes_time_out(node)
+    old_proxy.lose()
+    proxied.cut_power(node)
+    node.peer_port = free_port()
+    proxied.put_behind_proxy(node)
+    node.launch()
+    wait_until("its journal says what to do", lambda: "restart the proxies" in node.said())
+    old_proxy.cut()
+    node.wait_until_it_answers()
+    proxied.wait_until_it_works()
+
+
 def test_a_paused_member_is_not_replaced_by_its_copy(proxied, make_node, directory):
     leader, original = proxied.cluster.leader(), proxied.cluster.followers()[0]
     copy = make_node(original.name, directory / "image")
-    original.pause()
+    proxied.pause_until_probes_time_out(original)
     shutil.copytree(original.data, copy.data, ignore=shutil.ignore_patterns("ballast"))
     copy.launch()
     wait_until("the copy is refused", lambda: "is already connected" in leader.said())
-    time.sleep(9)  # until a probe of the silent links has timed out
     assert DEAD not in leader.said()
     original.resume()
     assert copy.wait_for_exit() == EXIT_STATUS_COPY

@@ -1,9 +1,9 @@
 """Host names, on a machine whose network, /etc/hosts and name servers are the test's own."""
 
 import os
+import re
 import subprocess
 import sys
-import time
 
 import pytest
 
@@ -70,6 +70,17 @@ class Machine:
     def count_voters(self, endpoint):
         listed = run(*self.enter, RAFTKVCTL, f"--endpoints={endpoint}", "member", "list")
         return listed.stdout.split().count("voter")
+
+    def wait_for_hellos(self, endpoint, count):
+        """Until a node without links has sent at least that many more."""
+        totals = set()
+
+        def has_sent_them():
+            metrics = run(*self.enter, RAFTKVCTL, f"--endpoints={endpoint}", "metrics").stdout
+            totals.update(re.findall(r"^raftkv_peer_sent_bytes_total (\d+)", metrics, re.MULTILINE))
+            return len(totals) > count
+
+        wait_until("it has sent the hellos", has_sent_them, interval=0.25)
 
     def add_names(self, *lines):
         self.hosts.write_text(HOSTS + "".join(f"{line}\n" for line in lines))
@@ -145,7 +156,9 @@ def test_members_that_start_without_their_names_give_nobody_up(machine, make_nod
         node.kill()
     machine.add_names()
     start_all()
-    time.sleep(4)  # the search for moved members begins after 0.6 s, and waits 1.5 s for a name
+    # The search for moved members asks the address in Join= again once it has judged the last answer.
+    for host in (second, third):
+        machine.wait_for_hellos(f"{host}:4711", 3)
     machine.add_names(*names)
     assert not any("no longer looks for" in node.said() for node in nodes.values())
     nodes[first].kill()

@@ -1,7 +1,5 @@
 """Links between this version and 0.9.0, which knows neither pings nor receipts."""
 
-import time
-
 from lib.proxied import Proxied
 from lib.releases import build_release
 
@@ -10,13 +8,13 @@ WITHOUT_RECEIPTS = "21ec84d5"
 
 def test_idle_links_stay_and_an_old_member_returns_behind_a_proxy(make_cluster):
     cluster = make_cluster(0)
-    cluster.make_node()
-    cluster.make_node()
+    new = [cluster.make_node(), cluster.make_node()]
     cluster.program = build_release(WITHOUT_RECEIPTS) / "src/daemon/raftkvd"
     old = cluster.make_node()
     with Proxied(cluster) as proxied:
         before = {node: len(node.said()) for node in cluster.nodes}
-        time.sleep(5)  # a link without receipts would count as dead by then
+        # They are 2 s apart, so a link without receipts would count as dead by then.
+        proxied.wait_for_receipts(new, 4)
         assert not any("link" in node.said()[start:] for node, start in before.items())
         proxied.cut_power(old)
         old.start()
