@@ -81,7 +81,7 @@ A client has one list of endpoints: those that it was given, and the members of 
 the node that answers first. A node of another cluster is used only if that cluster replaces the known one, or if its address was given
 and all others have failed. If all attempts fail, the most specific error is reported, such as a TLS error rather than a refused connection.
 
-The next attempt starts when one fails, or after about 0.25 s. Earlier ones continue, and the delay grows with their number. It is
+The client dials the next endpoint when an attempt fails, or after about 0.25 s. Earlier attempts continue, and the delay grows with their number. It is
 longer for a client that has only watches. An address that is not known to be a member's may be a load balancer, so it is dialed again
 while earlier attempts are unanswered.
 
@@ -92,7 +92,7 @@ When a client that follows the members moves to another cluster, its watches fai
 
 If a request is unanswered for 0.5 s, or a watch is silent for 1.5 s, the node has 1 s to confirm its leader. Otherwise the client
 moves to a node that can. A write without a session cannot move with it, and fails soon afterwards with Timeout and _outcome_unknown_.
-The client does not leave a node that is still receiving its large request. Through a proxy, that needs a node of 0.6.0 or later.
+The client does not leave a node to which it is still sending a large request. Through a proxy, that needs a node of 0.6.0 or later.
 
 For a program that must also start after the original machines are gone, pass NULL as the endpoints. The list then has 127.0.0.1:4711,
 followed by the addresses that *raftkvctl*(1) keeps current in _client.conf_ or _members_, next to the client's _ca.crt_; see
@@ -111,13 +111,13 @@ raftkv_client_set_tls(client, "/etc/shop/ca.crt", "/etc/shop/tls.crt", "/etc/sho
 ```
 
 The files are read for each new connection, so a renewed certificate needs no restart. With an expired or revoked one, watches,
-mirrors and locks wait for its replacement, unless *raftkv_client_set_fail_if_refused*() was called. They always wait if files that
-have worked become unreadable or disappear, or if the process has no free descriptor. Requests then fail with Unavailable.
+mirrors and locks wait for its replacement, unless *raftkv_client_set_fail_if_refused*() was called. Even then, they wait if files that
+have worked become unreadable or disappear, or if the process has no free descriptor. In these two cases, requests fail with Unavailable.
 
 If the cluster has roles, the certificate identifies the user. With *raftkv_client_set_user*(), the client instead logs in on each
 connection with a password or token. Without TLS, the library first checks that the node accepts passwords on that connection.
-If it does not, requests fail and the password is not sent. When the password is set again, the client logs in again, and requests
-fail with Unauthenticated only if it has changed.
+If it does not, requests fail and the password is not sent. When the user's password is set again in the cluster, the client logs in
+again. Requests fail with Unauthenticated only if the password has changed.
 
 # EVENT LOOPS
 
@@ -182,7 +182,7 @@ when it has not been renewed for its time to live (TTL). After five sixths of th
 state becomes _RAFTKV_SESSION_UNSURE_.
 This leaves the program time to stop exclusive work before the lease expires.
 
-A put replaces the lease of its key, with that of *raftkv_request_set_lease*() or with none. After *raftkv_request_keep_lease*(), the
+A put detaches its key from any lease, and attaches it to the one from *raftkv_request_set_lease*(), if given. After *raftkv_request_keep_lease*(), the
 key keeps its lease, even if that belongs to another user.
 
 A write that belongs to a session takes effect at most once, however often it is retried. Its outcome is therefore known as soon
@@ -234,16 +234,17 @@ membership changes, backups and statistics. Encode it with any protobuf library,
 
 # REPLACED CLUSTERS
 
-A recovered or restored cluster tells its clients which clusters it replaces. From then on, they treat the nodes of those as
-unreachable, even if the program has named them, unless they have another CA. A client that knows of any needs one more round trip to connect to a single endpoint.
+A recovered or restored cluster tells its clients which clusters it replaces. If a replaced cluster has the same CA, a client then treats
+its nodes as unreachable, even if the program has named them. This check costs one more round trip when the client connects to a single endpoint.
 
-For later runs, the client records that CA in the file _replaced-clusters/ID_ in the first of these directories that its user owns and can write:
+For later runs, the client records each replaced cluster, with the CA, in a file _replaced-clusters/ID_. It uses the first of these
+directories that its user owns and can write:
 
 . that of its TLS files; if the files are named one by one, only if it has a _client.conf_ from *raftkvctl join*
 . _$XDG\_STATE\_HOME/raftkv_, by default _~/.local/state/raftkv_
 . _$STATE\_DIRECTORY/raftkv_, for a unit with *StateDirectory*=
 
-It looks in all of them. If it can write to none, it remembers the clusters only until it is freed.
+The client reads all of them. If it can write to none, it remembers the clusters only until it is freed.
 
 # ENVIRONMENT
 

@@ -18,8 +18,8 @@ These files tell *raftkvctl*(1) where to connect, and as whom. All are optional.
 an earlier one, an environment variable overrides the files, and an option overrides the variable. An empty value cancels an
 earlier one.
 
-Without _$HOME_, as in a system service, _~_ is the account's home directory from *passwd*(5). The machine's file then overrides the
-user's, and the home directory is not searched if _/etc/raftkv/client/ca.crt_ exists.
+Without _$HOME_, as in a system service, _~_ is the account's home directory from *passwd*(5). _/etc/raftkv/client.conf_ then overrides the
+user's file, and the home directory is not searched if _/etc/raftkv/client/ca.crt_ exists.
 
 *--config*=_FILE_ or _$RAFTKV\_CONFIG_ names one file to read instead of these, and _none_ reads no file. The files
 are not read with *--bus*=, or by *check* and *backup-etcd*. *raftkv-bench*(1) does not read them, and
@@ -39,11 +39,11 @@ to a node named _client_, and *raftkvctl* does not read it as its own.
 	and *--endpoints*=. Default: the node of this machine, as described in *raftkvctl*(1). Without one, 127.0.0.1:4711 and
 	the endpoints in _$RAFTKV\_TLS/client.conf_.
 
-	If they fail, a running command continues with other members of their cluster. With endpoints from the variable or the option,
-	only commands that keep running do that, such as *lock*, *watch* and *archive*.
+	If these nodes fail, a command continues with other members of their cluster. With endpoints from the variable or the option,
+	only long-running commands do that, such as *lock*, *watch* and *archive*.
 
-	In a file from *raftkvctl join*, this line follows the members. It is rewritten by _raftkv-renew@.service_ within seconds, and
-	after each successful command of the file's owner, if one of its endpoints is the address of a member. The members
+	In a file from *raftkvctl join*, this line is updated when the members change, as long as it has the address of a member.
+	_raftkv-renew@.service_ does that within seconds, and so does each successful command of the file's owner. The members
 	are listed in random order, so that clients spread over them. Former members, as recorded in the comment "# Members:", are removed.
 	If you change the order, or add an address such as a tunnel or a load balancer, your change stays and new members are appended.
 	To stop these updates, remove the first line of the file.
@@ -54,7 +54,7 @@ to a node named _client_, and *raftkvctl* does not read it as its own.
 
 *PasswordFile*=
 	The absolute path of a file whose first line is the password or token. If _User_= is set in the same or an earlier
-	file, it is used only for that user. It is refused if other users have access to it: its mode must be 0600 or less,
+	configuration file, the password is used only for that user. The password file must be private: its mode must be 0600 or less,
 	or 0640 if root owns it. Overridden by _$RAFTKV\_PASSWORD\_FILE_ and *--password-file*=. Default: prompt on the
 	terminal.
 

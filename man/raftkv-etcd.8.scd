@@ -24,7 +24,7 @@ It also works through a link or a copy named _etcd_. It uses the *raftkvd* in it
 The node opens only the ports that the settings name, and does not use D-Bus. *raftkvctl*(1) connects to its client port,
 with the same certificates as etcd's clients. All members of a cluster must run raftkv.
 
-Each setting is honoured or logged as having no effect. One that etcd accepts is refused only if the node cannot work without it, or
+Each setting is honoured or logged as having no effect. A setting that etcd accepts is refused only if, without it, the node could not work or
 would let in a client that etcd refuses. As in etcd, *--client-cert-auth* restricts nobody unless the node listens on an https URL;
 the log warns of that.
 
@@ -44,17 +44,17 @@ A URL is _http://HOST:PORT_ or _https://HOST:PORT_. Port 0 selects a free port, 
 clients and peers each need another URL. A member advertises one client URL and one peer URL, and all peer URLs of a cluster have
 the same scheme. A name that is not a host name of up to 63 characters is replaced by a similar one, which is logged.
 
-Members on different hosts may advertise the same client URL. _AdvertiseClients_=, which must be unique, then has the host of the
+Members on different hosts may advertise the same client URL. _AdvertiseClients_= must be unique, so it then gets the host of the
 peer URL.
 
 ## IPv6
 
-A listen URL with the host _[::]_ accepts IPv4 and IPv6. In etcd, _0.0.0.0_ does the same. Here it accepts IPv6 only if the port is
-advertised at IPv6 addresses alone, so that a node that works over IPv4 is never exposed past a firewall that covers only IPv4.
+A listen URL with the host _[::]_ accepts IPv4 and IPv6. In etcd, _0.0.0.0_ does the same. In raftkv, _0.0.0.0_ accepts IPv6 only if the port is
+advertised at IPv6 addresses alone. Otherwise IPv6 could bypass a firewall that covers only IPv4.
 
 The node decides this at each start. It resolves the advertised host names, and uses the addresses of the machine for a name that
-does not resolve yet. The peer port follows the advertised peer URL. The client port follows *--advertise-client-urls*, or the peer
-port if that flag names no host. The metrics port follows the client port. On a network with both protocols, use _[::]_.
+does not resolve yet. For the peer port, the advertised peer URL decides. For the client and metrics ports, *--advertise-client-urls*
+decides, or the peer URL if that flag names no host. On a network with both protocols, use _[::]_.
 
 ## The data directory
 
@@ -62,14 +62,14 @@ The default of *--data-dir* is _NAME.etcd_. The node's data is in its subdirecto
 that. A directory that directly holds a node's data is refused. A process that runs as root switches to the owner of the
 data, unless that user cannot use all of its files. It still reads the files for TLS as root.
 
-Each start and restore creates the file _proxy_ in the directory. It makes etcd fail, which would otherwise start there as an empty
+Each start and restore creates the file _proxy_ in the directory. That file keeps etcd from starting there as an empty
 store. Remove it to go back to etcd.
 
 If the directory holds etcd's _member/snap_ or _member/wal_, *raftkv-etcd* changes nothing and exits. To move the data, see
 _guide/move-from-etcd.md_.
 
-A node without data does not create a cluster while a subdirectory holds data of etcd, or one such as _raftkv.old_ holds that of a
-node. Restore first, or move that subdirectory elsewhere.
+A node without data does not create a cluster while a subdirectory such as _raftkv.old_ holds data of a raftkv node, or any
+subdirectory holds data of etcd. Restore first, or move that subdirectory elsewhere.
 
 ## Restarts
 
@@ -83,10 +83,13 @@ run 0.4.0 or later and are reachable. For *raftkvctl*(1) and in the log, a membe
 ## Readiness
 
 The node listens on its client port from the start, but answers only once it is a member, has a leader and has caught up. It then
-notifies systemd, and logs _ready to serve client requests_. A node that knows that it was wiped, removed, not yet added, or left behind by a
-new cluster keeps running, and closes the connections of etcd's clients; if it has served before, only those of gRPC. So does a member in repair.
-*raftkvctl status* still works there. Any other member that finds no leader answers after ten election timeouts and five seconds, without reporting
-readiness, so that it can be backed up. After a crash it may refuse that until it has a leader. Then stop it, copy its data directory, and
+notifies systemd, and logs _ready to serve client requests_.
+
+A node that is in repair, or knows that it was wiped, removed, not yet added, or left behind by a new cluster, keeps running but closes
+the connections of etcd's clients. If it has served before, it closes only those that use gRPC. *raftkvctl status* still works there.
+
+Any other member that finds no leader starts to answer after ten election timeouts and five seconds, so that it can be backed up. It does
+not report readiness. After a crash, it may refuse a backup until it has a leader. In that case, stop it, copy its data directory, and
 start it with *--force-new-cluster* if the other members are lost.
 
 ## Repair
@@ -120,7 +123,7 @@ _/var/lib/raftkv-etcd_. The package does not enable it.
 *snapshot status* and *snapshot restore* replace the commands of
 *etcdutl* and *etcdctl*. _FILE_ is a snapshot of etcd 3.4 to 3.7, the file _member/snap/db_ of a
 stopped member, or a raftkv backup, which is what *etcdctl snapshot save* gets from raftkv. Options may precede *snapshot*.
-Those with which *etcdctl* connects to a server are accepted, and have no effect. So is *--timeout*: a file on which etcd runs is
+The connection options of *etcdctl* are accepted and ignored. *--timeout* is ignored too: a file that a running etcd uses is
 refused at once.
 
 *snapshot status* verifies the file's checksum, and prints its hash, revision, number of keys and size. For a file of etcd,
@@ -165,7 +168,7 @@ _reference/etcd-data.md_ says what etcd receives.
 Passwords cannot be converted. Warnings name the users who need a new one, and whatever else etcd cannot hold or needs a setting
 for.
 
-_FILE_ is created with mode 0600, or replaced, only when the snapshot is complete. The command reports a replacement.
+_FILE_ is created with mode 0600, or replaced, only when the snapshot is complete. The command reports if it has replaced a file.
 A damaged backup is refused. The conversion needs
 temporary room for the data, in *$TMPDIR* or else next to _FILE_. It shows its progress if standard error is a terminal.
 
@@ -421,8 +424,11 @@ Each of these is logged once at the start if it is given.
 
 # REFUSED SETTINGS
 
-These are accepted with their default, and where they make no difference: discovery and the proxy once the node has data, the
-whitelist if all client URLs are https, and turning the gateway off if there are no separate URLs for HTTP.
+These settings are refused unless they have their default value, or make no difference:
+
+- discovery and the proxy, once the node has data;
+- the whitelist, if all client URLs are https;
+- turning the gateway off, if there are no separate URLs for HTTP.
 
 *--discovery*, *--discovery-srv*, *--discovery-endpoints*
 	raftkv has no discovery, and needs --initial-cluster.

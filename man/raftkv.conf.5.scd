@@ -62,7 +62,8 @@ one of these reasons:
 - The key decides how certificates are checked, and the backup has no access control or is from a node without
   _SigningDirectory_=.
 
-The copies stay when you remove a key from a drop-in. To return to the default, leave the key there with an empty value.
+If you remove a key from a drop-in, a value that was copied to _NAME.conf_ applies again. To get the default, leave the key in the
+drop-in with an empty value.
 
 # [NODE] SECTION
 
@@ -106,13 +107,13 @@ The copies stay when you remove a key from a drop-in. To return to the default, 
 
 *AdvertisePeers*=
 	The address at which other nodes reach this node. Required if the node listens on a wildcard address. Default: an
-	address of _ListenPeers_=, chosen in the same way.
+	address of _ListenPeers_=, chosen as for _AdvertiseClients_=.
 
 *AdvertiseEtcd*=
 	This node's client URL in etcd's member list, which clients such as Patroni connect to. Takes _http://HOST:PORT_,
-	_https://HOST:PORT_, or _HOST:PORT_, which means https if the port has TLS. If _ListenEtcd_= is a wildcard address, the
-	default has the host of _AdvertiseClients_=, or of _AdvertisePeers_= if that is loopback. Default: an address of
-	_ListenEtcd_=, chosen in the same way.
+	_https://HOST:PORT_, or _HOST:PORT_, which means https if the port has TLS. A wildcard in the default is replaced by the
+	host of _AdvertiseClients_=; if that host is loopback, by the host of _AdvertisePeers_=. Default: an address of
+	_ListenEtcd_=, chosen as for _AdvertiseClients_=.
 
 *DataDirectory*=
 	The directory for the log and the state. Takes an absolute path of less than 4096 bytes. With _raftkv@NAME.service_, a
@@ -163,12 +164,12 @@ The copies stay when you remove a key from a drop-in. To return to the default, 
 	With _no_, a damaged node does not start.
 	_empty_ also replaces a member that starts at its address with an empty data directory, or with neither identity nor log,
 	if its certificate proves its name.
-	A disk that is not mounted looks the same. *raftkvctl init* and *join* set this value. Default: _yes_.
+	A member whose disk is not mounted looks empty too. *raftkvctl init* and *join* set _empty_. Default: _yes_.
 	Changes take effect on reload.
 
 *MaxConnections*=
 	The maximum number of concurrent client connections. The etcd port may have as many again. If the limit of open files
-	is too low for that, the two ports share it, and each may take seven eighths. Some connections are reserved; see
+	is too low for that, the two ports share the available connections, and neither may take more than seven eighths. Some connections are reserved; see
 	_reference/errors-and-limits.md_.
 	Takes a whole number from 1 to 100000. Default: _15000_.
 	Changes take effect on reload.
@@ -222,7 +223,7 @@ The copies stay when you remove a key from a drop-in. To return to the default, 
 
 *EtcdProgressSec*=
 	The time without events after which an etcd watch with _progress_notify_ gets a notification, rounded up to half seconds.
-	0 means 5s, but 10min while the revision does not change. Takes a time span from 0s to 1d. Default: _0_.
+	0 means 5s while the revision changes, and otherwise 10min. Takes a time span from 0s to 1d. Default: _0_.
 	Changes take effect on reload.
 
 *StateCacheBytes*=
@@ -349,15 +350,15 @@ To change a member's addresses, see _guide/members.md_.
 
 # [TLS] SECTION
 
+These three paragraphs do not apply with _EtcdRules=yes_.
 A node that has a certificate, its key and a CA certificate requires TLS 1.3, or on the etcd port at least TLS 1.2.
-This introduction does not apply with _EtcdRules=yes_.
-It looks for _tls.crt_, _tls.key_ and
+The node looks for _tls.crt_, _tls.key_ and
 _ca.crt_ first among its credentials (LoadCredential= in *systemd.exec*(5)), then in _/etc/raftkv/NAME/_, next to its configuration
 file. *raftkvctl certificate* creates them. If none of them exists, TLS is disabled. If only some exist, or one is unusable, the node
 does not start.
 
-_reference/tls.md_ lists the fields of a node certificate. A node accepts a peer only if its certificate is from a
-trusted CA and matches its name. A trusted CA may be an intermediate one.
+_reference/tls.md_ lists the fields of a node certificate. A node accepts a peer only if the peer's certificate is from a
+trusted CA and matches the peer's name. A trusted CA may be an intermediate one.
 
 A reload reads the files again and closes connections whose certificates are revoked or no longer trusted. If the new files are
 unusable, the node keeps the current ones. systemd credentials change only at a restart.
@@ -395,8 +396,8 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 
 *SigningDirectory*=
 	A directory with the _ca.crt_ and _ca.key_ of a trusted CA, which the node must be able to read. With it, the node issues
-	certificates for invitations, renews those of users, and renews its own after half of its lifetime, or at once if it
-	lacks the host of _AdvertiseClients_= or _AdvertiseEtcd_=. A _ca.crl_ in it applies
+	certificates for invitations, and renews those of users. It also renews its own certificate: after half of its lifetime,
+	or at once if the certificate lacks the host of _AdvertiseClients_= or _AdvertiseEtcd_=. A _ca.crl_ in the directory applies
 	too. *raftkvctl init* and *raftkvctl join* set it to _/etc/raftkv/authority_. Default: none; the node signs nothing.
 
 *CertificateLifetimeSec*=
@@ -426,8 +427,9 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 	that start with _Etcd_ are for all clients. Either side may be without TLS. A node with a certificate for peers connects to
 	all of them with TLS. Without a CA file, the system's CAs are trusted.
 
-	A peer's certificate need not have its name. It must be valid for the host that this node connects to, or pass
-	_CheckPeerAddress_=. It needs serverAuth or clientAuth for the side that it is on, unless it has no extended key usage.
+	A peer's certificate need not have the peer's name. If this node connects, the certificate must be valid for the host that it
+	connects to; if the peer connects, it must pass _CheckPeerAddress_=. A certificate with an extended key usage needs serverAuth to
+	accept connections, and clientAuth to open them.
 
 	A certificate may have the subject of its CA, several CAs may have one name, and the key usage matters only for CAs.
 	Signatures with SHA-1 and RSA keys below 1024 bits are refused. If others will refuse the node's own certificate, it warns.

@@ -18,9 +18,10 @@ The endpoints come from *--endpoints*=, _$RAFTKV\_ENDPOINTS_ or *raftkv-client.c
 *verify-leader* and *health* also move on if a node stops responding; see ENDPOINTS in *libraftkv*(3).
 
 *put*, *delete*, *txn*, *import*, *revert* and *push* are retried in the same way. They take effect only once, because each write belongs to a session
-that lets the cluster detect duplicates. Each invocation waits for a sync of the disks, so use *txn* or *import* for many
-keys. There is no session over D-Bus, for a response above 64 KiB, or if the cluster cannot grant one. *put*, *delete* and *txn* then report an unknown outcome
-instead of retrying. Membership changes with an unknown outcome are never retried.
+that lets the cluster detect duplicates. There is no session over D-Bus, for a response above 64 KiB, or if the cluster cannot grant one.
+*put*, *delete* and *txn* then report an unknown outcome instead of retrying. Membership changes with an unknown outcome are never retried.
+
+Each command that writes waits for a sync of the disks, so use *txn* or *import* for many keys.
 
 If standard error is a terminal, a command that takes more than two seconds shows a progress line there: how far it is, who holds
 the lock, or that it is waiting for a leader. The line is erased before any output, and stays hidden while output is flowing to
@@ -43,28 +44,35 @@ The error names the files to delete if you want to go back. *libraftkv*(3) says 
 # THE LOCAL NODE
 
 If no endpoint is set, *raftkvctl* connects to 127.0.0.1:4711. If nothing listens there and _/etc/raftkv_ configures exactly one
-node, it connects to that node's address instead. It never chooses among several nodes, except for the one at 127.0.0.1:4711.
+node, it connects to that node's address instead. Of several nodes, it uses only the one at 127.0.0.1:4711.
 If several are configured for that address and something listens there, it takes the one that is on the system bus.
-A node from *init* or *join* whose _NAME.conf_ is gone still counts while it is on that bus.
-It skips invalid lines in a node's files, and names the first one if it cannot connect. Beside a node that is in use, a file counts as
-another node only if that node has data, a certificate or a client port of its own.
+
+These rules decide which nodes count as configured:
+
+- A node from *init* or *join* whose _NAME.conf_ is gone still counts while it is on the system bus.
+- If one node is in use, a further file counts only if its node has data, a certificate or a client port of its own.
+- Invalid lines in a node's files are skipped. If *raftkvctl* cannot connect, it names the first one.
 
 Commands for keys, leases and locks, and *archive*, continue with other members if the local node fails. With a certificate from *init* or *join*, they
 also start while it is down: _raftkv-renew@.service_ and each successful command save the members' addresses in the file _members_
 next to the certificate. *init* and *join* delete the addresses of an earlier cluster, and replace them in that cluster's _client.conf_.
 Other commands, such as *status*, ask only the local node.
 
-A command does not change its cluster because a node is down. So it stays with 127.0.0.1:4711 if a member without a configuration
-file has data in _/var/lib/raftkv_, or if your earlier commands found something else there, such as a tunnel. The file
-_~/.local/state/raftkv/default-endpoint_ (or below _$XDG\_STATE\_HOME_) records that, until you remove it.
+An outage must not send your commands to another cluster. So *raftkvctl* keeps using 127.0.0.1:4711, even while nothing listens there, in
+two cases:
 
-If that node requires TLS and you lack the files for it, or your certificate has expired, *raftkvctl* acts as with *--bus=system*: anyone can see the status, and
+- A member without a configuration file has data in _/var/lib/raftkv_.
+- Your earlier commands found another server at that address, such as a tunnel. The file _~/.local/state/raftkv/default-endpoint_ (or
+  below _$XDG\_STATE\_HOME_) records that, until you remove it.
+
+If the local node requires TLS and you lack the files for it, or your certificate has expired, *raftkvctl* acts as with *--bus=system*:
+anyone can see the status, and
 root can do everything. This does not apply to *lock*, *elect*, *push* and *pull*, or if a user or a TLS directory is set.
 
-On a node from *init* or *join*, root needs no certificate of its own. It signs one for the user admin in memory whenever
+On a node from *init* or *join*, root needs no certificate of its own. *raftkvctl* signs one for the user admin in memory whenever
 it cannot use D-Bus: if you name members as endpoints or give *--user*=, if the command keeps running, or if the local node is
 down, hangs or has no leader. The other members are in _/etc/raftkv/NAME/members_, which *join* writes and root's commands keep current.
-TLS files that you choose, and _RAFTKV\_TLS=no_, turn this off.
+No certificate is signed if you choose TLS files, or set _RAFTKV\_TLS=no_.
 
 With *--config*= or _$RAFTKV\_CONFIG_, the default is always 127.0.0.1:4711.
 
@@ -75,7 +83,7 @@ With *--config*= or _$RAFTKV\_CONFIG_, the default is always 127.0.0.1:4711.
 *init* and *join* print each step, and can be repeated after an interruption. They never delete data, or change a file that
 you have written. Without systemd they write the files and name the program to start; run it as root or as the user
 raftkv, and repeat the command. Their JSON output
-has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They accept no option that selects a connection.
+has _kind_, _name_, _steps_ and _finished_, and also _start_ if _finished_ is false. They accept no option that selects a connection.
 
 *init*, *join*, *leave*, *recover* and *certificate rotate* first examine the machine. _reference/hazards.md_ explains their
 refusals, and what *--force* overrides.
@@ -112,16 +120,18 @@ refusals, and what *--force* overrides.
 	*--restore*=_PATH_
 		Start with the keys, leases, users and roles of this backup or archive, which is verified first. Without *--authority*=, it uses
 		the CA of this machine, or else creates one and lists the users to invite again. Once an unfinished run has restored the data, the
-		command refuses a different backup or point. It always refuses for a node that a running cluster lists as a member; to find that out,
-		it needs that cluster's CA or one of its certificates. The defaults of *--etcd-port*=, *--metrics-port*= and *--lifetime*=
-		come from the backup, as do the SHARED SETTINGS of *raftkv.conf*(5); a warning says if it lacks them.
+		command refuses a different backup or point. It always refuses if a running cluster lists this node as a member; to find that out,
+		it needs that cluster's CA or one of its certificates.
+
+		The defaults of *--etcd-port*=, *--metrics-port*= and *--lifetime*=
+		come from the backup, as do the SHARED SETTINGS of *raftkv.conf*(5); a warning says if the backup lacks them.
 
 		_PATH_ may be a pipe, or *-* for standard input. Nothing is changed until the whole backup has arrived. Meanwhile it is
 		kept in a file without a name in _$TMPDIR_ or _/var/tmp_.
 
 	*--replace*
 		With *--restore*=, replace the original cluster: clients that have reached the new one refuse the original, if both have the same CA.
-		This is assumed, with a warning, unless the original answers.
+		This is the default, with a warning, if the original does not answer.
 
 	*--copy*
 		With *--restore*=, create a second cluster that replaces none, as for staging.
@@ -146,15 +156,16 @@ refusals, and what *--force* overrides.
 		CA, which may have replaced the saved one, you must move that away first, even with *--force*.
 
 	*--force*
-		Create a cluster although another machine is calling the peer port, as the members do after this one was reinstalled. Set aside
-		your certificate for another cluster, and with *--restore*= the node's data. Accept a CA that the cluster has replaced.
+		Create a cluster even if other nodes connect to the peer port, as the members do after this machine was reinstalled. If you have
+		a certificate for another cluster, set it aside. With *--restore*=, set aside the node's data, and accept a CA that the cluster has replaced.
 
 *invite* [_NAME_]
 	Invites the node _NAME_, and prints a token for *join*. The token works once, and is a secret until then. It replaces earlier tokens
 	for that node. Needs an administrator, and a node that has the CA's key.
 
 	*--user*=_NAME_
-		Invite a person or an application instead, and create the user if necessary. To log in, put *--user*= before the command.
+		Invite a person or an application instead, and create the user if necessary. A *--user*= before the word *invite* names
+		the user who logs in.
 
 	*--role*=_ROLE_,...
 		Replace the user's roles with these, which must exist. Can be repeated. If the command fails, the roles of a user who has
@@ -173,8 +184,8 @@ refusals, and what *--force* overrides.
 	subdirectory _former_. On a machine without D-Bus, root also gets a certificate of _admin_.
 
 	For a user, it saves the key, the certificate and a _client.conf_, and starts a unit that renews the certificate and keeps the
-	endpoints current. Root on a member needs *--directory*= for the token of a user who is not an administrator, or *--force* to
-	become that user.
+	endpoints current. On a member, root must pass *--directory*= with the token of a user who is not an administrator. With *--force*
+	instead, root itself becomes that user.
 
 	*--file*=_PATH_
 		Read the token from this file.
@@ -206,11 +217,11 @@ refusals, and what *--force* overrides.
 	If no member confirms that it has the CA's key, a removed node keeps a copy in _/etc/raftkv/authority.former-TIME_.
 
 	Without a node, it deletes a user's key, certificate and _client.conf_, and stops their renewal. The user stays in the cluster.
-	In both cases, the user's certificate is revoked, so that no copy of it works. That happens only if it is known to have been
-	issued to this host, so that a clone does not lock out the original. The host name and the IP address are compared. Behind NAT, or
+	With or without a node, *leave* revokes the user's certificate, so that no copy of it works. To keep a clone from locking out the
+	original, it does so only if the certificate was issued to this host name and IP address. Behind NAT, or
 	with a leader that runs 0.8.0, the name alone may decide, so rename a clone first.
 
-	In both cases, root also disables and stops the singletons and pulls that use the node or the certificate, and the units of those singletons.
+	As root, *leave* also disables and stops the singletons and pulls that use the node or the certificate, and the units of those singletons.
 
 	*--name*=_NAME_
 		Name of the node. Default: the machine's only node.
@@ -248,8 +259,8 @@ refusals, and what *--force* overrides.
 	Manages invitations. The actions are:
 
 	*list*
-		List the invitations. Their states are _open_, _used_, _joined_, _expired_, _revoked_ and _revoked-after-use_. In JSON, the last
-		is _revoked_, with the time in _used_.
+		List the invitations. Their states are _open_, _used_, _joined_, _expired_, _revoked_ and _revoked-after-use_. JSON shows _revoked-after-use_
+		as _revoked_, with the time of use in _used_.
 
 	*revoke* _ID_|_NAME_
 		Make a token invalid, or all tokens for a node or user. A certificate that was already issued stays valid; see
@@ -406,7 +417,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 
 	*--match*=_PATTERN_
 		Select only keys that match one of these *glob*(7) patterns, in which \* also matches a slash. Without *--prefix*=, all keys
-		with the common start of the patterns are read. If there is none, the records in _.rollouts/_ are left out. May be repeated.
+		with the common start of the patterns are read. If they have no common start, _.rollouts/_ is left out. May be repeated.
 
 	*--exclude*=_PATTERN_
 		Leave out the keys that match this pattern. May be repeated.
@@ -433,19 +444,22 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	A warning on standard error names the locks and elections whose live keys it would delete, and the *--exclude* options that
 	leave them out. It is also printed with *--dry-run* and *--yes*.
 
-	A key is skipped and named if it is written after it was read for the summary, or if its old lease has ended or is another
-	user's. A lease of another cluster is used only if this cluster has inherited it in a restore or recovery. The exit status
-	is then 7. Without its lease, such a key would never expire; to get it back anyway, take the value from *diff*, and *put* it. An
-	administrator can use the leases of all users. A key that was created and deleted again after the summary is noticed through the
-	history. If that has been compacted meanwhile, or a member is older than 0.3.0, the revert warns and restores the key.
+	In two cases, the command skips a key, names it, and exits with status 7:
+
+	- The key was written after it was read for the summary. A key that was created and deleted again is noticed only through the
+	  history. If the history has been compacted meanwhile, or a member is older than 0.3.0, the revert warns and restores that key.
+	- The key's old lease cannot be used, and without it the key would never expire. The lease must still exist, and be yours unless
+	  you are an administrator. A lease of another cluster must have been inherited in a restore or recovery. To get the key back
+	  anyway, take the value from *diff*, and *put* it.
 
 	Up to 500 keys and about 4 MiB are written atomically. More take several transactions in key order, so clients see states in
 	between. A transaction that fails for lack of space is retried at the end. The old values are copied first, beyond 32 MiB to
 	*$TMPDIR* or /var/tmp, so a compaction or a new leader does not disturb the revert. If it stops early, it prints how to finish or
 	undo it. The timeout applies to each response.
 
-	With *--prefix*= and without *--match*=, a larger revert at or below a pushed prefix keeps pulls waiting as *push* does. It
-	then fails with CompareFailed if the keys have changed since the summary. In a full cluster, it warns and goes on without that protection.
+	If a revert at or below a pushed prefix takes several transactions, every *pull* waits for the last one, as with *push*. This needs
+	*--prefix*= without *--match*=. Such a revert fails with CompareFailed if the keys have changed since the summary. In a full cluster,
+	it warns and goes on without that protection.
 
 	The JSON output has _skipped_ (with _key_, and the _reason_ lease or changed), the numbers _restored_, _overwritten_ and
 	_deleted_, _to\_revision_, _preview\_revision_, _undo\_revision_ (0 if nothing was written) and _finished_.
@@ -507,8 +521,8 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		Write only keys that do not exist. This also needs the permission to read them.
 
 	*--dry-run*
-		List the keys that would be created or overwritten, and write nothing. The JSON output is as for *revert*. Keys that already
-		have their value are only counted, as _rewrite_: the import writes them too, and watches report that.
+		List the keys that would be created or overwritten, and write nothing. The JSON output is as for *revert*. Keys whose value
+		would not change are only counted, as _rewrite_. A real import writes them too, and watches report that.
 
 	*--skip*=_NUMBER_
 		Skip this many keys at the start of the input, to resume an import. With *--prefix*=, only the selected keys count.
@@ -549,7 +563,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	if an earlier *compact* named this revision or a later one. Prints where the history now starts, which is later than
 	_REVISION_ if that had already expired. See also *HistorySec*= in *raftkv.conf*(5).
 
-	A watch from _REVISION_ still gets the values that it replaced. To erase a value, compact to a revision after the write that
+	A watch from _REVISION_ still gets the values that this revision replaced. To erase a value, compact to a revision after the write that
 	removed it, such as the one that *barrier* prints.
 
 	```
@@ -582,7 +596,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	reported and the watch continues.
 
 	A signal that ends the watch is passed on to the command and all its descendants, and *raftkvctl* waits for the command to
-	exit. If *raftkvctl* is killed, so are they. Processes that the command leaves in the background when it exits normally
+	exit. If *raftkvctl* is killed, these processes are killed too. Processes that the command leaves in the background when it exits normally
 	keep running, even after the watch ends. The command's process group is chosen as for *lock*.
 
 	*--initial*
@@ -592,7 +606,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		After a change, wait this long, and then run the command once for all changes so far, with RAFTKV_EVENT set to *batch*.
 		Changes that arrive while it runs cause one more run.
 
-		In the runs of these two options, the command gets RAFTKV_REVISION but no key or value, and reads the keys itself. If such
+		When *--initial* or *--batch*= runs the command, it gets RAFTKV_REVISION but no key or value, and reads the keys itself. If such
 		a run fails, it is repeated after a pause that grows from 1 s to a minute.
 
 	*--kill-descendants*
@@ -631,8 +645,8 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 	is unreadable, larger than 4 MiB, or not a regular file. Warnings name the files that are executable, or private in a public _DIRECTORY_.
 
 	Up to 500 changes and about 4 MiB are written in one revision. If the keys have changed since the summary, as by another push,
-	nothing is written, and the command fails with CompareFailed. To ensure that in a prefix of over 1,000 keys, a push that only
-	deletes also rewrites one unchanged key.
+	nothing is written, and the command fails with CompareFailed. In a prefix of over 1,000 keys, a push that only
+	deletes also rewrites one unchanged key, so that a competing push notices it.
 
 	A larger push prints a warning, and takes several revisions. Until the last one, the prefix and some subdirectories have a key that
 	ends with _//unfinished-push_, so every *pull* keeps its files. After an interruption, push again or run the *revert* that was printed.
@@ -640,16 +654,16 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 
 	*--exclude*=_PATTERN_
 		Neither write nor delete what matches this pattern, as a whole key, or as a path with or without _DIRECTORY_. If a subdirectory
-		matches, all that is below it is left out. May be repeated. _.env_ matches only at the top, and _\*/.env_ at any depth. Warnings
-		name a pattern that matches nothing and, unless it starts with "./", the deeper files that it misses.
+		matches, all that is below it is left out. May be repeated. _.env_ matches only at the top, and _\*/.env_ at any depth. A warning
+		names a pattern that matches nothing. Another names files that it would match in a subdirectory, unless the pattern starts with "./".
 
 	*--dereference*
 		Push what symbolic links lead to, also outside _DIRECTORY_. A broken link or a loop is an error.
 
 	*--diff*
 		First show the changed lines, as *diff* does. With *--output=json*, they go to standard error. The contents of files that a warning
-		calls private are left out. If there is such a file, so are the contents of deleted files, whose modes are unknown. All other contents
-		are shown. That includes the last private file when it is deleted, and all files if _DIRECTORY_ itself is closed to other users.
+		calls private are hidden. While such a file exists, deleted files are hidden too, because their modes are unknown. So deleting the
+		last private file shows its contents. If _DIRECTORY_ itself is closed to other users, no file counts as private, and all are shown.
 
 	*--dry-run*
 		List what would be done to each key, and write nothing.
@@ -666,30 +680,33 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 	Replaces _DIRECTORY_, in one step, with a file for each key below _PREFIX_, and prints the revision. The JSON output has
 	_revision_, _files_ and _changed_. All values are held in memory. Unchanged files keep their modification time.
 
-	The old version stays if there is no key (NotFound), or if a key cannot be a file (InvalidArgument): it is below another key,
-	has a NUL byte, is more than 64 directories deep, or has a part that is empty, ".", "..", or longer than 255 bytes. It also
-	stays, with exit status 1, if *--prepare*= or a write fails, or if _DIRECTORY_ has a file that *pull* has not written. A prefix that has
-	only keys with a lease counts as empty, if this directory has ever received another key from it.
+	The old version stays in these cases:
+
+	- The prefix has no key (NotFound). Keys with a lease do not count if _DIRECTORY_ has ever received a key without one from this prefix.
+	- A key cannot be a file (InvalidArgument): it is below another key, has a NUL byte, is more than 64 directories deep, or has a part
+	  that is empty, ".", "..", or longer than 255 bytes.
+	- *--prepare*= or a write fails, or _DIRECTORY_ has a file that *pull* has not written (exit status 1).
 
 	Files get the owner, group, mode, ACL and SELinux label of their directory, without the permission to execute. A file or subdirectory that
-	has been made private stays so until you change that, even if some versions lack it. A wider mode of _DIRECTORY_ reaches its files, but not its subdirectories.
+	has been made private stays so until you change that, even if some versions lack it. If you widen the mode of _DIRECTORY_, its files follow,
+	but its subdirectories do not.
 	For a directory in memory, such as in /run, *pull*
 	saves these permissions in _~/.local/state/raftkv/pull_ when it starts, updates and ends, and restores them after a reboot.
 
 	A new
 	_DIRECTORY_ is created with mode 755, less the umask. It must not be a mount point or a symbolic link, and its file system must
 	support RENAME\_EXCHANGE, which NFS does not. Its parent must be writable: there, the private directory _.NAME.raftkv_ holds the state and the previous
-	version. Delete that when you no longer pull. On overlayfs, a _DIRECTORY_ that comes from a container's image must be empty.
+	version. Delete _.NAME.raftkv_ when you no longer pull. On overlayfs, a _DIRECTORY_ that comes from a container's image must be empty.
 
 	The files count as changed if they, or their permissions, differ from what _DIRECTORY_ holds or from what *pull* has installed last.
 	_COMMAND_ runs after the files have changed, without a time limit. If it fails, the exit status is 1. Until it has succeeded,
-	each later *pull* with a command runs that. Both commands find the revision in *$RAFTKV\_REVISION*.
+	each later *pull* runs its _COMMAND_ even if no file has changed. _COMMAND_ and *--prepare*= find the revision in *$RAFTKV\_REVISION*.
 
 	Once _COMMAND_ has written to standard output, *pull* prints its own results on standard error, as *backup* does. With *--follow*,
-	a file or pipe that receives both streams counts as a log, and gets both.
+	the results are printed even if both streams go to the same file or pipe.
 
-	systemd ignores the reload of a service that is starting. So _COMMAND_ waits for the start of each service that it names, or that is
-	ordered after the unit of *pull*. After *--timeout*=, it runs anyway, and runs again later unless it has restarted the service.
+	systemd ignores the reload of a service that is starting. So *pull* delays _COMMAND_ while a service is starting that _COMMAND_ names, or that is
+	ordered after the unit of *pull*. After *--timeout*=, _COMMAND_ runs anyway, and again later unless it has restarted the service.
 
 	*--prepare*=_COMMAND_
 		Run this shell command in each new version, which is rejected if the command fails or exceeds *--timeout*=. The last 8 KiB
@@ -697,7 +714,7 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 		CAP\_SYS\_ADMIN for that, and other users need user namespaces; otherwise *pull* prints a warning at the start.
 
 		It may create, change and delete files, and create relative symbolic links that stay inside. It may also change owners, groups,
-		ACLs and modes. A mode beyond that of _DIRECTORY_ is reduced, with a warning. Where it leaves the defaults of a new file, the rules above apply.
+		ACLs and modes. A mode beyond that of _DIRECTORY_ is reduced, with a warning. Permissions that it does not set follow the rules above.
 
 	*--follow*
 		Keep running until SIGINT or SIGTERM, also through outages and a restore of the cluster. Changes are combined until
@@ -707,8 +724,8 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 		With *--follow*: take turns with the other such pulls of _PREFIX_. If a turn fails or is interrupted, the previous files are put
 		back, and _COMMAND_ runs again. A turn also fails if no new connection reaches the cluster after _COMMAND_.
 
-		Any failure or interruption while a machine tries a new version, other than the last one that the running machines have
-		completed, stops the rollout: no further machine takes that version. Only another version or *rollout --retry* ends the stop.
+		A version is completed once all running machines have installed it. Any failure or interruption while a machine tries a version other
+		than the last completed one stops the rollout: no further machine takes that version. Only another version or *rollout --retry* ends the stop.
 		If the rollback fails too, the machine takes each new version first, until _COMMAND_ succeeds.
 		Any other failure stops no other machine, and is retried as described for *--follow*. No turn starts while systemd shuts the machine down.
 
@@ -719,7 +736,7 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 		With *--one-at-a-time*: kill _COMMAND_ after this time, which is a failure. The default is 90.
 
 	*--unit-settings*=_FILE_
-		For the unit below: check _FILE_, which systemd has read as an *EnvironmentFile*=, and take the remaining settings from the environment. A
+		For _raftkv-pull@.service_: check _FILE_, which systemd has read as an *EnvironmentFile*=, and take the remaining settings from the environment. A
 		misspelled key, a wrong value or a comment that would become part of a value is an error. Other keys set variables for the commands, with a warning
 		unless _FILE_ uses them. A backslash in an unquoted value causes a warning, because systemd removes it.
 
@@ -728,13 +745,15 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 	once the directory holds a revision. Its status quotes the output of a failed check only if all users can read the directory.
 
 *rollout* [_PREFIX_]
-	Shows the last push, and the report of each *pull --follow* whose prefix overlaps _PREFIX_. Both are stored below
-	_.rollouts/PREFIX_, if their roles may read and write there. Reports for a shorter prefix are left out if they may not be read. The exit status is 0 if all running machines are current, 6 if one is not
+	Shows the last push, and the report of each *pull --follow* whose prefix overlaps _PREFIX_. *push* and *pull* store these below
+	_.rollouts/PREFIX_, if their users may read and write there. Reports for a shorter prefix are left out if you may not read them.
+
+	The exit status is 0 if all running machines are current, 6 if one is not
 	or the rollout is stopped, and 12 if none is running. It is also 12 if all machines of any one prefix within _PREFIX_ are absent; *push --wait*
 	does not fail for that.
 
-	A machine is *current*, *waiting* for its turn, *updating*, or *stopped* by another's failure. It has *rejected* a version before the
-	exchange, has *failed* after it, or is *denied* access to the keys. It is *absent* once its pull has ended, or has been
+	A machine is *current*, *waiting* for its turn, *updating*, or *stopped* by another's failure. It has *rejected* a version before
+	installing it, has *failed* after installing it, or is *denied* access to the keys. It is *absent* once its pull has ended, or has been
 	silent for its *--timeout*= (2 to 20 s).
 
 	A user who may read the files also sees the last 1,000 bytes of a failed check's output. For other users, the current version is the
@@ -745,7 +764,7 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 		End the stop of _PREFIX_, so that the machines try the same version again.
 
 	*--forget*=_HOST_
-		Delete the absent reports of this host. That does not end a stop.
+		Delete this host's reports that are in the state absent. That does not end a stop.
 
 ## Leases
 
@@ -850,7 +869,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	*raftkv-job* tracks them through _/proc_. It cannot kill processes of another user, such as those started by *sudo*(8).
 
 	When the command exits, the descendants in its process group are killed before the lock is released. Those that have left the
-	group, such as a daemon started with *setsid*(1), keep running. If *raftkvctl* received one of the four signals below, or a
+	group, such as a daemon started with *setsid*(1), keep running. If *raftkvctl* received SIGTERM, SIGINT, SIGHUP or SIGQUIT, or a
 	signal killed the command, all descendants get 2 s to exit and are then killed. If the command is killed by a
 	SIGTERM that did not go through *raftkvctl*, such as that of *kill 0*, descendants in a session of their own survive.
 
@@ -976,8 +995,10 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	_state_, _tolerated\_failures_ and _problems_ give the cluster's health as in *status*, and do not change the exit status.
 	The state is also _unavailable_ if no node can be reached. If no leader is confirmed, the JSON output takes up to half a second
 	longer, to tell _unavailable_ from _unknown_. If the status request fails or times
-	out, it is _unknown_, and the other two are omitted. Unless the output is a terminal, problems go to standard error, and
-	members have only half a second more to answer than it took to confirm the leader.
+	out, _state_ is _unknown_, and the other two fields are omitted.
+
+	Unless the output is a terminal, problems go to standard error. The command then also waits less for the members' answers: as long as it took to
+	confirm the leader, plus half a second.
 
 	*--strict*
 		Also fail, with 22 (Unavailable), unless it is safe to stop a member. The cluster must be healthy, all members must catch
@@ -1070,7 +1091,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 *transfer-leadership* [_NAME_]
 	Transfers leadership to _NAME_, or to the most up-to-date voter that responds, and returns when the new leader is known. If the
 	voter does not catch up in time or its connection breaks, the command fails with Timeout and the leader stays the same.
-	Catching up includes applying the log, unless no other follower is in better condition.
+	The voter must also have applied the log, unless no other follower is in better condition.
 
 *barrier*
 	Appends an empty log entry, waits until the leader has applied it and all earlier entries, and prints its index.
@@ -1167,12 +1188,13 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	The timeout applies to each step, not to the whole backup. To restore it, see *raftkvd*(8).
 
 	_COMMAND_ runs once _FILE_ is saved and verified, and gets it on standard input. It has no time limit, and
-	implies *--require-leader* unless *--stale* is given. If it fails, the exit status is 1, and _FILE_ stays. *status* and the metrics
-	do not count such a backup, nor one on a device. One in a pipe counts if the next command has read all of it, and is still running
-	a second later. That is a guess: raftkvctl cannot see a later failure, so prefer _COMMAND_.
+	implies *--require-leader* unless *--stale* is given. If it fails, the exit status is 1, and _FILE_ stays.
+
+	*status* and the metrics do not count a backup whose _COMMAND_ has failed, or that was written to a device. A backup to a pipe counts if
+	the reader has read all of it, and is still running a second later. That is a guess: raftkvctl cannot see a later failure, so prefer _COMMAND_.
 
 	If _COMMAND_ writes to standard output, the summary of the backup goes to standard error, so that "backup FILE -- gzip > COPY" gives
-	an intact copy. The summary is left out if standard error goes to that copy too. A terminal and the journal get both.
+	an intact copy. The summary is left out if standard error goes to that copy too. A terminal or the journal always gets the summary.
 
 	*--keep*=_NUMBER_
 		Treat _FILE_ as a directory, and create it if necessary. The backup is read back, verified, and named
@@ -1195,11 +1217,11 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	*backup*, and version 0.3 on all members. It runs until SIGTERM, SIGINT or SIGHUP, and then stores the last changes.
 	Under *nohup*(1), it ignores SIGHUP.
 
-	While no node or leader can be reached, or the disk is full, it logs the cause and tries again. If the cluster's history no
-	longer has the missing changes, the cluster was restored or its clock was set, it records a gap and takes a new base. *--timeout*= applies
+	While no node or leader can be reached, or the disk is full, it logs the cause and tries again. It records a gap and takes a new base
+	if the history no longer has the missing changes, if the cluster was restored, or if the cluster's clock was set. *--timeout*= applies
 	to each request. Files never change once they have their name, so they can be copied at any time.
 
-	It also takes a new base if it finds the last one or a later file removed or damaged. If its password is refused, it reads
+	The archiver also takes a new base if the last base or a later file is missing or damaged. If its password is refused, it reads
 	the password file again. If _DIRECTORY_ is removed or replaced, it exits with status 1.
 
 	*--retention*=_TIME_
@@ -1275,7 +1297,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		Revoke all certificates for this name that the CA has recorded in its _issued.crt_, or that a node has issued or renewed.
 		For a user of a cluster from *init*, run it as root on any member, and it takes effect on all of them.
 
-		It also updates the CA's certificate revocation list (CRL), _ca.crl_. In all other cases, the command asks you to copy that
+		The command also updates the CA's certificate revocation list (CRL), _ca.crl_. In other cases, as for a node, it asks you to copy that
 		file to each node, and to reload the nodes; see _reference/revocation.md_.
 
 	*revoke* *invitation* _ID_
@@ -1290,8 +1312,9 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	*rotate* [_KEY_...]
 		Replace the CA of a cluster from *init*, as root on a member. After a confirmation, all members trust a new CA, users renew
 		their certificates, the members renew theirs, and the old CA is dropped. Administrators on other machines must be invited
-		again, and open invitations end. It waits *--timeout*= for each member, and by default a minute for the users; repeat it to
-		continue. If keys are given, as *show* prints them, every other member must have one of them. The output is like that of *init*.
+		again, and open invitations end. The command waits *--timeout*= for each member, and by default a minute for the users; if it gives up, repeat it.
+		Each _KEY_ is the hash of a public key, as *show* prints it. If any are given, every other member must have one of these keys.
+		The output is like that of *init*.
 
 		If the CA has expired, run it on each member; see _guide/replace-ca.md_.
 
@@ -1416,9 +1439,9 @@ A _TIME_ has one of these forms, which include those of *journalctl --since*, an
 Ambiguous times are refused: a date such as 03/04/2026, the abbreviations CST, IST and AST unless the local zone uses them, and a time
 without an offset that a change of the clocks has repeated or skipped.
 
-It stands for the revision that has all changes made before that second, by the leader's clock. raftkvctl prints this revision on
+A time stands for the revision that has all changes made before that second, by the leader's clock. raftkvctl prints this revision on
 standard error. A time before the start of the history, or before the leader's clock was last set, fails with Compacted. If this machine's
-clock differs from the leader's, a time must have the same revision by both. The *--revision*= of a transaction also takes a time.
+clock differs from the leader's, a time is refused unless it selects the same revision by both clocks. The *--revision*= of a transaction also takes a time.
 
 # TRANSACTIONS
 
@@ -1464,11 +1487,16 @@ An operation's members are _key_, _value_, and its options with "-" replaced by 
 
 These variables override *raftkv-client.conf*(5).
 
-A command that *raftkvctl* runs inherits its endpoints and credentials in these variables. What a *raftkvctl* there names itself takes
+A command that *raftkvctl* runs inherits its endpoints and credentials in these variables. If that command runs *raftkvctl* again,
+the child's own settings take
 precedence: an option, a changed variable, or a file that it selects with *--config*=, _$RAFTKV\_CONFIG_, _$XDG\_CONFIG\_HOME_,
-_$CREDENTIALS\_DIRECTORY_ or _$HOME_. The account's own home, which *runuser* and *sudo* set, selects nothing.
-A file with only other endpoints drops the credentials from the parent's options and files; *--endpoints*= alone keeps them.
-*--config=none* drops them and the endpoints only if those came from a file. Another user or certificate drops the parent's login.
+_$CREDENTIALS\_DIRECTORY_ or _$HOME_. _$HOME_ selects no file if it is the account's own home, as after *runuser* or *sudo*.
+The child also drops some inherited settings:
+
+- If its file names none of the parent's endpoints, it drops the credentials from the parent's options and files. *--endpoints*= alone
+  keeps them.
+- With *--config=none*, it drops those credentials and the endpoints, but only if the parent's endpoints came from a file.
+- If it names another user or certificate, it drops the parent's login.
 
 *leave*, *recover* and *certificate rotate* act on this machine. They refuse to run if a variable selects another cluster. *leave* also
 refuses if one selects another node or another user's files. To proceed, name the target with *--name*= or, for *leave*, *--directory*=. *init* and *join* use only

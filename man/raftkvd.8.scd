@@ -21,12 +21,12 @@ raftkvd - a node of a replicated key-value store
 *raftkvd* runs the node _NAME_. It stores the log and the data in the node's data directory, replicates them within the
 cluster, and serves requests over TCP and D-Bus. See *raftkv*(7) for an overview.
 
-It reads the files of *raftkv.conf*(5). All of them are optional, but a file that is named with *--config* must exist.
+The node reads the files of *raftkv.conf*(5). All of them are optional, but a file that is named with *--config* must exist.
 Once a node has run with a file, or only with drop-ins, it refuses to start or reload without them.
 To return to the defaults, leave an empty file.
 
-To catch a wrong name, a node that is in no cluster refuses to start without its file if the machine has another node. Nodes that
-only wait on other ports do not count. A drop-in replaces the file only if it sets _ListenClients=_ to another address.
+So that a mistyped name creates no second node, a node that is in no cluster needs _NAME.conf_ if the machine has another node. A
+drop-in that changes _ListenClients=_ is enough too. Configured nodes that are in no cluster and do not use port 4711 are ignored in this check.
 
 The node reports readiness to the service manager once it has recovered its data and is listening. It does not wait
 until it is a member or has a leader.
@@ -40,8 +40,10 @@ node after a failure, with no limit on the attempts. Its watchdog terminates the
 hangs for 30 seconds. *systemctl stop raftkv.target* stops all nodes on the machine, and *systemctl reload raftkv.target* reloads them, but reports no failure.
 Neither command waits for the nodes. To wait until they have stopped, use *systemctl stop 'raftkv@\*'*.
 
-A unit with *After=raftkv.target* starts when each enabled node is ready or has failed to start. A ready node may not have a leader yet.
-systemd needs a moment at which no node is starting. So if several nodes time out again and again, that unit and the boot may wait until you stop them.
+A unit with *After=raftkv.target* starts as soon as none of the enabled nodes is starting: each is ready or has failed to start. A ready
+node may not have a leader yet. If several nodes keep timing out and restarting, one of them may be starting at all times. The unit
+and the boot then wait until you stop those nodes.
+
 *systemctl clean --what=state raftkv@NAME* deletes that node's data directory. No *systemctl clean* deletes anything in _/etc/raftkv_.
 
 When started as root, *raftkvd* switches to the owner of the data directory before it writes anything. If the directory
@@ -63,7 +65,7 @@ terminal and as a service.
 	Check the configuration and exit. If there are no errors,
 	each key is printed with its value and origin (file and line, or _default_), followed by a line that confirms
 	that the configuration is valid. The TLS files are checked too. A certificate that lacks an address which the node advertises
-	to clients causes a warning. It is an error if there are no files, unless the node has always run without.
+	to clients causes a warning. A node without any configuration file fails the check, unless it has always run without one.
 
 *--verify*
 	Read the entire data directory of a stopped node, print a summary or all problems found, and exit. The exit status is 0
@@ -83,7 +85,7 @@ terminal and as a service.
 
 *--until*=_POINT_
 	With *--restore*= of an archive, restore the state at this revision or time. Times are written as in *raftkvctl*(1). A point
-	in a gap, or behind a damaged or missing file, is refused with the nearest points that work.
+	in a gap, or after a damaged or missing file, is refused. The error names the nearest points that work.
 
 *--recover*
 	Make the stopped node the only member of a new cluster, keeping its data, and exit. Use this after the permanent loss
@@ -113,8 +115,8 @@ terminal and as a service.
 
 *--replaces*=_IDS_
 	With *--restore*= or *--recover*: the clusters that clients refuse once they have met the new one, as up to 16 IDs with commas
-	between them. Use *none* for a copy. The default is the cluster of the data and those that it has replaced, or *none* if most of
-	its members answer.
+	between them. Use *none* for a copy. The default is the cluster that wrote the data, and the clusters that it had replaced. If most
+	members of that cluster still answer, the default is *none*.
 
 *--continue-revisions*
 	With *--restore*=, start just above the revision of the data, or above *--min-revision*, and not at a number with 14
