@@ -457,8 +457,8 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	*$TMPDIR* or /var/tmp, so a compaction or a new leader does not disturb the revert. If it stops early, it prints how to finish or
 	undo it. The timeout applies to each response.
 
-	If a revert at or below a pushed prefix takes several transactions, every *pull* waits for the last one, as with *push*. This needs
-	*--prefix*= without *--match*=. Such a revert fails with CompareFailed if the keys have changed since the summary. In a full cluster,
+	If a revert at or below a pushed prefix takes several transactions, every *pull* waits for the last one, as with *push*.
+	This needs *--prefix*= without *--match*=. Such a revert fails with CompareFailed if the keys have changed since the summary. In a full cluster,
 	it warns and goes on without that protection.
 
 	The JSON output has _skipped_ (with _key_, and the _reason_ lease or changed), the numbers _restored_, _overwritten_ and
