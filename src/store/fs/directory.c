@@ -202,6 +202,9 @@ int directory_take_lock(struct directory *directory, struct failure *failure) {
     int r;
 
     directory->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    /* raftkvd --verify writes nothing, so it also works on a read-only file system. */
+    if (directory->lock_fd < 0 && errno == EROFS)
+        directory->lock_fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
     if (directory->lock_fd < 0)
         return directory_refused(failure, directory->path, "can't be locked", -errno);
     r = directory_lock(directory, failure);

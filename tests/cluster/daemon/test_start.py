@@ -239,7 +239,7 @@ def test_a_directory_that_is_none_of_raftkv_is_refused(make_node):
 
 @needs_mounts
 @pytest.mark.parametrize("used", [False, True], ids=["new", "used before"])
-def test_a_read_only_data_directory_is_named(make_node, used):
+def test_a_read_only_data_directory_is_named_and_can_be_verified(make_node, used):
     node = make_node(bootstrap=True)
     node.data.mkdir()
     if used:
@@ -249,6 +249,9 @@ def test_a_read_only_data_directory_is_named(make_node, used):
     wrapper = ["unshare", "-m", "sh", "-c", script, node.data]
     status, said = node.fails_to_start(wrapper)
     assert status == 1 and str(node.data) in said and "Read-only file system" in said
+    if used:
+        verified = run(*wrapper, *node.command(), "--verify")
+        assert verified.returncode == 0, verified.stderr
     node.start()
     node.stop()
 
