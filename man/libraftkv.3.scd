@@ -58,7 +58,7 @@ Another negative _errno_
 
 If _outcome_unknown_ is set, a write may or may not take effect: it was sent, but the node did not answer. The library does not
 retry such a write unless it belongs to a session. It does retry reads, requests that were not sent completely, and requests that
-a node refused for a temporary reason.
+a node refused for a temporary reason. At a limit of leases, a grant or a new session fails with Busy at once.
 
 With _outcome_unknown_, the code is Timeout, Unavailable, Internal or SessionEnded. If the retry of such a write is refused, for example
 with NoLeader or NoSpace, the outcome stays unknown: the code is Unavailable, and the message names the refusal.

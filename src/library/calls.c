@@ -7,6 +7,7 @@
 #include "base/released_phrases.h"
 #include "base/starts_with.h"
 #include "library/client.h"
+#include "proto/reason.h"
 
 enum {
     ANSWER_MARGIN_MAX_MS = 500,
@@ -330,13 +331,16 @@ static bool nothing_happened(const struct failure *failure) {
 }
 
 /* Whether an error is final although nothing was executed: no endpoint is in a cluster or worth
- * waiting for, or an operation has ended (a cancelled one must not start again). */
+ * waiting for, an operation has ended (a cancelled one must not start again), or a limit of leases
+ * is reached, which can last for days. */
 static bool is_final(struct raftkv_pending *call, const Raftkv__V1__Error *error) {
     bool unavailable = (int)error->code == ERROR_UNAVAILABLE && !call->outcome_unknown;
 
     if (unavailable && request_is_operation(call->kind))
         return true;
     if (call->give_up == GIVE_UP_IF_BUSY && (int)error->code == ERROR_BUSY)
+        return true;
+    if (call->give_up != GIVE_UP_AT_DEADLINE && error->reason == REASON(LEASE_LIMIT))
         return true;
     if (error->in_no_cluster || (unavailable && call->give_up >= GIVE_UP_IF_UNAVAILABLE))
         call->refusals++;

@@ -16,10 +16,12 @@ struct grant {
     bool has_majority; /* a majority has confirmed the term since the request arrived */
 };
 
-static void report_limit(struct call *call) {
+static void refuse_at_limit(struct call *call, struct failure *failure) {
     const struct audit_name user = audit_name_of(call->service, &call->caller.asker);
 
     quota_report_refusal(call->service, user.text, "leases");
+    failure->reason = REASON(LEASE_LIMIT);
+    call_fail(call, failure);
 }
 
 /* Returns false if the caller may not have another lease; the call has been answered then. */
@@ -30,19 +32,20 @@ static bool within_limit(struct call *call) {
     size_t of_administrators = leases_owned_by(service->leases, 0);
     size_t of_group = owner == 0 ? of_administrators : service->leases->count - of_administrators;
     size_t limit = user && user->role_count > 0 ? USER_LEASES_MAX : ROLELESS_LEASES_MAX;
+    struct failure failure;
 
     if (owner > 0 && user && leases_owned_by(service->leases, owner) >= limit) {
-        report_limit(call);
-        call_fail_with(call, ERROR_BUSY, "User %s has reached the limit of %zu leases for %s.",
-                       user->stored->user->name, limit,
-                       user->role_count > 0 ? "one user" : "a user without a role");
+        failure_set(&failure, ERROR_BUSY, "User %s has reached the limit of %zu leases for %s.",
+                    user->stored->user->name, limit,
+                    user->role_count > 0 ? "one user" : "a user without a role");
+        refuse_at_limit(call, &failure);
         return false;
     }
     if (of_group >= LEASES_MAX - LEASES_RESERVED) {
-        report_limit(call);
-        call_fail_with(call, ERROR_BUSY, "%s have reached their shared limit of %d leases.",
-                       owner == 0 ? "Administrators" : "Users who are not administrators",
-                       LEASES_MAX - LEASES_RESERVED);
+        failure_set(&failure, ERROR_BUSY, "%s have reached their shared limit of %d leases.",
+                    owner == 0 ? "Administrators" : "Users who are not administrators",
+                    LEASES_MAX - LEASES_RESERVED);
+        refuse_at_limit(call, &failure);
         return false;
     }
     return true;
@@ -144,11 +147,12 @@ static void execute_grant_lease(struct call *call) {
 static void answer_granted(struct call *call, const struct kv_result *result) {
     Raftkv__V1__PendingGrant *replaced = call->request->grant_lease->replaces;
     Raftkv__V1__GrantLeaseResponse granted = RAFTKV__V1__GRANT_LEASE_RESPONSE__INIT;
+    struct failure failure;
 
     if (result->code == ERROR_BUSY) {
-        report_limit(call);
-        call_fail_with(call, ERROR_BUSY, "The cluster has reached its limit of %d leases.",
-                       LEASES_MAX);
+        failure_set(&failure, ERROR_BUSY, "The cluster has reached its limit of %d leases.",
+                    LEASES_MAX);
+        refuse_at_limit(call, &failure);
         return;
     }
     if (result->code == ERROR_ALREADY_EXISTS) {
