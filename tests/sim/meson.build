@@ -126,6 +126,7 @@ scenarios = {
   'lagging': {'seeds': 6},
   'large_deletes': {'seeds': 6},
   'late_return': {'seeds': 6},
+  'lease_limit': {'seeds': 2},
   'leftovers': {'seeds': 16},
   'overload': {'seeds': 6},
   'quick_restarts': {'seeds': 10},
