@@ -1,8 +1,9 @@
 """put(ttl=): gives a key a lease of its own, so that repeated puts leave no unused leases behind.
 
 A reusable lease has an ID that follows from the key and the TTL. Each put renews it, and none revokes it.
-A single-use lease serves one put, and the put that replaces it revokes it. raftkvctl computes the same IDs;
-see "Keys with a TTL" in docs/internals/leases.md.
+A single-use lease serves one put, and the put that replaces it revokes it. If that put cannot, or the key
+is deleted, the client's own next put of the key does. raftkvctl computes the same IDs; see "Keys with a TTL"
+in docs/internals/leases.md.
 """
 
 import hashlib
@@ -20,6 +21,7 @@ from ._values import TTL_MAX, Data, encode, milliseconds
 
 REUSABLE_IDS = 8  # for one key and TTL; each user who writes the key needs one
 RANDOM_BITS = 24  # in the ID of a single-use lease
+REMEMBERED_KEYS = 10_000
 
 
 def derive_id(key: bytes, ttl_ms: int) -> int:
@@ -30,6 +32,21 @@ def derive_id(key: bytes, ttl_ms: int) -> int:
 def single_use_mark(key: bytes) -> int:
     """The upper bits of the IDs of the key's single-use leases. These IDs are below the generated ones."""
     return derive_id(key, 0) >> (RANDOM_BITS + 1)
+
+
+def last_lease(driver: Driver, key: bytes) -> int:
+    return driver.last_leases.get(derive_id(key, 0), 0)
+
+
+def remember(driver: Driver, key: bytes, lease: int) -> int:
+    """Records the lease of an acknowledged put. Returns that of the client's previous put of the key, or 0.
+    A put that may still take effect is not recorded, because revoking its lease could delete the key."""
+    name = derive_id(key, 0)  # shorter than the key
+    previous = driver.last_leases.pop(name, 0)
+    driver.last_leases[name] = lease
+    if len(driver.last_leases) > REMEMBERED_KEYS:
+        driver.last_leases.popitem(last=False)
+    return previous
 
 
 async def show(driver: Driver, lease: int) -> Lease | None:
@@ -70,18 +87,29 @@ async def current_lease(driver: Driver, key: bytes, likely: int) -> int:
     return 0
 
 
-async def may_revoke(driver: Driver, lease: int) -> bool:
-    found = await show(driver, lease)
-    return found is not None and not found.of_other_user
+async def is_own(driver: Driver, lease: int) -> bool:
+    """Whether the lease belongs to this client's user. The client learns the number of that user from a
+    lease that it grants for the purpose."""
+    if not (found := await show(driver, lease)):
+        return False
+    if driver.lease_owner is None:
+        sample = await execute(driver, GrantLease(driver.timeout_ms + 1000))
+        if own := await show(driver, sample):
+            driver.lease_owner = own.owner
+        await revoke(driver, sample)
+    return found.owner == driver.lease_owner
 
 
 async def obtain_reusable(driver: Driver, key: bytes, ttl_ms: int) -> int:
-    """Returns 0 if the key has another lease of this user. Its TTL may then vary, and each TTL would leave a
-    lease. Users who take turns need reusable leases, because they cannot revoke each other's."""
+    """Returns 0 if this client last gave the key another lease, or the key has another lease of this user.
+    The TTL may then vary, and each TTL would leave a lease. Users who take turns need reusable leases,
+    because they cannot revoke each other's."""
     first = derive_id(key, ttl_ms)
     ids = range(first, first + REUSABLE_IDS)
+    if last_lease(driver, key) not in (0, *ids):
+        return 0
     current = await current_lease(driver, key, first)
-    if current not in (0, *ids) and await may_revoke(driver, current):
+    if current not in (0, *ids) and await is_own(driver, current):
         return 0
     for candidate in ids:
         if lease := await renew_or_grant(driver, candidate, ttl_ms):
@@ -153,5 +181,6 @@ async def put(driver: Driver, key: Data, value: Data, ttl: float | None, only_if
                 await revoke_if_unused(driver, lease, key)
             raise
         else:
-            await revoke_if_unused(driver, replaced, key)
+            for unused in {replaced, remember(driver, key, lease)}:
+                await revoke_if_unused(driver, unused, key)
             return revision

@@ -137,7 +137,7 @@ FUNCTIONS: dict[str, list[Any]] = {
     "raftkv_answer_item": [POINTER(Item), c_void_p, c_size_t],
     "raftkv_answer_event": [POINTER(Event), c_void_p, c_size_t],
     "raftkv_answer_lease": [POINTER(Lease), c_void_p, c_size_t],
-    "raftkv_answer_lease_is_of_other_user": [c_int, c_void_p, c_size_t],
+    "raftkv_answer_lease_owner": [c_uint64, c_void_p, c_size_t],
     "raftkv_answer_result": [c_void_p, c_void_p, c_size_t],
     "raftkv_answer_existed": [c_int, c_void_p],
     "raftkv_answer_conditions_held": [c_int, c_void_p],

@@ -231,7 +231,7 @@ class GrantLease(Request[int]):
 class Lease(NamedTuple):
     ttl_ms: int
     key_count: int
-    of_other_user: bool
+    owner: int
 
 
 @dataclass
@@ -243,7 +243,7 @@ class ShowLease(Request[Lease]):
 
     def _read(self, answer: int) -> Lease:
         lease = lib.raftkv_answer_lease(answer, 0)[0]
-        return Lease(lease.ttl_ms, lease.key_count, bool(lib.raftkv_answer_lease_is_of_other_user(answer, 0)))
+        return Lease(lease.ttl_ms, lease.key_count, lib.raftkv_answer_lease_owner(answer, 0))
 
 
 @dataclass

@@ -358,12 +358,12 @@ const struct raftkv_lease *raftkv_answer_lease(const struct raftkv_answer *answe
     return number < answer->leases_count ? &answer->leases[number] : NULL;
 }
 
-int raftkv_answer_lease_is_of_other_user(const struct raftkv_answer *answer, size_t number) {
+uint64_t raftkv_answer_lease_owner(const struct raftkv_answer *answer, size_t number) {
     const Raftkv__V1__Response *response = answer->response;
 
     if (!response || response->body_case != RAFTKV__V1__RESPONSE__BODY_LEASES)
         return 0;
-    return number < answer->leases_count && response->leases->leases[number]->of_other_user;
+    return number < answer->leases_count ? response->leases->leases[number]->owner : 0;
 }
 
 const struct raftkv_member *raftkv_answer_member(const struct raftkv_answer *answer,

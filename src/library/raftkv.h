@@ -422,9 +422,9 @@ const struct raftkv_item *raftkv_answer_item(const struct raftkv_answer *answer,
 const struct raftkv_event *raftkv_answer_event(const struct raftkv_answer *answer, size_t number);
 const struct raftkv_lease *raftkv_answer_lease(const struct raftkv_answer *answer, size_t number);
 const struct raftkv_member *raftkv_answer_member(const struct raftkv_answer *answer, size_t number);
-/* For raftkv_show_leases(): whether the caller is neither an administrator nor the owner of the
- * lease with this index, and so may not renew or revoke it. */
-int raftkv_answer_lease_is_of_other_user(const struct raftkv_answer *answer, size_t number);
+/* For raftkv_show_leases(): a number that stands for the user who owns the lease with this index.
+ * It is 0 for all administrators, and for a lease that was granted before any role existed. */
+uint64_t raftkv_answer_lease_owner(const struct raftkv_answer *answer, size_t number);
 /* For a transaction: returns the result of the executed operation with this index, starting at 0,
  * or NULL after the last one. */
 const struct raftkv_answer *raftkv_answer_result(const struct raftkv_answer *answer, size_t number);

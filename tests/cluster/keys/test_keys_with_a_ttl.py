@@ -142,6 +142,57 @@ def test_raftkvctl_reuses_the_lease_of_an_administrator_who_takes_turns_with_a_u
     assert len(site.leases()) == 2
 
 
+@pytest.mark.parametrize("user", ["shop", "agent"])
+def test_new_python_clients_reuse_the_lease_of_an_administrator_who_takes_turns_with_a_user(site, user):
+    for _ in range(3):
+        put_by_python(site, user)("app/seen", HOUR)
+        put_by_python(site, "admin")("app/seen", 2 * HOUR)
+    assert len(site.leases()) == 2
+
+
+@pytest.mark.parametrize("user", ["shop", "admin"])
+def test_new_python_clients_revoke_the_lease_that_they_replace(site, user):
+    for number in range(4):
+        put_by_python(site, user)("app/seen", HOUR + number)
+    assert len(site.leases()) == 2
+
+
+@pytest.mark.parametrize("users", [["agent"], ["shop", "other"], ["admin", "agent"]], ids="+".join)
+def test_a_python_client_revokes_its_last_lease_if_the_replacing_put_cannot(site, users):
+    for number, put in enumerate([put_by_python(site, user) for user in users] * 5):
+        put("app/seen", HOUR + number)
+        assert site.leases()[site.lease_of("app/seen")].ttl_ms == (HOUR + number) * 1000
+    assert len(site.leases()) == 2 * len(users)
+
+
+@pytest.mark.parametrize("step, is_conditional, left", [(0, False, 1), (1, False, 2), (0, True, 1)])
+def test_a_python_client_leaves_no_leases_if_it_deletes_the_key_each_time(site, step, is_conditional, left):
+    store, missing = site.store("shop"), python_package.load().Missing("app/job")
+    for number in range(5):
+        store.put("app/job", "running", ttl=HOUR + step * number, only_if=missing if is_conditional else None)
+        assert store.delete("app/job")
+    assert len(site.leases()) == left
+
+
+def test_a_python_client_keeps_its_last_lease_if_another_key_has_it(site):
+    put = put_by_python(site, "agent")
+    put("app/seen", HOUR)
+    put("app/seen", HOUR + 1)
+    shared = site.lease_of("app/seen")
+    site.admin.call("put", key=b"app/companion", lease=shared)
+    put("app/seen", HOUR + 2)
+    assert site.lease_of("app/companion") == shared
+
+
+def test_a_python_client_remembers_only_the_keys_that_it_has_put_last(site, monkeypatch):
+    monkeypatch.setattr(python_package.load()._key_lease, "REMEMBERED_KEYS", 2)
+    store = site.store("agent")
+    for number in range(5):
+        store.put("app/seen", "up", ttl=HOUR + number)
+        store.put(f"app/{number}", "up", ttl=HOUR)
+    assert len(site.leases()) == 2 + 5 and len(store._driver.last_leases) == 2
+
+
 def test_a_put_ends_no_lease_that_something_else_may_need(site, put_as):
     put = put_as("admin")
     granted = site.admin.call("grant_lease", ttl_ms=HOUR * 1000).lease
@@ -211,15 +262,42 @@ def test_python_puts_and_updates_on_a_node_that_chooses_all_ids_itself(make_clus
         assert store.update("seen", str.upper) == "UP" and store.get_item("seen").lease == lease != 0
 
 
-def test_a_user_at_the_limit_of_leases_is_logged_once_and_counted(site):
+def use_up_leases(site, client):
+    """Logs in as the user roleless, whose limit is low."""
     site.admin.call("set_user", user=dict(name="roleless"), password=TOKEN)
+    client.call("authenticate", user="roleless", password=TOKEN)
+    for _ in range(1000):
+        client.send("grant_lease", ttl_ms=HOUR * 1000)
+    assert not any(client.receive().HasField("error") for _ in range(1000))
+
+
+def test_a_user_at_the_limit_of_leases_is_logged_once_and_counted(site):
     with site.node.client() as client:
-        client.call("authenticate", user="roleless", password=TOKEN)
-        for _ in range(1000):
-            client.send("grant_lease", ttl_ms=HOUR * 1000)
-        assert not any(client.receive().HasField("error") for _ in range(1000))
+        use_up_leases(site, client)
         for _ in range(3):
             with pytest.raises(Refused, match="BUSY"):
                 client.call("grant_lease", ttl_ms=HOUR * 1000)
     assert site.node.said().count("Refusing further leases of user roleless") == 1
     assert Ctl(*site.login("admin")).json("stats")["limits.refused"] == 3
+
+
+def test_clients_do_not_repeat_a_grant_at_the_limit_of_leases(site):
+    def new_refusals():
+        counts.append(Ctl(*site.login("admin")).json("stats")["limits.refused"])
+        return counts[-1] - counts[-2]
+
+    raftkv, counts = python_package.load(), [0]
+    with site.node.client() as client:
+        use_up_leases(site, client)
+    store = site.store("roleless")
+    with pytest.raises(raftkv.PermissionDenied):  # so the put was sent, without a session
+        store.put("app/seen", "up")
+    assert new_refusals() == 1
+    with pytest.raises(raftkv.Busy, match="limit of 1000 leases"):
+        store.put("app/seen", "up", ttl=HOUR)
+    assert new_refusals() == 2  # the session's lease, and the key's
+    with pytest.raises(raftkv.Busy), store.lock("report", on_lost=raftkv.FINISH_BLOCK):
+        pass
+    assert new_refusals() == 1
+    assert "limit of 1000 leases" in run(RAFTKVCTL, *site.login("roleless"), "lease", "grant", "60").stderr
+    assert new_refusals() == 1

@@ -444,8 +444,8 @@ static void run_leases(char **words) {
     must(raftkv_call(client, raftkv_show_leases(lease), &answer) == 0);
     must(raftkv_answer_lease(answer, 0)->ttl_ms == 60000);
     must(raftkv_answer_lease(answer, 0)->key_count == 1 && !raftkv_answer_lease(answer, 1));
-    must(!raftkv_answer_lease_is_of_other_user(answer, 0));
-    must(!raftkv_answer_lease_is_of_other_user(answer, 1));
+    must(raftkv_answer_lease_owner(answer, 0) == 0);
+    must(raftkv_answer_lease_owner(answer, 1) == 0);
     raftkv_answer_free(answer);
     must(raftkv_call(client, raftkv_revoke_lease(lease), NULL) == 0);
     must(raftkv_call(client, raftkv_get(raftkv_text("leased")), NULL) == RAFTKV_ERROR_NOT_FOUND);
