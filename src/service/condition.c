@@ -52,7 +52,8 @@ static const struct row {
     [OBSTACLE_NEW] = {USE_STALE_READ | USE_CURRENT_REVISION | USE_WAIT_FOR_LEADER | USE_VERDICT,
         no_member, .standing = waiting},
     [OBSTACLE_TURNED_AWAY] = {AS_OUTSIDER, no_member, .after = is_no_member, .standing = waiting},
-    /* No leader has confirmed the refusal, so this node may have the last copy of the data. */
+    /* Stale reads stay allowed. No leader has confirmed the other nodes' refusal, so this node may
+     * have the last copy of the data. */
     [OBSTACLE_LEFT_BEHIND] = {USE_GRPC | USE_VERDICT,
         "there is no leader, and other nodes refuse this one",
         .standing = "refused by other nodes"},
@@ -127,9 +128,10 @@ const char *condition_standing(struct node_condition condition) {
     return row ? row->standing : NULL;
 }
 
-/* etcd's clients spread their calls over all endpoints that answer, and do not repeat a write. Only
- * a leader can confirm that this node is still a member. Without one, the port answers late, so
- * that the survivor of a lost majority can be inspected and backed up. */
+/* Keeps etcd's clients away from a node that cannot serve them: they spread their calls over all
+ * endpoints that answer, and do not repeat a write. A starting node waits for a leader, which alone
+ * can confirm that it is still a member. If none appears, the port serves once the node is
+ * stranded, so that the survivor of a lost majority can be inspected and backed up. */
 enum port_mode condition_port_mode(struct node_condition condition, enum port_mode current) {
     bool has_served = current == PORT_MODE_SERVING || current == PORT_MODE_NO_GRPC;
 

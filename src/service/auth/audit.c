@@ -78,7 +78,8 @@ void audit_access(const struct call *call, const char *subject) {
 void audit_request(const struct call *call, const char *subject) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_CHANGE_REQUESTED);
 
-    /* A join that AllowJoin= permits is not a user's request, and has its own message. */
+    /* Skip a join that AllowJoin= permits. It is not a user's request, and is logged with another
+     * message. */
     if (!call->caller.door || strcmp(call->caller.door, DOOR_JOIN) != 0)
         log_change(call, subject, &event);
 }

@@ -40,7 +40,8 @@ struct renewals {
     uint64_t users[RENEWALS_PER_SECOND]; /* StoredUser.id; 0: none */
 };
 
-/* With 50,000 tickets in use, it is still unlikely that any set overflows. */
+/* The size of the table of ticket uses, which is divided into sets. With 50,000 tickets in use, it
+ * is still unlikely that any set overflows. */
 enum { TICKET_USE_SETS = 4096, TICKET_USES_IN_SET = 32 };
 
 /* When a valid ticket was last presented to this node. */

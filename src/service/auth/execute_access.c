@@ -59,7 +59,8 @@ static bool is_about_role(const Raftkv__V1__Request *request) {
            request->body_case == RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE;
 }
 
-/* See SetUserRequest. A password that the user already has is never replaced. */
+/* Whether the request asks for a password that no login matches; see SetUserRequest. Such a
+ * password never replaces one that the user already has. */
 static bool asks_for_locked_password(const struct call *call) {
     const Raftkv__V1__SetUserRequest *body = call->request->set_user;
     const struct kv_user *old = kv_find_user(call->service->access, body->user->name);
@@ -76,7 +77,8 @@ static void propose_user(struct call *call) {
 
     set.user = &user;
     set.password = call->forwarding.new_password;
-    /* The member that hashed the password may not have known that an older member exists. */
+    /* Drop the ticket hash if a member is too old for it. The node that hashed the password may not
+     * have known of that member. */
     if (set.password && !service_members_speak(call->service, PROTOCOL_V5))
         set.password->ticket_hash.len = 0;
     set.only_new = call->request->set_user->only_new;
@@ -98,9 +100,9 @@ static void fail_for_administrator(struct call *call) {
                    "permission; create that user before the first role.");
 }
 
-/* The first role turns access control on. Writes admitted before this leader knew of any user carry
- * no access revision and cannot be checked again, so the first role must follow those writes in the
- * log. */
+/* Whether access control may be turned on, as the first role does. This leader must have applied a
+ * user first. Writes admitted before that carry no access version and cannot be checked again, so
+ * the first role must follow them in the log. */
 static bool may_be_first_role(const struct call *call) {
     return kv_access_version(call->service->access) > 0;
 }
@@ -397,8 +399,9 @@ static int validate_edit_access(const Raftkv__V1__Request *request, struct failu
 
 /* ---- handlers ---- */
 
-/* Clients probe with an empty user name before they send a password without TLS. An exposed
- * connection was refused before this point. A probe is not a failed login, so it is not logged. */
+/* Fails a login with an empty user name, without logging it. Clients send one as a probe before
+ * they send a password without TLS. If the connection is exposed, the probe has already been
+ * refused. */
 static void prepare_authenticate(struct call *call) {
     if (call->request->authenticate->user[0])
         route_call(call);

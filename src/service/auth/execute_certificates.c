@@ -54,9 +54,10 @@ static int validate_update(const Raftkv__V1__Request *request, struct failure *f
 
 /* ---- changes to a copy of the user, whose list has room for one more certificate ---- */
 
-/* A certificate that follows a revocation is dated one second after it, even if that is in the
- * future. Revoked certificates from invitations need no entry in the list, unlike a key that may be
- * certified again by hand. */
+/* Revokes all of the user's certificates by advancing revoked_until. It covers even a certificate
+ * that is dated in the future, as one issued right after a revocation may be. Certificates from
+ * invitations are dropped from the list. The others stay, because their keys may be certified again
+ * by hand. */
 static void revoke_all(Raftkv__V1__User *user, uint64_t until) {
     size_t kept = 0;
 
@@ -142,8 +143,9 @@ static bool require_permission(struct call *call) {
     return false;
 }
 
-/* Behind NAT, only the connection has the address from which the machine has joined. A loopback
- * address identifies no machine. */
+/* Whether the request comes from another address than the one recorded when the machine joined.
+ * Both the reported address and that of the connection must differ, because behind NAT only the
+ * latter matches. A recorded loopback address identifies no machine. */
 static bool has_other_address(const struct call *call, const Certificate *recorded) {
     const char *reported = call->request->update_certificates->certificate->address;
     const char *joined = host_unmapped(recorded->address);
@@ -243,7 +245,7 @@ static void updated(struct call *call, const struct kv_result *result) {
         write_fail(call, result);
         return;
     }
-    /* The use of an invitation has a message of its own. */
+    /* Log only revocations. A new certificate is logged as the use of its invitation. */
     if (!request->certificate || request->certificate->revoked > 0)
         audit_access(call, request->user);
     body.revision = result->revision;

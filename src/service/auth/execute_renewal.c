@@ -56,8 +56,8 @@ static int check_holder(const struct read *read, const char *holder, struct fail
                            holder);
     if (kv_certificate_is_revoked(read->access, &id))
         return failure_set(failure, ERROR_PERMISSION_DENIED, "The certificate has been revoked.");
-    /* A removed machine may still have an administrator's certificate, and a unit that renews
-     * it. */
+    /* Do not move an administrator's certificate to the new CA. A removed machine may still have
+     * such a certificate, and a unit that renews it. */
     if (user->administers && signer->is_rotating && signer->changes_authority(signer, certificate))
         return failure_set(failure, ERROR_PERMISSION_DENIED,
                            "The CA is being replaced. %s is an administrator, and needs a new "

@@ -125,9 +125,10 @@ static size_t drop_abandoned(struct password_queue *queue) {
     return list_count(&queue->waiting);
 }
 
-/* Normally takes the oldest job. But when the queue is longer than the clients' timeout, the oldest
- * caller always gives up during its hash, and no login ever succeeds. So an abandoned hash is
- * followed by a few from the newest end. Then the oldest has a turn again, so that none starves. */
+/* Takes the next job to run, normally the oldest. If the wait is longer than the clients' timeout,
+ * the oldest caller always gives up during its hash, and no login ever succeeds. So after a caller
+ * has given up, a few of the newest jobs run. Then the oldest has a turn again, so that none
+ * starves. */
 static struct password_job *take_next(struct password_queue *queue) {
     struct list *element;
 
@@ -143,9 +144,9 @@ static struct password_job *take_next(struct password_queue *queue) {
     return container_of(element, struct password_job, link);
 }
 
-/* A password is looked up only in its turn, and a miss always occupies the lane for a whole hash.
- * If known passwords skipped the queue, the lack of a quick answer would refute a guess for free.
- */
+/* Answers the next jobs from the table of verified passwords, and submits the first one that is not
+ * there to the lane. A job is looked up only in its turn. If verified passwords skipped the queue,
+ * the lack of a quick answer would show that a guess is wrong, without the cost of a hash. */
 static void submit_next(struct service *service) {
     struct password_queue *queue = &service->auth->passwords;
     struct password_job *work;
@@ -207,8 +208,9 @@ static const char *claimed_user(const struct call *call) {
                : call->caller.asker.user;
 }
 
-/* A round has one password of each user name and each connection, so that a flood from either does
- * not keep others from logging in. */
+/* Returns the round in which the call's password is hashed. A round has at most one password for
+ * each user name and each connection, so that a flood from either does not keep others from logging
+ * in. */
 static uint64_t choose_round(const struct password_queue *queue, const struct call *call) {
     for (struct list *link = queue->waiting.previous; link != &queue->waiting;
          link = link->previous) {

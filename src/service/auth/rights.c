@@ -127,7 +127,8 @@ void look_at_key(struct look *look, enum kv_right right, ProtobufCBinaryData key
     buffer_deinit(&next);
 }
 
-/* A range that starts after its prefix has no keys, and its start may be in no permission. */
+/* Whether the range starts after the end of its prefix, and the user has the right to that whole
+ * prefix. Such a range has no keys, so it is allowed even if no permission covers its start. */
 static bool is_empty_part_of_permitted_prefix(const struct kv_user *user, enum kv_right right,
                                               const struct kv_range *range) {
     const struct kv_range whole = {.prefix = range->prefix};

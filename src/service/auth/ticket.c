@@ -14,7 +14,7 @@
 
 /* ---- secrets and masks ---- */
 
-/* Looking up the algorithm takes longer than the hash, and each request needs two. */
+/* SHA-256, fetched once. The lookup takes longer than a hash, and each request needs two hashes. */
 static EVP_MD *algorithm;
 
 static void fetch_algorithm(void) {
@@ -101,8 +101,8 @@ static bool has_older_member(const struct service *service) {
     return false;
 }
 
-/* An unbound ticket cannot expire. Under etcd's rules, the lifetime matters more than tickets that
- * work on every member. */
+/* Whether to use unbound tickets (see ticket.h), which older members need. They cannot expire, so
+ * they are not used if etcd's access rules apply and tickets have a lifetime. */
 static bool uses_unbound_tickets(const struct service *service) {
     return !(service->etcd_access_rules && service->auth->ticket_lifetime_ms > 0) &&
            has_older_member(service);
@@ -139,7 +139,8 @@ void ticket_set_lifetime(struct service *service, uint64_t milliseconds, bool is
     service->auth->ticket_lifetime_ms = milliseconds;
 }
 
-/* The clock of the issuer may have been ahead, but by no more than the lifetime. */
+/* Whether a ticket has expired; `issued` is 0 for an unbound ticket. The issuer's clock may have
+ * been ahead, so a time in the future is accepted if it is less than one lifetime away. */
 static bool has_expired(const struct service *service, uint64_t issued) {
     uint64_t lifetime = service->auth->ticket_lifetime_ms, now;
 
@@ -198,7 +199,8 @@ static bool parse_digits(const char *digits, struct asker_ticket *ticket) {
     memcpy(ticket->proof, first.bytes, sizeof ticket->proof);
     rest = parse_hex(rest, &ticket->issued, sizeof ticket->issued);
     ticket->issued = be64toh(ticket->issued);
-    /* With time 0, the stored hash would pass for the hash of a secret. */
+    /* Refuse time 0, which marks an unbound ticket. Otherwise the stored hash itself would be
+     * accepted as a proof. */
     return rest && !*rest && ticket->issued != 0;
 }
 
@@ -220,7 +222,7 @@ void ticket_identify(const struct service *service, const char *ticket, struct a
         return;
     memcpy(asker->user, ticket, length);
     asker->ticket = parsed;
-    /* The ticket becomes an ordinary login here, which older leaders understand too. */
+    /* If the ticket matches, turn it into an ordinary login, which older leaders understand too. */
     user = kv_find_user(service->access, asker->user);
     if (!user || !ticket_matches(asker, user->stored->password))
         return;

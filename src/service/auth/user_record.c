@@ -15,8 +15,9 @@ void user_record_keep_certificates(const struct kv_access *access, Raftkv__V1__U
 void user_record_propose(struct call *call, const char *name, Raftkv__V1__Command *command) {
     const struct kv_access *access = call->service->access;
 
-    /* Writes from callers that are not `machine` always carry the access version as a condition. No
-     * revocation can be in flight for a user that the leader does not know yet. */
+    /* Make the command depend on the access version, so that it cannot undo a revocation in flight.
+     * The commands of callers that are not `machine` always have that condition. A user that the
+     * leader does not know yet can have no revocation in flight. */
     if (call->caller.asker.machine && kv_find_user(access, name))
         command->access = kv_access_version(access);
     write_propose_command(call, command);

@@ -22,20 +22,23 @@ static bool is_empty(const struct service *service) {
 }
 
 bool without_roles_distrusts(const struct service *service, const struct asker *asker) {
-    /* The name in a token that has not been verified is only a claim. */
+    /* Whether the user name comes from a certificate. A name from a token that has not been
+     * verified is only a claim. */
     bool is_certified = asker->user[0] && asker->password_revision == 0;
 
     if (asker->machine || has_roles(service->access) || rights_find_user(service->access, asker))
         return false;
     if (is_certified && strcmp(asker->user, ADMINISTRATOR) == 0)
         return false;
-    /* A cluster has invited this user, and only that cluster knows what the user may do. */
+    /* Distrust a user that a cluster has invited: only that cluster knows the user's rights. */
     if (asker->certificate.invitation > 0)
         return true;
     return service->signer && (!is_certified || is_empty(service));
 }
 
-/* In a cluster without roles, all callers may read and write all keys, and so maintain them too. */
+/* Whether the request is refused to distrusted callers. On an empty node, all administrative
+ * requests are. Otherwise only administrative writes are, except for compaction: without roles, all
+ * callers may read and write all keys anyway. */
 static bool is_protected(const struct call *call) {
     if (handler_needs(call->handler, call->request) != NEEDS_ADMINISTRATOR)
         return false;

@@ -8,8 +8,9 @@
 static const struct phase phase_creating = {.name = "creating the cluster",
                                             .may_take_effect = true};
 
-/* An empty node may be waiting for a cluster that has roles, and must not be taken over by the
- * first caller that reaches its client port. auth/without_roles.c restricts the local callers. */
+/* Checks that this node may create a cluster. Remote callers are refused: an empty node may be
+ * waiting for a cluster that has roles, and must not be taken over by the first caller that reaches
+ * its client port. auth/without_roles.c restricts the local callers. */
 static int check_creation(const struct call *call, struct failure *failure) {
     const struct service *service = call->service;
     const char *name = service->identity->name;

@@ -91,7 +91,8 @@ static bool has_better_source(const struct service *service, bool must_be_linked
     return false;
 }
 
-/* Right after a start, the links may not be up yet. */
+/* The healthy member must be linked only if there is no leader and the grace period after the start
+ * is over. Right after a start, the links may not be up yet. */
 bool member_records_forbid_backup(const struct service *service) {
     return has_better_source(service, service->roles.grace_until == 0 && service->seen.leader == 0);
 }
@@ -323,7 +324,8 @@ static int validate_updates(const Raftkv__V1__Request *request, struct failure *
     return 0;
 }
 
-/* The command drops the records of all members that it does not list. */
+/* Returns the ID under which to list this member in the command. The command drops all records that
+ * it does not list, so a member without an update is listed under the record that it uses. */
 static uint64_t id_to_keep(const struct call *call, uint64_t id) {
     const Raftkv__V1__UpdateMembersRequest *body = call->request->update_members;
 

@@ -11,7 +11,7 @@ struct member_records {
     struct records_load *load; /* on the state lane; NULL: none */
     char etcd_url[ETCD_URL_MAX + 1];
     char etcd_name[MEMBER_NAME_MAX + 1];
-    uint64_t check_at;       /* when to compare both with the stored record; UINT64_MAX: not due */
+    uint64_t check_at;       /* when to compare URL and name with the record; UINT64_MAX: not due */
     struct call *publishing; /* NULL: none */
     uint64_t published;      /* the revision of the last publication */
 };

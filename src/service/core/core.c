@@ -6,7 +6,7 @@ void service_set_observer(struct service *service, service_observer observer, vo
 }
 
 /* Schedules a notification of the observer. service_tick() sends it, so there is at most one in
- * each turn of the loop. Changes of indexes are constant, and are reported less often. */
+ * each turn of the loop. Indexes change all the time, so their changes are reported less often. */
 void service_notice_at(struct service *service, uint64_t time) {
     if (service->observer && time < service->observe_at)
         service->observe_at = time;

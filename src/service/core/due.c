@@ -9,7 +9,8 @@ static void forget_above(struct due *due, uint64_t index) {
 }
 
 void due_note(struct due *due, const struct member_view *view, uint64_t now) {
-    /* A new leader may replace the entries that are not committed, and needs time for the rest. */
+    /* In a new term, or after the log has shrunk, only committed entries stay due. A new leader may
+     * replace the other entries, and needs time to commit those that it keeps. */
     if (view->term != due->term || view->last_index < due->marks[0].last_index)
         forget_above(due, view->commit_index);
     due->term = view->term;

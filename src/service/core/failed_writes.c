@@ -5,7 +5,8 @@
 /* A write whose client gave up sooner than this does not count as a failure of the node. */
 enum { WAIT_MIN_MS = 1000 };
 
-/* A node that is not ready may get no further write, so old failures must stop counting. */
+/* Whether the last failure is recent enough to count. Old ones must stop counting, because a node
+ * that is not ready may get no further write that could clear them. */
 static bool is_recent(const struct failed_writes *failed, uint64_t now) {
     return failed->last != 0 && now - failed->last < DUE_MS;
 }

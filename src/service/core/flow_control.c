@@ -23,8 +23,8 @@ static struct flow_queue *queue_of(const struct call *call) {
     return &call->caller.flow->queues[kind_of(call)];
 }
 
-/* The response to a write of a session is small, and a forwarded write has its reservation on the
- * node that received it. */
+/* Whether memory must be reserved for the call's response. A write in a session needs none, because
+ * its response is small. A forwarded write has its reservation on the node that received it. */
 static bool needs_reservation(const struct call *call) {
     if (!call->writes)
         return call->handler->reader && !call->handler->confirmed &&
@@ -199,7 +199,7 @@ bool flow_control_defers(struct call *call, const Raftkv__V1__Response *response
         return false;
     size = encoded_size(&response->base);
     update_estimate(call, size);
-    /* The margin keeps a slightly larger response from being read twice. */
+    /* Keep a response that is only slightly larger than its reservation, to avoid a second read. */
     if (!may_defer || size <= call->reservation.bytes + SMALL_RESPONSE_MAX)
         return false;
     repeat_later(call);

@@ -7,8 +7,8 @@ enum { SMALL_RESPONSE_MAX = 16 * 1024 }; /* bytes; such a response is never held
 
 struct flow_control {
     struct list queues[FLOW_KINDS]; /* the flows with waiting calls, least recently served first */
-    /* Bytes reserved in this term. The proposals of an earlier one may stay undecided for long, and
-     * must not block others. */
+    /* Bytes reserved in this term. The proposals of an earlier term may stay undecided for long,
+     * and must not block others. */
     size_t reserved[FLOW_KINDS];
     uint64_t term;
 };

@@ -80,11 +80,12 @@ bool roles_must_wait(const struct call *call) {
          !call->handler->shows_roles))
         return false;
     member_get_view(call->service->member, &view);
-    /* A new node has nothing to protect, unlike a member that has lost its roles with its state. */
+    /* Do not wait on a new node, which has nothing to protect. A member in repair is empty too, but
+     * has lost its roles with its state. */
     if (view.applied_index == 0 &&
         !condition_has(service_condition(call->service), OBSTACLE_REPAIRING))
         return false;
-    /* While the state is not readable, reads of the state are refused anyway. */
+    /* A read does not wait while the state is unreadable, because it is refused anyway. */
     return view.readable || !call->handler->reads_state;
 }
 

@@ -273,8 +273,9 @@ void load_count_call(const struct call *call, const Raftkv__V1__Response *respon
         work += refund_setup(call->caller.client, now);
     work += call->writes ? WRITE_WORK + received / RECEIVED_BYTES_PER_WORK : REQUEST_WORK;
     counts = add_work(call->service, call->caller.client, &call->caller.asker, name, work, now);
-    /* A correct password is hashed once for all machines of its user (auth/verified.h). That cost
-     * must not rank the first machine to log in above a machine that polls. */
+    /* Do not charge the hash of a correct password to the machine. It is computed once for all
+     * machines of the user (auth/verified.h), and must not rank the first machine to log in above a
+     * machine that polls. */
     if (logged_in)
         refund(call->caller.client->machine_load.entry, call->cost.work);
     counts->requests++;

@@ -15,8 +15,8 @@ bool pinning_is_compacted(const struct service *service, uint64_t revision) {
     return revision + 1 < service->compacted_revision;
 }
 
-/* Sets a pin that expires after `milliseconds`. A pin keeps the history from shrinking, so it also
- * expires before the disk is too full for writes. */
+/* Sets a pin that expires after `milliseconds`. A pin keeps the history from shrinking, so the pin
+ * also expires before the disk is too full for writes. */
 void pinning_set_expiring(struct service *service, struct kv_pin *pin, uint64_t revision,
                           uint64_t milliseconds) {
     const struct kv_pin_limits limits = {
@@ -28,7 +28,7 @@ void pinning_set_expiring(struct service *service, struct kv_pin *pin, uint64_t 
 }
 
 void service_pin(struct service *service, struct kv_pin *pin, uint64_t revision) {
-    /* Overlapping pins on a compacted revision could retain it indefinitely. */
+    /* Do not pin a compacted revision: overlapping pins could retain it indefinitely. */
     if (revision == 0 || pinning_is_compacted(service, revision))
         return;
     if (pin->revision == 0)

@@ -43,7 +43,7 @@ void quota_report_refusal(struct service *service, const char *user, const char 
              "Refusing further %s of user %s, because a limit is reached.", what, user);
 }
 
-/* A user who was refused stays in the statistics. */
+/* Counts a refusal. The first one takes a reference, so that the user stays in the statistics. */
 static void count_refusal(struct service *service, struct tenant *tenant, enum quota_kind kind) {
     quota_report_refusal(service, tenant->key.user, kinds[kind].name);
     if (tenant->refused++ == 0)
@@ -147,7 +147,8 @@ static void start_waiting(struct call *call) {
         call->caller.flow->waiting_bytes += call->bytes;
 }
 
-/* Callers without a user must not take memory that is meant for the bursts of users. */
+/* Checks whether a call above its quota may wait. A caller without a user never may, because the
+ * memory for waiting calls is meant for the bursts of users. */
 static int check_may_wait(const struct call *call, struct failure *failure) {
     struct service *service = call->service;
     const struct quota_amount *waiting = &service->quotas.waiting;

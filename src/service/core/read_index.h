@@ -52,8 +52,8 @@ void read_index_ask(struct call *call);
 void read_index_ask_flush(struct service *service);
 /* Whether this member can answer the call itself although it is not the leader. */
 bool read_index_suffices(const struct call *call);
-/* Follows a change of leader (0: none is reachable), or repeats the request. Returns false if no
- * read waits for the leader or for its index. */
+/* Routes the waiting reads again if the leader has changed (0: none is reachable), or else repeats
+ * an unanswered request. Returns false if no read waits for the leader or for its index. */
 bool read_index_look_again(struct service *service, uint64_t leader);
 /* Continues the reads whose index has now been applied. */
 void read_index_applied(struct service *service);

@@ -143,7 +143,8 @@ void read_index_applied(struct service *service) {
         if (call->read_index.index > view.applied_index)
             break;
         list_remove(&call->link);
-        /* The entries that this read has waited for may have raised the alarm data-differs. */
+        /* Check the condition again: the entries that this read has waited for may have raised the
+         * alarm `data-differs`. */
         if (view.state != MEMBER_LEADER && read_avoids_own_state(call, condition))
             read_leave_to_leader(call);
         else

@@ -9,10 +9,12 @@
 
 enum {
     CHECK_MS = 20,
-    /* A read that takes several times as long as the others no longer keeps them waiting. */
+    /* An admitted read that takes this many times the typical duration, and at least
+     * OUTLIER_MIN_MS, no longer keeps other reads waiting. */
     OUTLIER_FACTOR = 4,
     OUTLIER_MIN_MS = 100,
-    /* A cancelled read counts twice as much as an admitted one, so a few change nothing. */
+    /* A cancelled read adds the weight to patience.abandoned, and an admitted one subtracts 1.
+     * Callers count as impatient only at the limit, so a few cancellations change nothing. */
     ABANDONED_WEIGHT = 2,
     ABANDONED_LIMIT = 16,
     PATIENCE_VALID_MS = 5000,
@@ -66,7 +68,7 @@ struct admitted_read *read_queue_try_admit(struct service *service) {
 void read_queue_release(struct service *service, struct admitted_read *admission) {
     if (service) {
         uint64_t *typical = &service->read_queue.typical_ms;
-        /* One outlier must not move the average far. */
+        /* Cap the sample, so that one outlier cannot move the average far. */
         uint64_t sample = MIN(now_of(service) - admission->since, 2 * *typical + CHECK_MS);
 
         *typical = (3 * *typical + sample) / 4;
@@ -127,7 +129,8 @@ void read_queue_add(struct call *call) {
     rotation_add(&queue->waiting, &call->tenant->queued_reads, &call->link);
 }
 
-/* A read may wait for half of its caller's time, or less if it needs more than the other half. */
+/* Whether a waiting read can no longer be answered in time. It may wait for half of its caller's
+ * timeout, or less if twice the typical duration of a read would not fit in the rest. */
 static bool is_too_late(const struct call *call, uint64_t now) {
     const struct read_queue *queue = &call->service->read_queue;
     uint64_t allowed = MIN(call_time_allowed(call), call->caller.client_timeout_ms ?: UINT64_MAX);

@@ -114,8 +114,9 @@ static void start(struct reader_lanes *lanes, struct reader_job *job) {
         job->view_number = lanes->view_number;
         job->flushes = state_flushes(job->view);
     }
-    /* Quick jobs wake up many threads, and every step of a write would queue behind them for a CPU.
-     * Bulk jobs are few, and must make progress on a busy machine. */
+    /* Run quick jobs at low priority: they wake up many threads, and every step of a write would
+     * queue behind them for a CPU. Bulk jobs keep the normal priority, because they are few and
+     * must make progress on a busy machine. */
     job->job = (struct job){.run = job_work, .done = job_done, .low_priority = !job->is_bulk};
     lanes->host->submit(lanes->host, LANE_READERS, &job->job);
 }

@@ -40,7 +40,8 @@ void write_fail(struct call *call, const struct kv_result *result) {
 
 static void applied(struct call *call, const struct kv_result *result) {
     call->cost.work += result->work * LOAD_APPLY_FACTOR;
-    /* A retry in a session gets the result of an earlier entry. */
+    /* Take the time only from this call's own entry. A retry in a session gets the result of an
+     * earlier entry. */
     call->written_time = result->revision == call->proposal.index ? result->time : 0;
     if (result->roles_changed)
         route_call(call);
@@ -74,7 +75,8 @@ static void written(struct proposal *proposal, const struct failure *failure, co
     call_release(call);
 }
 
-/* The state machine needs the user only to check who owns a lease or a session. */
+/* Returns the user to name in the command, or 0 if none is needed. The state machine needs the user
+ * only to check who owns a lease or a session. */
 static uint64_t lease_owner(const struct call *call) {
     if (call->request->session == 0 && call->handler->without_lease &&
         call->handler->without_lease(call->request))
@@ -120,7 +122,7 @@ void write_propose_deferred(struct call *call, uint8_t *data, size_t size, enum 
     uint64_t access =
         call->service->authorizer->version(call->service->access, &call->caller.asker);
 
-    /* Every member has to apply the options in the same way. */
+    /* Refuse options that some member does not know: all must apply the command in the same way. */
     if (!service_members_speak(call->service, PROTOCOL_MAX) &&
         !call_require_protocol(call, request_newest_option(call->request).protocol,
                                "the options of this request")) {

@@ -150,7 +150,8 @@ struct write_measurement {
     } writes[MEASURED_MAX];
 };
 
-/* If the state cannot be read, applying the write will report that. */
+/* Measures the work of each write, on the state lane. If the state cannot be read, the write counts
+ * as large, and the error is reported when it is applied. */
 static void measurement_work(struct job *job) {
     struct write_measurement *batch = container_of(job, struct write_measurement, job);
     uint64_t total = 0;
@@ -227,7 +228,8 @@ static struct tenant *first_ready(const struct write_queue *queue) {
     return turn ? container_of(turn, struct tenant, write_turn) : NULL;
 }
 
-/* Routing authorizes the call again, because the roles may have changed while it waited. */
+/* Takes the write from the queue and routes it. Routing authorizes it again, because the roles may
+ * have changed while it waited. */
 static void give_turn(struct write_queue *queue, struct call *call, call_step route) {
     leave_queue(call);
     queue->clock = MAX(queue->clock, call->tenant->write_work);
@@ -278,7 +280,8 @@ void write_queue_completed(struct call *call, const struct kv_result *result) {
         charge(queue, call->tenant, MAX(result->work, call->service->long_reads.slice_work));
 }
 
-/* The proposals of an earlier term may stay undecided for long, and must not block others. */
+/* When the term changes, forgets the work in flight and makes the queued writes wait for a leader.
+ * The proposals of an earlier term may stay undecided for long, and must not block others. */
 void write_queue_follow(struct service *service, call_step wait_for_leader) {
     struct write_queue *queue = &service->write_queue;
     uint64_t term = service->seen.serving ? service->seen.term : 0;

@@ -11,11 +11,11 @@
 
 enum {
     SECOND_MS = 1000,
-    TOLERANCE_MS = 2000,   /* a smaller step only makes the time stand still, or skip */
+    TOLERANCE_MS = 2000,   /* a smaller change of the wall clock is not recorded as a step */
     APPLY_DELAY_MS = 8000, /* the longest delay from stamping to applying on a current member */
     READING_MS = 100,
     DRIFT_DIVISOR = 10000, /* the clocks of two machines drift apart by up to 100 ppm */
-    FADING_MS = 250,       /* fading per second of writes; faster than NTP slews a clock */
+    FADING_MS = 250,       /* the offset's decay per second of writes; exceeds NTP's slew rate */
 };
 
 /* Limits the time in a command, so that the arithmetic cannot overflow. */
@@ -49,8 +49,9 @@ static void widen(struct cluster_clock *clock, int64_t below, int64_t above) {
         clock->slack += below + above;
 }
 
-/* The offset to another machine's clock changes while nothing is written: both clocks drift, and
- * NTP may be correcting this one. */
+/* Returns a copy of the clock with the uncertainty that has built up since it was measured. The
+ * offset to another machine's clock changes while nothing is written: both clocks drift, and NTP
+ * may be correcting this one. */
 static struct cluster_clock aged(const struct service *service) {
     struct cluster_clock clock = *service->clock;
     int64_t drift, gain;
@@ -114,7 +115,8 @@ void cluster_clock_applied(struct service *service, uint64_t revision,
         clock->offset = offset;
         clock->slack = 0;
     }
-    /* A new leader may still apply the entries of an earlier one, whose clock was ahead. */
+    /* Go back to estimating the offset if this node's own does not fit the entry. A new leader may
+     * still apply the entries of an earlier leader whose clock was ahead. */
     if (clock->slack == 0 || offset > clock->offset + READING_MS ||
         !member_is_leader(service->member))
         clock->is_own = false;

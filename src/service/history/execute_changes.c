@@ -159,7 +159,8 @@ static void note_archived(struct call *call, const Raftkv__V1__Response *respons
         service->node->note_backup(service->node->data, time);
 }
 
-/* Whatever the clocks show, the lag is at least the time since the last progress. */
+/* Reports the archive's time and lag. Whatever the wall clocks show, the lag is at least the time
+ * since the archive last made progress. */
 void changes_add_statistics(struct service *service, struct statistics *statistics) {
     uint64_t now = service->host->wall_clock(service->host) / SECOND_MS;
     uint64_t stalled = (service->host->now(service->host) - service->archived_at) / SECOND_MS;

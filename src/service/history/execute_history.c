@@ -144,7 +144,8 @@ static void compact_applied(struct call *call, const struct kv_result *result) {
         write_fail(call, result);
 }
 
-/* The compaction has succeeded, even if this node does not apply it in time. */
+/* At its deadline, the call is answered with success: the leader has compacted the history, even if
+ * this node has not applied that yet. */
 static const struct phase phase_relayed = {
     .name = "waiting for the compaction to be applied",
     .may_take_effect = true,

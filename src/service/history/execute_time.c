@@ -57,8 +57,9 @@ static void fail_too_early(struct call *call, const struct kv_found_moment *foun
                        found->compacted_revision);
 }
 
-/* Only the leader knows whether its clock was set since the last write. Returns false if the caller
- * must not answer the call. */
+/* Checks that the leader's wall clock was not set since the last write, which only the leader
+ * knows. Returns false if the call has been passed on or failed, so that the caller must not answer
+ * it. */
 static bool check_clock(struct call *call, const struct kv_found_moment *found) {
     const Raftkv__V1__RevisionTimeRequest *request = call->request->revision_time;
 

@@ -33,7 +33,8 @@ static Raftkv__V1__Verdict decide(struct examined *member, const struct tally ta
     for (enum hashed_part part = 0; part < PART_COUNT; part++) {
         bool is_compared = member->hashes[part] != 0 && (tallies[part].voters > 1 || count == 1);
 
-        /* Only a full comparison ends an alarm. */
+        /* A member is unchecked if its keys were not compared. If it has the alarm, its users and
+         * roles must be compared too, because only a full comparison ends an alarm. */
         if (!is_compared && (part == PART_KEYS || member->had_alarm)) {
             snprintf(member->detail, sizeof member->detail, "%s",
                      part == PART_KEYS ? "No other member sent a hash."

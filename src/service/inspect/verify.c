@@ -224,7 +224,7 @@ static void ask(struct call *call, size_t seat, const struct server *server,
                request_kind(request->body_case)->protocol) {
         set_detail(member, "It runs an older version of raftkv.");
     } else {
-        /* A member whose roles are damaged must not refuse the request. */
+        /* Send the request as the machine, so that a member with damaged roles accepts it. */
         const struct asker asker = call->caller.asker;
 
         call->caller.asker = (struct asker){.machine = true};

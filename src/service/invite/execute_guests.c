@@ -152,7 +152,8 @@ static void refuse_closed(struct call *call, const Raftkv__V1__Invitation *invit
 
 /* ---- finding the invitation ---- */
 
-/* The lookup may be forwarded. An older leader knows no invitation that is bound to the CA. */
+/* Returns how many bytes of the secret's hash to look up. The lookup may be forwarded, and a leader
+ * before protocol 7 knows only hashes without the CA's fingerprint. */
 static size_t hash_size_for_leader(const struct service *service) {
     uint32_t protocol = service->node->member_protocol(service->node->data, service->seen.leader);
 

@@ -83,8 +83,9 @@ static const char *missing_role(const struct call *call) {
     return NULL;
 }
 
-/* An invitation with roles replaces the user's record. Returns that record if it has certificates
- * or revocations to lose. The roles then need a command of their own. */
+/* Returns the user's record if the invitation would make it lose certificates or revocations, or
+ * else NULL. An invitation with roles replaces the record, so in that case the roles are set by a
+ * separate command. */
 static const Raftkv__V1__User *find_record_to_keep(const struct call *call) {
     const Raftkv__V1__CreateInvitationRequest *request = call->request->create_invitation;
     const struct kv_user *found = kv_find_user(call->service->access, request->name);
@@ -306,7 +307,8 @@ static int step_list(struct read *read, size_t *bytes) {
     return r;
 }
 
-/* Comparing hashes in variable time reveals nothing about a secret. */
+/* Whether the invitation belongs to this cluster and matches the requested hash, if there is one.
+ * The comparison need not take constant time, because a hash reveals nothing about its secret. */
 static bool is_wanted(const struct call *call, const Raftkv__V1__StoredInvitation *stored) {
     const ProtobufCBinaryData hash = call->request->invitations->secret_hash;
 
@@ -315,8 +317,8 @@ static bool is_wanted(const struct call *call, const Raftkv__V1__StoredInvitatio
                               bytes_begin_with(bytes_in(hash), bytes_in(stored->secret_hash))));
 }
 
-/* Whether the invitation's creator is no longer an administrator; they may have kept the token.
- * Root on a node needs no user, and so never leaves. */
+/* Whether the invitation's creator, who may have kept the token, is no longer an administrator. A
+ * node's root account is not a user, and always administers. */
 static bool creator_has_left(const Raftkv__V1__Invitation *invitation,
                              const struct kv_access *access) {
     const struct kv_user *user = kv_find_user(

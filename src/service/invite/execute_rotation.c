@@ -22,8 +22,8 @@ void service_set_rotator(struct service *service, struct rotator *rotator) {
     list_init(&rotator->waiting);
 }
 
-/* Whether the machine's certificate still gives access. An open connection outlasts its
- * certificate. */
+/* Whether the machine's certificate still gives access. An expired one does as long as the machine
+ * has an open connection. */
 static bool is_admitted(const struct service *service, const struct client_machine *machine) {
     const struct signer *signer = service->signer;
     struct asker asker = {.certificate = machine->id};
@@ -83,7 +83,8 @@ static void answer_with_machines(struct call *call, const struct rotation_issuer
     call_answer(call, RESPONSE_OF(ROTATE_AUTHORITY, rotate_authority, &body));
 }
 
-/* The files of a machine may be newer than the certificate of its connection. */
+/* Records the CA that the machine reports in its request. The machine's files may be newer than the
+ * certificate of its connection. */
 static void note_report(const struct call *call, const struct rotation_issuers *issuers) {
     const struct service_client *client = call->caller.client;
     bool has_new = bytes_compare(bytes_in(call->request->rotate_authority->issuer),

@@ -43,7 +43,8 @@ void former_members_flush(struct service *service) {
                            service);
 }
 
-/* A node that was dropped before it had caught up keeps its token, to try again. */
+/* Records the members that have left the configuration. A node that was dropped before it had
+ * caught up is skipped, so that it can try again with its token. */
 void former_members_follow(struct service *service) {
     const struct configuration *now = member_configuration(service->member);
     struct invite *invite = service->invite;

@@ -45,8 +45,9 @@ struct invite {
     struct client_machines machines;
 };
 
-/* The first records the members that have left the cluster, and the second revokes their
- * invitations. They are the feature's hooks view_changed and flush. */
+/* former_members_follow() records the members that have left the cluster, and
+ * former_members_flush() revokes their invitations. They are the feature's hooks view_changed and
+ * flush. */
 void former_members_follow(struct service *service);
 void former_members_flush(struct service *service);
 

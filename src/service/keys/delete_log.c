@@ -73,7 +73,8 @@ void log_delete(struct call *call, const Raftkv__V1__DeleteRequest *request,
     if (log->omitted > 0)
         omitted = xasprintf(" %" PRIu64 " earlier small deletes were not logged.", log->omitted);
     log->omitted = 0;
-    /* A large delete is logged when it ends, so the time of the message is too late. */
+    /* Name the time of the write. A large delete is logged when it ends, so the message's own
+     * timestamp is too late to revert to. */
     if (call->written_time > 0)
         time = xasprintf(" Reverting to %s also undoes the earlier writes of that second.",
                          moment_format_utc((int64_t)call->written_time).text);
@@ -92,7 +93,8 @@ void log_transaction_deletes(struct call *call, const Raftkv__V1__TransactionReq
                              const Raftkv__V1__TransactionResponse *response, uint64_t revision) {
     struct branch branch = transaction_branch(request, response->succeeded);
 
-    /* A retry in a session gets the stored response, even if the client changed the request. */
+    /* Stop where the results do not match the operations. A retry in a session gets the stored
+     * response, even if the client changed the request. */
     for (size_t i = 0; i < branch.count && i < response->n_results; i++) {
         const Raftkv__V1__TransactionOperation *operation = branch.operations[i];
         const Raftkv__V1__TransactionResult *result = response->results[i];

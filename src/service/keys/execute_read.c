@@ -72,7 +72,8 @@ static bool wants_total(const struct call *call) {
     return call->request->list->with_total && !stream_has_begun(call->stream);
 }
 
-/* execute_list() has validated the continuation. */
+/* Sets up the list's options. The continuation cannot fail here: execute_list() has validated
+ * it. */
 static void prepare_list(struct read *read) {
     const Raftkv__V1__ListRequest *list = read->call->request->list;
     struct list_read *data = read->data;
@@ -86,7 +87,8 @@ static void prepare_list(struct read *read) {
         totals_find(read->call->service->totals, &data->options, list->revision, &data->derivation);
 }
 
-/* A continuation can move the start of the range, so the request alone is not enough. */
+/* Authorizes the range that is actually read. A continuation can move its start away from the one
+ * in the request. */
 static int authorize_list(const struct read *read, struct failure *failure) {
     const struct list_read *data = read->data;
 
@@ -112,7 +114,7 @@ static int step_list(struct read *read, size_t *bytes) {
                : kv_list(&read->slice, &data->options, &page->list);
     if (r == 0 && total > 0)
         page->list.total = total;
-    /* After the first page, the stream has reserved the memory for the items ahead. */
+    /* Count the items read ahead only for the first page. Later, the stream has reserved them. */
     *bytes += memory_of(&page->list) + (stream_has_begun(stream) ? 0 : page->ahead.bytes);
     return r;
 }

@@ -98,7 +98,7 @@ void fail_too_large(struct call *call, enum kv_limit limit) {
     };
     struct failure failure;
 
-    /* A session remembers only the error code. */
+    /* The default message is for a retry in a session, which remembers only the error code. */
     failure_set(&failure, ERROR_TOO_LARGE,
                 "This write was refused as too large when it was first sent; nothing happened.");
     for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++)

@@ -6,7 +6,8 @@
 #include "service/keys/totals.h"
 #include "service/keys/write_log.h"
 
-/* Each entry costs every member a sync, and each key a few microseconds of the state lane. */
+/* The most keys that each further entry of a range delete removes. Each entry costs every member a
+ * sync, and each key takes a few microseconds on the state lane. */
 enum { DELETE_LATER_STEP_KEYS = 1000 };
 
 static void init(struct service *service, const struct service_options *options) {

@@ -25,7 +25,7 @@ static bool is_named_after_lease(const Raftkv__V1__PutRequest *put) {
     char decimal[sizeof "18446744073709551615"], hexadecimal[sizeof decimal];
 
     snprintf(decimal, sizeof decimal, "%" PRIu64, put->lease);
-    /* etcd's lease IDs are signed. */
+    /* etcd's lease IDs are signed, so use the digits of the absolute value. */
     snprintf(hexadecimal, sizeof hexadecimal, "%" PRIx64,
              put->lease > INT64_MAX ? -put->lease : put->lease);
     return ends_with(put->key, decimal) || ends_with(put->key, hexadecimal);

@@ -36,7 +36,8 @@ static const struct phase phase_counting = {
     .expire = answer_so_far,
 };
 
-/* The member that forwarded a call has the same deadline, so the response must be sent earlier. */
+/* Makes the call wait until the delete is complete. A forwarded call expires a tenth earlier, so
+ * that its response arrives before the forwarding member's deadline. */
 static void wait_for_end(struct call *call) {
     call_wait(call, &phase_counting, &call->service->range_deletes->calls);
     if (call->from)

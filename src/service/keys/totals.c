@@ -4,7 +4,8 @@
 
 enum {
     TOTALS_MAX = 64,
-    /* A list that starts further on is probably not the next page, and may be much shorter. */
+    /* A total is reused for a list that starts at most this many pages later. One that starts
+     * further on is probably not the next page, and may be much shorter. */
     GAP_PAGES_MAX = 2 * MEMBERS_MAX,
     KEYS_PER_EVENT = 2, /* reading one event costs as much as counting this many keys */
 };
@@ -110,7 +111,8 @@ void totals_remember(struct totals *totals, const struct total_derivation *deriv
                      const struct kv_list_options *options, const struct kv_list *page) {
     struct total *rest;
 
-    /* A client may poll the end of a range, and must not cause a scan of the gap each time. */
+    /* Skip a last page, unless its total was derived by scanning a gap. A client may poll the end
+     * of a range, and must not cause that scan each time. */
     if (!derivation->is_wanted || (!page->more && !derivation->has_gap))
         return;
     if (derivation->is_latest)
@@ -170,7 +172,7 @@ void totals_find(const struct totals *totals, const struct kv_list_options *opti
     _cleanup_free_ uint8_t *memory = NULL;
     const struct total *best;
 
-    /* A list in another order scans the whole range anyway. */
+    /* Derive nothing for a list that is not sorted by key: it scans the whole range anyway. */
     if (options->sort != RAFTKV__V1__SORT_TARGET__SORT_TARGET_KEY)
         return;
     buffer_set(&own->first, range_first(&options->range));

@@ -95,12 +95,13 @@ static bool writes_key(const Raftkv__V1__TransactionOperation *operation, struct
     return range_holds(&range, key);
 }
 
-/* Deletes may overlap: the second one finds nothing. */
+/* Whether the two operations write the same key. Two deletes never collide: the second one just
+ * finds nothing. */
 static bool collides(const Raftkv__V1__TransactionOperation *operation, void *data) {
     const Raftkv__V1__TransactionOperation *other = data;
 
     if (operation_is_nested(operation))
-        return false; /* transaction_any() goes on with its operations */
+        return false; /* transaction_any() visits the nested operations next */
     if (operation_is_nested(other))
         return transaction_any(other->transaction, collides, without_const(operation));
     if (operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)

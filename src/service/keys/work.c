@@ -103,7 +103,8 @@ static int survey_list(struct survey *survey, const Raftkv__V1__ListRequest *lis
 static int survey_transaction(struct survey *survey,
                               const Raftkv__V1__TransactionRequest *transaction);
 
-/* Flow control already limits the values that gets and `previous` return. */
+/* Adds the work of one operation. The values that a get or `previous` returns do not count, because
+ * flow control already limits them. */
 static int survey_operation(struct survey *survey,
                             const Raftkv__V1__TransactionOperation *operation) {
     switch (operation->body_case) {
@@ -133,7 +134,8 @@ static int survey_transaction(struct survey *survey,
     return r;
 }
 
-/* A range delete that is not a transaction removes only its first keys in its own entry. */
+/* Adds the work of a write. A plain range delete counts as one step, because its own entry removes
+ * only the first keys. */
 static int survey_write(struct survey *survey, const Raftkv__V1__Request *request) {
     if (request->body_case == RAFTKV__V1__REQUEST__BODY_PUT)
         return survey_put(survey, request->put);

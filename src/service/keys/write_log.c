@@ -191,7 +191,8 @@ static void submit_first_lookup(struct service *service) {
     service->host->submit(service->host, LANE_STATE, &lookup->job);
 }
 
-/* If a reload has turned the log off, the slice stays empty, which ends the lookup. */
+/* Reads the lookup's next slice. If a reload has turned the log off, the slice stays empty, which
+ * ends the lookup. */
 static void read_slice(struct job *job) {
     struct lookup *lookup = container_of(job, struct lookup, job);
 
@@ -248,7 +249,8 @@ static void add_lookup(struct service *service, uint64_t revision,
 
 /* ---- hooks ---- */
 
-/* Another leader's entry may have taken the index of the proposal. */
+/* Whether the proposal is in this batch and has changed data. The term must match too, because
+ * another leader's entry may have taken the proposal's index. */
 static bool has_changed_data(const struct service_batch *batch, const struct proposal *proposal) {
     uint64_t i = proposal->index - batch->first_index;
 

@@ -18,7 +18,8 @@ enum {
 
 /* ---- the rate limit ---- */
 
-/* Each row of the sketch takes 16 bits of the result, so the high bits are mixed into the low. */
+/* Adds bytes to a hash. Each row of the sketch takes 16 bits of the result, so the high bits are
+ * mixed into the low bits. */
 static uint64_t hash_more(uint64_t hash, struct bytes bytes) {
     for (size_t i = 0; i < bytes.size; i++) {
         hash = (hash ^ bytes.data[i]) * UINT64_C(0x9e3779b97f4a7c15);

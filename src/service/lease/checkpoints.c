@@ -87,14 +87,15 @@ void checkpoints_inherit(struct service *service, struct lease *lease,
     struct checkpoints *checkpoints = &service->leases->checkpoints;
 
     lease->idle_ms = IDLE_AFTER_CRASH_MS;
-    /* After a restore or recovery, the entry that cleared the expiry may have been lost. */
+    /* Trust a saved expiry only if this cluster saved it. After a restore or recovery, the entry
+     * that cleared it may have been lost. */
     if (stored->expires_at > 0 && stored->cluster_id == service->identity->cluster_id) {
         lease->expires_at = stored->expires_at;
         lease->idle_ms = stored->idle_ms;
         set_saved(checkpoints, lease, true);
     }
-    /* If the lease was saved only for a handover, the review clears the saved expiry before the
-     * owner next renews. */
+    /* Review the lease at once. If it was saved only for a handover, the review clears the saved
+     * expiry before the owner next renews. */
     schedule_review(checkpoints, lease, 0);
 }
 
@@ -107,7 +108,8 @@ void checkpoints_renew(struct leases *leases, struct lease *lease) {
     uint64_t interval = leases->time - lease_renewed_at(lease);
     uint64_t idle_ms = MAX(default_idle_ms(lease), interval + interval / 4);
 
-    /* Adapt to an owner that renews rarely, so that its next renewal finds nothing to clear. */
+    /* Lengthen the idle time for an owner that renews rarely, so that its next renewal need not
+     * clear a saved expiry. */
     lease->idle_ms = MAX(lease->idle_ms, idle_ms);
     clear(&leases->checkpoints, lease);
     if (lease->review.place == 0)
@@ -150,7 +152,8 @@ static bool review(struct leases *leases) {
 
 /* ---- handover ---- */
 
-/* An older leader would renew a lease without clearing its saved expiry. */
+/* Whether expiries may be saved now. All members must speak protocol 4, because an older leader
+ * would renew a lease without clearing its saved expiry. */
 static bool may_save(const struct service *service) {
     struct member_view view;
 
@@ -243,8 +246,9 @@ static uint64_t longest_period(const struct checkpoints *checkpoints) {
     return periods > 0 ? (periods - 1) * PERIOD_MS : 0;
 }
 
-/* The interval between saves doubles from the start of the term, so that a leader that crashes
- * early still saves half of the time that it has counted. */
+/* Whether a save of the lease clock is due. The interval between saves doubles from the start of
+ * the term. So even if the leader crashes early, at least half of the time that it has counted is
+ * in the state. */
 static bool clock_needs_saving(const struct leases *leases) {
     const struct checkpoints *checkpoints = &leases->checkpoints;
     uint64_t last = MAX(checkpoints->proposed_at, leases->resumed_at);

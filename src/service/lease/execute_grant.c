@@ -117,7 +117,7 @@ static void grant_generated(struct call *call) {
         read_index_wait(call);
         return;
     }
-    /* No older node may fill a vacancy between now and when this is applied. */
+    /* Keep older nodes from filling a vacancy before this grant is applied. */
     member_require_protocol(call->service->member, PROTOCOL_V8);
     kv_encode_generated_lease(call->request->grant_lease->ttl_ms, id, &data, &size);
     call_hold(call);

@@ -37,7 +37,7 @@ static void fail_foreign(struct call *call, unsigned long long lease) {
 /* ---- revocations ---- */
 
 static void execute_revoke_lease(struct call *call) {
-    /* Other writes may be queued behind an expensive one. */
+    /* Do not defer an expensive revocation, because other writes may be queued behind it. */
     bool defers = request_is_deferrable(call->request) && call->turn.work < KV_SLICE_WORK;
     uint8_t *data;
     size_t size;
@@ -124,7 +124,8 @@ static bool renewal_is_settled(struct call *call) {
         const struct lease *lease = leases_find_for(call, renew->leases[i]);
 
         wait = lease && lease->ending;
-        /* The caller may have gained the right to renew the lease after the request arrived. */
+        /* Repeat the renewal if it has missed this lease. The caller may have gained the right to
+         * renew the lease after the request arrived. */
         repeat = lease && lease_renewed_at(lease) < renewal->time;
     }
     if (repeat)
@@ -279,7 +280,8 @@ static void answer_leases(struct call *call, const struct leases_read *read) {
     call_answer(call, RESPONSE_OF(LEASES, leases, &answer));
 }
 
-/* The owner of a lease may lack the right to read its keys, or may have lost it. */
+/* Removes the keys that the caller may not read. Even the owner of a lease may lack that right, or
+ * may have lost it. */
 static void hide_unreadable_keys(const struct read *read, struct kv_list *keys) {
     size_t kept = 0;
 
@@ -314,7 +316,8 @@ static bool find_readable(void *data, struct bytes key) {
     return false;
 }
 
-/* The start of the next page must not reveal a hidden key either. */
+/* Advances `next`, the start of the next page, to a key that the caller may read, so that it does
+ * not reveal a hidden key. */
 static int skip_unreadable_keys(struct read *read, struct buffer *next) {
     struct readable_search search = {.read = read, .next = next};
     int r;

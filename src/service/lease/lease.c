@@ -41,7 +41,7 @@ static void add_granted(struct service *service, const struct kv_result *result)
     uint64_t id = result->lease ?: result->revision;
     struct lease *lease;
 
-    /* While leases are still being loaded, a later page may contain this lease. */
+    /* Skip a lease that is in the table, or that a later page will load from the state. */
     if ((!leases->known && id >= leases->read_from) || leases_find(service, id))
         return;
     leases_count_time(service);
@@ -238,8 +238,8 @@ static void read_page(struct service *service) {
     service->host->submit(service->host, LANE_STATE, &page->job);
 }
 
-/* Users or roles have changed. An owner who may no longer write a key of a lease cannot renew it,
- * so it expires within its TTL. */
+/* Reads all leases again after users or roles have changed. A lease with a key that its owner may
+ * no longer write becomes unrenewable, and so expires within its TTL. */
 static void leases_check_owners(struct service *service) {
     struct leases *leases = service->leases;
 
@@ -373,8 +373,8 @@ struct lease_user {
     uint64_t id;
 };
 
-/* Whether the lease may belong to another user. A new leader has not read all leases yet, so an
- * unknown lease may. */
+/* Whether the lease may belong to another user. That includes an unknown lease while a new leader
+ * has not read all leases yet. */
 static bool may_be_foreign(const struct lease_user *user, uint64_t id) {
     const struct lease *lease;
 
@@ -389,7 +389,8 @@ static bool puts_on_foreign_lease(const Raftkv__V1__TransactionOperation *operat
            may_be_foreign(user, operation->put->lease);
 }
 
-/* A put on another user's lease is checked against all keys of that lease. */
+/* Whether the write may put a key on another user's lease. Such a put is large, because it is
+ * checked against all keys of that lease. */
 static bool write_is_large(const struct call *call) {
     const Raftkv__V1__Request *request = call->request;
     struct lease_user user = {call->service,

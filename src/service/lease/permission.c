@@ -112,8 +112,8 @@ static int step(struct read *read, size_t *bytes) {
     return r;
 }
 
-/* The lane's jobs complete in order, so a put that follows this check sets its lease's
- * `unrenewable` flag after this function has run. */
+/* Stores the results of the check in the leases and the renewal. This cannot overwrite the
+ * `unrenewable` flag of a later put, because the lane's jobs complete in order. */
 static void answer(struct read *read) {
     struct call *call = read->call;
     struct renewal *renewal = call->state;

@@ -7,7 +7,8 @@
 #include "service/core/core.h"
 #include "service/core/feature.h"
 
-/* A longer interval between two readings of the clock means that the process was paused. */
+/* The most that the lease clock advances between two readings of the host time. A longer interval
+ * means that the process was paused. */
 enum { COUNTED_MAX_MS = 150 };
 
 struct owner {

@@ -25,7 +25,8 @@ static void send_stats(struct list *waiting, const struct statistics *statistics
     raftkv__v1__stats_response__free_unpacked(body, NULL);
 }
 
-/* Some statistics name users, so callers without a login do not get them. */
+/* Answers the waiting stats requests. Callers without a login do not get the statistics that name
+ * users. */
 static void answer_stats(struct service *service) {
     _cleanup_(statistics_deinit) struct statistics statistics = {0};
     struct list strangers, users, *link;

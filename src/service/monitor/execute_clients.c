@@ -104,8 +104,8 @@ static void add_connections(struct service *service, const struct user_loads *us
 
 /* ---- the call ---- */
 
-/* Another member gets the rows of all users and machines, and no connections. A release before
- * 0.9.0 takes a machine's row for a user's row without any load. */
+/* Answers the call. Another member gets the rows of all users and machines, and no connections. A
+ * release before 0.9.0 reads a machine's row as that of a user with no load. */
 static void answer(struct call *call) {
     Raftkv__V1__ClientsResponse body = RAFTKV__V1__CLIENTS_RESPONSE__INIT;
     size_t limit = call->request->clients->limit ?: LISTED_DEFAULT;
@@ -179,7 +179,7 @@ static void ask_members(struct call *call) {
     bool may_ask = service->monitor->load_collections++ < CLUSTER_STATUS_MAX;
     struct load_collection *collection = call->state;
 
-    body.limit = 1; /* an older member lists its connections */
+    body.limit = 1; /* an older member also lists its connections; ask for few */
     call->phase = &phase;
     call_move_deadline(call, service->host->now(service->host) + timeout);
     collection->count = configuration->count;

@@ -132,7 +132,8 @@ Raftkv__V1__UserLoad *user_loads_summarize(const struct user_loads *loads) {
         if (user->address[0])
             continue;
         user->address = machine->address;
-        /* The minute of a machine may start a few seconds before that of its user. */
+        /* Cap the machine's cost at its user's: the minute that is measured for the machine may
+         * start a few seconds earlier. */
         user->address_cost_microseconds =
             MIN(machine->address_cost_microseconds, user->cost_microseconds);
     }

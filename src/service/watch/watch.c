@@ -80,7 +80,8 @@ static void deinit(struct service *service) {
 
 /* ---- timers and statistics ---- */
 
-/* The leader is polled, because a member forgets a silent leader without any event. */
+/* Tells the live watches when the leader is lost or found. This is polled, because a member forgets
+ * a silent leader without any event. */
 static void check_leader(struct service *service, uint64_t now) {
     struct watches *watches = service->watches;
     bool before = watches->no_leader;
@@ -130,7 +131,7 @@ static void tick(struct service *service) {
         watches_sweep(watches, SWEEP_RANGES);
 }
 
-/* Progress needs no deadline of its own: it is sent at the next check of the leader. */
+/* Progress responses need no deadline of their own: they are sent at the next check_leader(). */
 static uint64_t deadline(const struct service *service) {
     const struct watches *watches = service->watches;
     uint64_t time = watch_history_deadline(service);
@@ -204,7 +205,8 @@ static void applied(struct service *service, const struct service_batch *batch) 
     watch_progress_answer(service);
 }
 
-/* The new state has the history of the revisions that this node has skipped. */
+/* After a state transfer, makes the live watches read the revisions that this node has skipped from
+ * the new state's history. */
 static void state_replaced(struct service *service, uint64_t index) {
     uint64_t first_skipped = service->watches->newest + 1;
 

@@ -98,7 +98,8 @@ static int check_limits(const struct watcher *watcher, const Raftkv__V1__WatchRe
     return 0;
 }
 
-/* Only the leader can reject a future revision; a follower may merely be behind the caller. */
+/* Checks the watch's start revision. Only the leader can reject a future one; a follower may merely
+ * be behind the caller. */
 static int check_revision(const struct watcher *watcher, uint64_t from_revision,
                           struct failure *failure) {
     struct service *service = watcher->service;
@@ -192,7 +193,8 @@ static int check_watch(struct watcher *watcher, const Raftkv__V1__Request *reque
         r = check_revision(watcher, request->watch->from_revision, failure);
     if (r != 0 || !same)
         return r;
-    /* The client will take an error with this ID as the end of the existing watch. */
+    /* End the existing watch too, because the client will take an error with its ID to mean
+     * that. */
     watch_remove(same);
     return failure_set(
         failure, ERROR_ALREADY_EXISTS,

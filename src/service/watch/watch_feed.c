@@ -117,8 +117,8 @@ static bool match(struct matching *matching, struct watch *watch) {
     return true;
 }
 
-/* Returning false hides the range for the rest of the feed, which only pays if further changes
- * follow. */
+/* Matches one range with the current change. Returning false hides the range for the rest of the
+ * feed, which is only worthwhile if further changes follow. */
 static bool visit(void *data, struct watched_range *range) {
     struct matching *matching = data;
 

@@ -21,7 +21,7 @@ struct gap_job {
 };
 
 void watch_gap_enter(struct watch *watch) {
-    /* The watch has received part of a revision, and has missed the rest. */
+    /* End a watch that has received only part of a revision: it has missed the rest. */
     if (watch->more || watch->next.number > 0 || watch->next.key.size > 0) {
         watch_end_compacted(watch);
         return;
@@ -67,7 +67,7 @@ static void resolve(struct watch *watch, uint64_t floor) {
     watch_settle(watch);
 }
 
-/* The watches of the job are the first in the list. */
+/* Passes the job's results to its watches, which are the first in the list `in_gap`. */
 static void finish(struct service *service, const struct gap_job *job) {
     struct watches *watches = service->watches;
 

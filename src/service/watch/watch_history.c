@@ -78,7 +78,7 @@ static void finish(struct service *service, struct history_job *job) {
     struct watches *watches = service->watches;
 
     watches->history.job = NULL;
-    /* The slice is from a new state whose roles are not in force yet. It is read again when they
+    /* Drop a slice from a new state whose roles are not in force yet. It is read again when they
      * are. */
     watches->history.applied = job->slice->content.applied;
     if (watches->history.applied > watches->newest)
@@ -217,7 +217,7 @@ void watch_history_gather(struct watch *watch) {
         watch->next.revision >= watches->history.long_before || watch_is_compacted(watch))
         return;
     watches->history.gather_until = watch->requested_at + GATHER_MS;
-    watch_confirm(watch); /* its client may wait for this before it starts the next one */
+    watch_confirm(watch); /* the client may wait for this before it starts another watch */
 }
 
 static bool waits_for_others(const struct watch_history *history, const struct watch *watch,
@@ -295,8 +295,9 @@ static void read_next_slice(struct service *service) {
     start_job(service, first, is_large ? LARGE_SLICE : SMALL_SLICE);
 }
 
-/* The watches of a connection finish a slice one after another. If the first ones did not wait
- * for the connection, they would read the next slice without the others. */
+/* Holds the watches that have used a slice and whose connection is full. A connection's watches
+ * finish a slice one after another, and the first would otherwise read the next slice without the
+ * others. */
 static void hold_blocked(struct watches *watches) {
     LIST_EACH (struct watch, watch, &watches->behind, link)
         if (watch->read_to > 0 && !watch_takes_more(watch))

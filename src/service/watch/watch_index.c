@@ -9,7 +9,8 @@ static uint64_t mix(uint64_t number) {
     return number ^ (number >> 33);
 }
 
-/* The order must be independent of the priorities, or equal keys would form a list. */
+/* Orders ranges by their first key, and then by number. The order must be independent of the
+ * priorities, or ranges with equal keys would make the tree degenerate into a list. */
 static bool comes_before(const struct watched_range *a, const struct watched_range *b) {
     int order = bytes_compare(a->first, b->first);
 

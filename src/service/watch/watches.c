@@ -233,7 +233,7 @@ void watch_remove(struct watch *watch) {
     watcher->count--;
     if (watcher->options.client)
         watcher->options.client->watches--;
-    if (--watches->count == 0) { /* nothing keeps these up to date from now on */
+    if (--watches->count == 0) { /* without watches, the leader is no longer checked */
         watches->no_leader = false;
         watches->no_leader_at = 0;
         watch_grace_follow(watcher->service);
