@@ -3,7 +3,7 @@
 
 #include "proto/unpack.h"
 
-/* None of them has an effect. */
+/* None of these requests changes anything. */
 static const Raftkv__V1__Request__BodyCase requests_before_login[] = {
     RAFTKV__V1__REQUEST__BODY_MEMBERS,
     RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER,

@@ -102,7 +102,7 @@ __attribute__((always_inline)) static inline bool store(struct decoder *decoder,
     }
 }
 
-/* The array is full when its count is a power of two. */
+/* Appends a message to a repeated field. The array grows when its count is 0 or a power of two. */
 static bool append(struct decoder *decoder, const ProtobufCFieldDescriptor *field,
                    const struct value *value, void ***array, size_t *count) {
     if (field->type != PROTOBUF_C_TYPE_MESSAGE || *count == decoder->repeated_max)

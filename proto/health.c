@@ -97,7 +97,7 @@ static bool is_sound(const struct survey *survey, const Raftkv__V1__MemberStatus
            !health_has_alarm(member, ALARM_DISK_SLOW) && !health_has_alarm(member, ALARM_NO_SPACE);
 }
 
-/* A deposed leader may not know it yet. */
+/* Returns the leader with the highest term, or NULL. A deposed leader may still claim to lead. */
 static const Raftkv__V1__MemberStatus *find_leader(const Raftkv__V1__StatusResponse *status) {
     const Raftkv__V1__MemberStatus *leader = NULL;
 
@@ -169,7 +169,8 @@ Raftkv__V1__Health *health_withhold(const Raftkv__V1__MemberStatus *self, const 
     return health;
 }
 
-/* Older members report no links, so all of theirs are taken to exist. */
+/* Whether `from` has a link to `to`. Older members report no missing links, so they count as linked
+ * to every member. */
 static bool has_link(const Raftkv__V1__MemberStatus *from, const Raftkv__V1__MemberStatus *to) {
     for (size_t i = 0; i < from->n_unlinked; i++)
         if (from->unlinked[i] == to->id)
@@ -203,7 +204,8 @@ static bool may_lead(const Raftkv__V1__StatusResponse *status, const struct surv
     return is_followed && votes > survey->voters / 2;
 }
 
-/* On a slow network, answers may be missing although the cluster serves. */
+/* Whether the missing answers leave it open if a leader has a majority. On a slow network, answers
+ * may be missing although the cluster works. */
 static bool is_undecided(const Raftkv__V1__StatusResponse *status, const struct survey *survey) {
     if (survey->leader)
         return survey->following <= survey->voters / 2 && may_lead(status, survey, survey->leader);

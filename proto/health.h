@@ -18,7 +18,8 @@
 Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint64_t min_index);
 /* In how many shared settings the members differ. Their CRLs count as one. */
 size_t health_count_differences(const Raftkv__V1__StatusResponse *status);
-/* The state "unknown", for a node that is not a current member. It "is `standing`". */
+/* Returns the state "unknown", for a node that is not a current member. The problem in the result
+ * starts with "<name> is <standing>". */
 Raftkv__V1__Health *health_withhold(const Raftkv__V1__MemberStatus *self, const char *standing);
 /* "healthy", "degraded", "unavailable" or "unknown". */
 const char *health_state_name(Raftkv__V1__HealthState state);

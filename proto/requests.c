@@ -24,7 +24,7 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
     [REQUEST(REVISION_TIME)] = {"revision-time", 6, RESPONSE(REVISION_TIME), REQUEST_LEADER},
     [REQUEST(COMPACT)] = {"compact", 5, RESPONSE(COMPACT), REQUEST_WRITES | REQUEST_LEADER},
 
-    /* A lease whose grant was never acknowledged simply expires. */
+    /* A grant may be repeated: if the first attempt has created a lease, that lease expires. */
     [REQUEST(GRANT_LEASE)] = {"grant-lease", 2, RESPONSE(GRANT_LEASE),
                               REQUEST_WRITES | REQUEST_GROWS | REQUEST_LEADER | REQUEST_SESSION |
                                   REQUEST_REPEATABLE},
@@ -91,7 +91,8 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
     [REQUEST(INVITATIONS)] = {"invitations", 6, RESPONSE(INVITATIONS), REQUEST_LEADER},
     [REQUEST(REVOKE_INVITATION)] = {"revoke-invitation", 6, RESPONSE(REVOKE_INVITATION),
                                     REQUEST_WRITES | REQUEST_LEADER | REQUEST_REPEATABLE},
-    /* These two stay on the connected node, which sends other requests for them. */
+    /* The next two requests are not forwarded. The node that receives one carries it out by sending
+     * other requests. */
     [REQUEST(USE_INVITATION)] = {"use-invitation", 6, RESPONSE(USE_INVITATION),
                                  REQUEST_PINNED | REQUEST_SIDE_EFFECT},
     [REQUEST(ADD_INVITED_VOTER)] = {"add-invited-voter", 6, RESPONSE(CONFIGURATION),
@@ -262,7 +263,7 @@ bool renewal_has_failed(const Raftkv__V1__RenewLeasesResponse *renewal, struct f
     return true;
 }
 
-/* The bodies share one union, so there is no need to look at each of them. */
+/* Copies only the body that is set, instead of examining every field of the union. */
 Raftkv__V1__Request *request_duplicate(const Raftkv__V1__Request *request) {
     Raftkv__V1__Request *copy = xmemdup(request, sizeof *request);
 

@@ -47,7 +47,8 @@ enum {
     REQUEST_SESSION = 1 << 4,
     /* Writes, but a client may repeat it without harm. */
     REQUEST_REPEATABLE = 1 << 5,
-    /* Stays with a slow node, because it is about that node or is expected to take long. */
+    /* Is not moved to another node if the first one is slow, because it is about that node or is
+     * expected to take long. */
     REQUEST_PINNED = 1 << 6,
     /* Is answered for every caller, so it need not wait for a slow login. */
     REQUEST_PUBLIC = 1 << 7,
@@ -76,8 +77,8 @@ Raftkv__V1__Request *request_duplicate(const Raftkv__V1__Request *request);
 bool transaction_only_reads(const Raftkv__V1__TransactionRequest *transaction);
 /* REQUEST_WRITES, except for a transaction that only reads. */
 bool request_writes(const Raftkv__V1__Request *request);
-/* Whether a lost answer leaves a doubt: the request writes, has REQUEST_SIDE_EFFECT, advances a
- * rotation of the CA, or cancels an operation. */
+/* Whether the outcome is unknown if the response is lost: the request writes, has
+ * REQUEST_SIDE_EFFECT, advances a rotation of the CA, or cancels an operation. */
 bool request_has_effect(const Raftkv__V1__Request *request);
 /* REQUEST_GROWS, except for a transaction without a put. */
 bool request_grows(const Raftkv__V1__Request *request);

@@ -172,7 +172,7 @@ static void visit_message(const ProtobufCMessage *message, struct request_option
         visit_field(message, &message->descriptor->fields[i], newest);
 }
 
-/* Stands for the name of a new member if only later versions accept it. */
+/* The option that is reported when only later versions accept a new member's name. */
 static const char host_name_option[] = "name";
 
 static void visit_new_member(const Raftkv__V1__Request *request, struct request_option *newest) {

@@ -67,7 +67,8 @@ static inline size_t size_in_memory(ProtobufCType type) {
 /* Returns NULL if the schema has no such field. */
 static inline const ProtobufCFieldDescriptor *
 wire_find_field(const ProtobufCMessageDescriptor *type, uint64_t id) {
-    if (id - 1 < type->n_fields && type->fields[id - 1].id == id) /* no number before is unused */
+    /* If the field numbers up to `id` have no gap, the number gives the index. */
+    if (id - 1 < type->n_fields && type->fields[id - 1].id == id)
         return &type->fields[id - 1];
     for (unsigned i = 0; i < type->n_field_ranges; i++) {
         const ProtobufCIntRange *range = &type->field_ranges[i];

@@ -289,7 +289,8 @@ int mapping_append_response(sd_bus_message *message, const struct mapped_method 
         return method->append(message, method, response, failure);
     if (!method->options)
         return append_fields(message, body, method->results, STYLE_CLEANED);
-    /* A status quotes other machines and the names of files, which need not be UTF-8. */
+    /* Clean the strings of a status. They contain text from other machines and file names, which
+     * need not be UTF-8. */
     r = append_dictionary(message, body, NULL,
                           method->body == RAFTKV__V1__REQUEST__BODY_STATUS ? STYLE_CLEANED
                                                                            : STYLE_RESPONSE);

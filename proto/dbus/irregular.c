@@ -29,7 +29,8 @@ int append_text_value(sd_bus_message *reply, const struct mapped_method *method,
     return r < 0 ? r : mapping_append_field(reply, &response->get->base, method->results[1]);
 }
 
-/* The first key of the next page, to pass as `from`. Older nodes send it as the continuation. */
+/* Returns the first key of the next page, to pass as `from`. Older nodes send that key in
+ * `continuation` instead of `next`. */
 static const ProtobufCBinaryData *next_page(const Raftkv__V1__ListResponse *list) {
     return list->next.len > 0 ? &list->next : &list->continuation;
 }

@@ -37,7 +37,7 @@ struct mapped_method {
      * with this list takes bytes as variants ("s" or "ay"), and returns the response as an a{sv}.
      */
     const char *const *options;
-    /* Callers cannot pass their timeout, so a slow method needs more than the default (0). */
+    /* The request's timeout; 0: the default. Slow methods set it, because callers cannot. */
     uint32_t timeout_ms;
     bool text; /* bytes are strings: in a fixed signature, or in the events of a watch */
 

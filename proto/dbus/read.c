@@ -187,7 +187,8 @@ static bool is_integer_for(const ProtobufCFieldDescriptor *field, const char *ty
     return type_is_integer(*type) && type_is_integer(*field_type(field));
 }
 
-/* Bindings of languages with one integer type send whichever type they prefer. */
+/* Reads an integer of any D-Bus type, and checks its range. Bindings for languages with a single
+ * integer type may send any of the types. */
 static int read_integer(const struct reader *reader, const ProtobufCFieldDescriptor *field,
                         void *ret) {
     uint64_t most = field->type == PROTOBUF_C_TYPE_UINT32 ? UINT32_MAX : UINT64_MAX, value;
@@ -508,7 +509,7 @@ int mapping_read_response(sd_bus_message *message, const struct mapped_method *m
     return r > 0 ? -EBADMSG : r;
 }
 
-/* Only the names of the entries show which kind of result it is, so each kind is tried. */
+/* Tries each kind of result in turn, because only the names of the entries show the kind. */
 int mapping_read_awaited(sd_bus_message *message, Raftkv__V1__Response *result) {
     const struct reader reader = {.message = message};
 
