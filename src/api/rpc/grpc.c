@@ -168,8 +168,11 @@ static void begin_pieces(struct rpc_call *call, size_t size) {
     call->piece_bytes_left = size;
 }
 
-/* The size of a list is measured by one read and its pieces come from others, so a difference may
- * be a fault of the data. That is no reason to stop the node. */
+/*
+ * Returns false from the first piece on that does not fit the announced size, and logs that once.
+ * This is not an assertion: a list is measured and sent by different reads, so damaged data can
+ * cause a difference.
+ */
 static bool may_send(struct rpc_call *call, bool fits) {
     if (!fits && !call->has_wrong_size)
         journal_with(LOG_ERR, (const char *const[]){MESSAGE_RESPONSE_ABORTED, NULL},

@@ -7,7 +7,8 @@
 enum {
     UNREAD_MAX = 2 * 1024 * 1024, /* unread bytes of responses at which requests are held back */
     TURN_REQUESTS_MAX = 256,      /* requests of one call before other calls have their turn */
-    /* etcd's Go client repeats even a write if the server reports the deadline before it does. */
+    /* The server ends a call this long after its deadline, so that the client notices the deadline
+     * first. Otherwise etcd's Go client would repeat the call, even a write. */
     TIMEOUT_GRACE_MS = 1000,
 };
 
@@ -215,7 +216,8 @@ static void on_evicted(void *data) {
     turn_away(data, HTTP_OUT_OF_MEMORY);
 }
 
-/* The client's timer started before the request arrived, so it expires a little earlier. */
+/* Whether nine tenths of the timeout have passed. The client's timer started before the request
+ * arrived, so it expires a little earlier than the server's. */
 static bool is_at_deadline(const struct rpc_call *call) {
     uint64_t elapsed_ms = (uv_hrtime() - call->begun_ns) / 1000000;
 

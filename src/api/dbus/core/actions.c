@@ -8,7 +8,8 @@
 #define READ_KEYS "org.raftkv1.read-keys"
 #define WRITE_KEYS "org.raftkv1.write-keys"
 
-/* A few comparisons with "less" and "greater" can reveal any value. */
+/* Comparing a value counts as reading it: a few comparisons with "less" and "greater" can reveal
+ * any value. */
 static bool compares_a_value(const Raftkv__V1__Compare *compare) {
     return compare && compare->target_case == RAFTKV__V1__COMPARE__TARGET_VALUE;
 }
@@ -54,7 +55,8 @@ static struct actions actions_of_method(enum bus_permission permission, bool in_
 }
 
 struct actions actions_of(const Raftkv__V1__Request *request, enum bus_permission permission) {
-    /* Repeating the number of a write in a session returns the earlier response. */
+    /* A write in a session counts as a read too: reusing the number of an earlier write returns
+     * that write's response. */
     bool in_session = request->session > 0;
 
     switch (request->body_case) {

@@ -36,8 +36,8 @@ bool unread_has_capacity(const struct unread *unread, size_t size) {
 
     if (unread->bytes <= SMALL_SIZE && size <= SMALL_SIZE)
         return true;
-    /* A small count of unread bytes is never lowered by a query, so it must not hold back a large
-     * reply. */
+    /* Apply the limit per caller only if more than a little is unread. No query may come to lower a
+     * small count, so it could hold back a large reply forever. */
     if (!unread_is_little(unread) && unread->bytes + size > BUS_SENDER_UNREAD_MAX)
         return false;
     return of_user == 0 ||
@@ -55,7 +55,8 @@ bool unread_is_little(const struct unread *unread) {
     return unread->bytes < (survey->is_used || survey->is_refused ? SURVEY_SIZE : ASK_SIZE);
 }
 
-/* Small amounts on many connections add up, and would fill a share permanently without a query. */
+/* Whether to ask the bus how much the caller has not read. Small amounts are queried too once a
+ * share is half full, because they add up over many connections and only a query lowers them. */
 static bool is_worth_asking(const struct unread *unread) {
     return !unread_is_little(unread) ||
            (unread->bytes > 0 && (unread->share->taken.of[TAKEN_UNREAD] > BUS_USER_UNREAD_MAX / 2 ||
@@ -207,7 +208,7 @@ static int on_backlog(sd_bus_message *reply, void *userdata, sd_bus_error *error
     (void)error;
     backlog->question = sd_bus_slot_unref(backlog->question);
     (void)bus_stats_read(reply, "IncomingBytes", &undelivered);
-    /* A timeout means that the bus has stopped reading. */
+    /* A timeout counts as a full backlog, because it means that the bus has stopped reading. */
     backlog->is_full = undelivered >= BACKLOG_SIZE || has_timed_out(reply);
     return 1;
 }

@@ -129,8 +129,10 @@ static void fail_progress(struct bus_watches *watches, struct bus_watch *watch,
         send(watches, answer, MESSAGE_SIZE);
 }
 
-/* Ended has no number, so a client that counts signals cannot trust its resume_revision. Such a
- * client gets that position in a signal without events. */
+/*
+ * Sends the position before `resume_revision` in a numbered signal without events. The signal
+ * "Ended" has no number, so a client that counts signals cannot trust the position in that signal.
+ */
 static void send_last_progress(struct bus_watches *watches, struct bus_watch *watch,
                                uint64_t resume_revision) {
     Raftkv__V1__WatchResponse progress = RAFTKV__V1__WATCH_RESPONSE__INIT;
@@ -317,7 +319,8 @@ void bus_watches_go_on(struct bus_watches *watches) {
         "further ones. Allow the node's user the methods of org.freedesktop.DBus.Debug.Stats, as "
         "org.raftkv1.conf in dbus-1/system.d does.";
 
-    /* To start another watch, the client has to read a reply, and so all signals before it. */
+    /* End the watches once too much was sent that the bus cannot report on. The client can start
+     * new ones only by reading a reply, and with it all earlier signals. */
     if (watches->unchecked > BUS_SENDER_UNREAD_MAX)
         end_started(watches, unchecked);
     if (!watches->waits || !unread_has_capacity(watches->unread, WATCH_ANSWER_BYTES))

@@ -47,7 +47,7 @@ static void on_identified(struct etcd_call *call, const Raftkv__V1__Response *re
         etcd_fail_native(call, &error);
 }
 
-/* This needs no leader, so Status still works without one. */
+/* Identifying the caller needs no leader, so the method Status still works without one. */
 void etcd_authorize_status(struct etcd_call *call, etcd_handler next) {
     Raftkv__V1__WhoAmIRequest request;
 

@@ -80,7 +80,8 @@ static Raftkv__V1__EditAccessRequest edit_of(Raftkv__V1__AccessEdit kind, char *
     "raftkv: an administrator needs a password and a role that administers; see " \
     "\"raftkvctl user list\" and \"raftkvctl role list\""
 
-/* etcdctl reacts to "root user does not have root role" by granting the role itself. */
+/* Returns the error text for the case that authentication cannot be enabled. After "root user does
+ * not have root role", etcdctl grants the role itself. */
 static const char *why_no_administrator(const Raftkv__V1__User *root) {
     if (!root)
         return "etcdserver: root user does not exist";
@@ -95,8 +96,8 @@ static void submit_enable(struct etcd_call *call, const char *refusal) {
     submit_edit(call, &edit, (struct texts){.compare_failed = refusal});
 }
 
-/* A leader older than 0.10.0 has left root without a password, and refuses to enable access
- * control. */
+/* Enables access control. A leader older than 0.10.0 refuses that with NO_ADMINISTRATOR, because it
+ * has not given root the locked password. */
 static void enable_after_locking(struct etcd_call *call, const Raftkv__V1__Response *response) {
     (void)response;
     submit_enable(call, NO_ADMINISTRATOR);
@@ -226,8 +227,8 @@ static void add_role(struct etcd_call *call, bool may_exist) {
         (struct texts){.exists = "etcdserver: role name already exists", .may_exist = may_exist});
 }
 
-/* Granting the role root has already created it here. In etcd it can still be added after that, so
- * that must not be an error. */
+/* Adds the role "root". In raftkv, granting that role creates it. etcd lets a client add the role
+ * after granting it, so an existing role is then no error. */
 static void add_root_role(struct etcd_call *call, const Raftkv__V1__Response *response) {
     bool is_granted = false;
 

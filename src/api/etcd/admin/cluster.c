@@ -67,8 +67,8 @@ static void read_members(struct etcd_call *call, bool stale, etcd_done done) {
     etcd_submit(call, REQUEST_OF(MEMBERS, members, &members), done);
 }
 
-/* The leader may lack this node's URL, as it does during an upgrade. So the local list is better,
- * unless it is older. */
+/* Replies with the local list of members, unless the leader's list is newer. The local one is
+ * preferred because the leader may lack this node's URL, for example during an upgrade. */
 static void compare_lists(struct etcd_call *call, const Raftkv__V1__Response *response) {
     const Raftkv__V1__Response *leaders = call->data;
     bool is_current =
@@ -87,7 +87,8 @@ static void keep_list(struct etcd_call *call, const Raftkv__V1__Response *respon
     read_members(call, true, compare_lists);
 }
 
-/* In etcd, even a local list shows the changes that the same member has acknowledged. */
+/* Uses the local list unless the request is linearizable, or this node has yet to apply a change
+ * that it has acknowledged. In etcd, even a local list shows such changes. */
 static void list_members(struct etcd_call *call) {
     const Etcd__MemberListRequest *request = call->request;
     struct service_position position = service_position(call->etcd->service);

@@ -82,7 +82,8 @@ static void serve_health(void *data, struct http_stream *stream) {
     const char *not_serving = service_refuses(service, USE_PROBE_LINEARIZABLE);
     bool is_liveness_probe = http_query_has(stream, "serializable", "true");
 
-    /* A member with a damaged file must not be killed: it may not start again. */
+    /* A liveness probe does not fail for a damaged file of keys. It would get the member killed,
+     * and the member might not start again. */
     if (fails_for(stream, status, ETCD__ALARM_TYPE__CORRUPT) &&
         !(is_liveness_probe && health_has_unreadable_keys(status)))
         respond_health(stream, "ALARM CORRUPT");

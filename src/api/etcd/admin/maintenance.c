@@ -49,8 +49,8 @@ static void reply_status(struct etcd_call *call, const Raftkv__V1__Response *res
     reply.storageversion = without_const(ETCD_CLUSTER_VERSION);
     etcd__downgrade_info__init(&downgrade);
     reply.downgradeinfo = &downgrade;
-    /* Tools compare the size with the quota, so it must be what the quota counts. It must not be 0,
-     * because etcdctl divides by it. */
+    /* With a quota, report the size that the quota counts, because tools compare the two. Never
+     * report 0, because etcdctl divides by the size. */
     reply.dbsize = reply.dbsizeinuse =
         (int64_t)(quota > 0 ? self->data_bytes : self->state_bytes) ?: 1;
     reply.dbsizequota = (int64_t)quota ?: reply.dbsize + (int64_t)self->free_bytes;
@@ -217,7 +217,7 @@ static void reply_hash(struct etcd_call *call, const Raftkv__V1__Response *respo
     Etcd__HashKVResponse reply = ETCD__HASH_KVRESPONSE__INIT;
     const Etcd__HashKVRequest *request = call->data;
 
-    /* For the latest revision, only the header tells the client which one that was. */
+    /* If the request names no revision, the header tells the client which one was hashed. */
     reply.header =
         etcd_header(call, request && request->revision > 0 ? 0 : response->hash->revision);
     reply.hash = (uint32_t)response->hash->hash;
@@ -243,7 +243,8 @@ static void revision_exists(struct etcd_call *call, const Raftkv__V1__Response *
     handle_hash(call);
 }
 
-/* A hash request would wait for a future revision, so a linearizable read refuses that first. */
+/* If this node has not applied the revision yet, a linearizable read first checks that it exists.
+ * The native hash request would wait for a future revision instead of refusing it. */
 static void handle_hash_kv(struct etcd_call *call) {
     Raftkv__V1__GetRequest get = RAFTKV__V1__GET_REQUEST__INIT;
     const Etcd__HashKVRequest *request = call->request;

@@ -171,7 +171,8 @@ static void revision_read(struct etcd_call *call, const Raftkv__V1__Response *re
     Raftkv__V1__ListRequest list = cheap_read();
 
     if (response->error) {
-        read_chunk(call); /* fails too, unless only a leader was missing */
+        /* Go on: if the cause was anything but a missing leader, reading the chunk fails too. */
+        read_chunk(call);
         return;
     }
     list.stale = true;

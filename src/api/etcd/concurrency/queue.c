@@ -205,7 +205,8 @@ static void release(struct etcd_call *call) {
 
     watcher_free(entry->watcher);
     list_remove(&entry->task.link);
-    /* A delete that waits for a leader could hit the key after a retry has acquired the lock. */
+    /* Without a leader, leave the key in the queue. The delete would wait, and could remove the key
+     * after the client's retry has acquired the lock. */
     if (entry->is_first || entry->key.rev == 0 || service_position(call->etcd->service).leader == 0)
         return;
     leave.key = entry->key.key;

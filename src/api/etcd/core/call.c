@@ -53,7 +53,8 @@ void etcd_finish(struct etcd_call *call) {
     rpc_finish(call->rpc);
 }
 
-/* The response may point into what `release` frees. */
+/* If the call has a `release` callback, sends the response first, because the response may point
+ * into memory that the callback frees. */
 void etcd_reply(struct etcd_call *call, const ProtobufCMessage *response) {
     if (call->release) {
         rpc_send(call->rpc, response);
@@ -189,8 +190,8 @@ static const char *identify(struct rpc_call *rpc) {
 static struct port_claimant claimant(struct rpc_call *rpc) {
     const struct etcd_call *call = rpc_data(rpc);
 
-    /* For Authenticate, the user who logs in counts, not the certificate's user. That user is known
-     * from the next call on. */
+    /* Authenticate claims no slot for the certificate's user, because the user who logs in counts
+     * instead. The login identifies that user from the next call on. */
     if (call->asker.user[0] && rpc_method(rpc)->request == &etcd__authenticate_request__descriptor)
         return (struct port_claimant){0};
     return (struct port_claimant){callers_claimant(call->etcd->service, &call->asker),

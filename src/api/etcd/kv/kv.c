@@ -38,8 +38,9 @@ static void fail_write(struct etcd_call *call, const Raftkv__V1__Response *respo
 }
 
 /*
- * In etcd, even a serializable read sees the writes that the same member has acknowledged. Returns
- * the revision that such a read has to wait for, or 0. Without a leader, it would wait in vain.
+ * Returns the revision that a serializable read has to wait for, or 0. In etcd, even such a read
+ * sees the writes that the same member has acknowledged. Without a leader the result is 0, because
+ * the wait would be in vain.
  */
 static uint64_t unapplied_revision(const struct etcd *etcd) {
     struct service_position position = service_position(etcd->service);
@@ -227,7 +228,8 @@ static void on_txn(struct etcd_call *call, const Raftkv__V1__Response *native) {
     finish_txn(call, native, false);
 }
 
-/* The rest of a range may have to be read from the history. */
+/* Retains the revisions that a list or a range delete reads. If its result is cut short, the rest
+ * is read from the history. */
 static bool hold_range(const Raftkv__V1__TransactionOperation *operation, void *data) {
     bool is_list = operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST;
     bool is_delete = operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE;

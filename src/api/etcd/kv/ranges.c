@@ -162,10 +162,12 @@ void etcd_stream_range(struct etcd_call *call, Raftkv__V1__ListRequest *list) {
                                            .page = on_stream_page};
     struct range_stream *stream = etcd_alloc(call, sizeof *stream);
 
-    /* Counting would delay the first page by a scan of the whole range. */
+    /* Ask for the total only if the stream may omit keys. Counting delays the first page by a scan
+     * of the whole range. */
     stream->has_total = may_omit_keys(call->request);
     list->with_total = stream->has_total;
-    /* In any other order, each page scans the whole range, so there should be few. */
+    /* Make the pages small only in key order. In any other order, each page scans the whole
+     * range. */
     if (!list->count_only && list->sort == RAFTKV__V1__SORT_TARGET__SORT_TARGET_KEY)
         list->max_bytes = PAGE_BYTES;
     call->data = stream;

@@ -99,7 +99,8 @@ Raftkv__V1__DeleteRequest *etcd_native_delete(struct arena *arena,
 
 /* ---- transactions ---- */
 
-/* Leaves space for one item from each other operation. */
+/* The most items for all lists of a transaction. The rest of LIST_ITEMS_MAX leaves space for one
+ * item from each other operation. */
 enum { LISTED_ITEMS = LIST_ITEMS_MAX - TRANSACTION_PARTS_MAX };
 
 #define RELATION(name) RAFTKV__V1__RELATION__RELATION_##name
@@ -130,7 +131,8 @@ static void set_number(Raftkv__V1__Compare *native, int64_t number) {
     native->version = (uint64_t)number;
     if (number >= 0 || native->target_case == RAFTKV__V1__COMPARE__TARGET_LEASE)
         return;
-    /* As an unsigned number, the operand is now above every revision instead of below. */
+    /* The cast has put the negative operand above every revision instead of below, so reverse the
+     * relation. */
     if (native->relation == RELATION(LESS))
         native->relation = RELATION(GREATER);
     else if (native->relation == RELATION(GREATER))
@@ -256,7 +258,8 @@ static size_t count_writes(const Etcd__TxnRequest *txn, const Etcd__RangeRequest
     return MAX(counts[0], counts[1]);
 }
 
-/* The history cannot show a range between two writes of one revision. */
+/* A range that the transaction writes twice cannot be deferred: the history cannot show it between
+ * two writes of one revision. */
 bool etcd_range_is_deferrable(const Etcd__TxnRequest *root, const Etcd__RangeRequest *range) {
     if (etcd_range_is_get(range) || range->keys_only || range->count_only)
         return false; /* its response has at most one value */

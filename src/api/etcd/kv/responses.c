@@ -13,7 +13,7 @@ Etcd__RangeResponse *etcd_get_response(struct arena *arena, const Raftkv__V1__Ge
     return response;
 }
 
-/* A list that only counts has no items, and its continuation does not matter. */
+/* Whether further items follow. A list that only counts has no items, so the result is false. */
 static bool has_more(const Raftkv__V1__ListResponse *list) {
     return list->n_items > 0 && list->continuation.len > 0;
 }

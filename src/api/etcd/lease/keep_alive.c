@@ -27,7 +27,8 @@ static void send_ttl(struct etcd_call *call, size_t request, uint64_t ttl_ms) {
     rpc_send(call->rpc, &response.base);
 }
 
-/* A response can only say that a lease has expired, so a refusal has to end the stream. */
+/* Answers for the leases that were renewed, and ends the stream with PermissionDenied. A response
+ * cannot express a refusal: it could only say that the lease has expired. */
 static void refuse(struct etcd_call *call, const Raftkv__V1__RenewLeasesResponse *renewed) {
     const struct renewals *renewals = call->data;
 

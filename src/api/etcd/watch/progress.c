@@ -13,7 +13,8 @@ static void send_progress(struct etcd_stream *stream, int64_t id, uint64_t revis
     rpc_send(stream->call->rpc, &response.base);
 }
 
-/* A client resumes after the reported revision, which must therefore not precede the start. */
+/* Whether the watch may report progress, and at which revision. A client resumes after that
+ * revision, so it must not be more than one below the watch's start. */
 static bool is_current(const struct etcd_watch *watch, uint64_t *ret_revision) {
     return !watch->error && !watch->stream->split.watch &&
            watcher_is_current(watch->watcher, ret_revision) &&

@@ -55,7 +55,8 @@ static void send_compacted(struct etcd_watch *watch) {
     rpc_send(call->rpc, &response.base);
 }
 
-/* Clients match this form of the reason to decide whether to log in again. */
+/* Cancels the watch, with a reason in the form of a gRPC error. Clients match that form to decide
+ * whether to log in again. */
 static void send_denied(struct etcd_watch *watch, struct etcd_status status) {
     static const char *const names[] = {
         [RPC_INVALID_ARGUMENT] = "InvalidArgument",
@@ -76,7 +77,8 @@ static bool report_error(struct etcd_watch *watch) {
     struct etcd_status status = etcd_status_of(watch->error, &call->asker, call->has_token);
     enum error_code code = (enum error_code)watch->error->code;
 
-    /* A watch above a limit must not interrupt the others of its stream again and again. */
+    /* Unavailable ends the whole stream, except when a limit has refused one of several watches.
+     * The client's retries of that watch would interrupt the others again and again. */
     if (status.code == RPC_UNAVAILABLE && (code != ERROR_BUSY || stream->count == 1)) {
         etcd_fail(call, status.code, status.text);
         return false;
@@ -148,8 +150,11 @@ static struct etcd_watch *new_watch(struct etcd_stream *stream,
     return watch;
 }
 
-/* "Now" is after every write that this node has acknowledged. A node that has not caught up since
- * its restart does not know when that is, so this returns 0, which the service refuses. */
+/*
+ * Returns the first revision of a watch. If none is requested, the watch starts after every write
+ * that this node has acknowledged. A node that has not caught up since its restart does not know
+ * that revision, so this returns 0, which the service refuses.
+ */
 static uint64_t start_revision(const struct etcd *etcd, int64_t requested) {
     if (requested != 0)
         return (uint64_t)MAX(requested, 1);
@@ -184,7 +189,8 @@ static void start_watch(struct etcd_watch *watch, const Etcd__WatchCreateRequest
                                         etcd_watch_takes, watch);
 }
 
-/* A repair ends by itself, so clients wait for it as they do for a restart. */
+/* Whether the node refuses watches for a reason that may last. A stop or a repair in progress does
+ * not count, because both end by themselves and clients can wait. */
 static bool may_refuse_forever(const struct etcd *etcd) {
     const struct node_condition condition = service_condition(etcd->service);
 
@@ -199,9 +205,10 @@ struct retries {
 };
 
 /*
- * Records a refusal. The Go client retries a refused watch forever and without telling the program,
- * so a Mutex would keep its place in the queue and never take the lock. With another usable
- * endpoint, the client does not keep coming back with the same watch.
+ * Records a refused watch, and returns whether the client has been retrying it here for
+ * RETRYING_MS. A client with another usable endpoint would not do that. The Go client retries
+ * forever without telling the program, so a Mutex would keep its place in the queue and never take
+ * the lock.
  */
 static bool has_no_other_endpoint(struct etcd_call *call, const Etcd__WatchCreateRequest *request) {
     enum { PAUSE_MS = 2000, RETRYING_MS = 5000 };
