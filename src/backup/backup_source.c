@@ -16,7 +16,8 @@ static int fail_errno(int r, struct failure *failure) {
     return r;
 }
 
-/* The first read from a pipe may return only a part of the magic number. */
+/* The start of a backup's magic number is enough, because the first read from a pipe may be
+ * short. */
 bool backup_source_matches(struct bytes head) {
     return bolt_matches(head) || archive_file_matches(head) ||
            memcmp(head.data, BACKUP_MAGIC, MIN(head.size, (size_t)BACKUP_MAGIC_SIZE)) == 0;

@@ -39,7 +39,8 @@ struct cluster_ids backup_clusters(const struct backup_source *source,
 
 char *backup_describe_origin(const struct backup_source *source,
                              const struct backup_header *header) {
-    /* An archive has the header of its base, which may be much older than its data. */
+    /* For an archive, use the time of the point. Its header is the base's, which may be much
+     * older. */
     uint64_t date =
         source->kind == BACKUP_SOURCE_ARCHIVE ? source->point.position.time : header->taken;
 

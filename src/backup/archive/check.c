@@ -36,7 +36,8 @@ static int verify_files(struct checking *checking, struct failure *failure) {
     return 0;
 }
 
-/* Changes before the first base of a timeline are no fault: retention removes the base first. */
+/* Counts the places where files are missing. Changes before the first base of a timeline do not
+ * count, because retention removes the base first. */
 static uint64_t count_holes(const struct archive *archive, const struct backup_context *context) {
     const struct archive_file *last = &archive->files[archive->count - 1];
     size_t count;

@@ -87,7 +87,8 @@ static uint64_t last_revision_of(const struct archive *archive, const struct arc
     return last;
 }
 
-/* The last timeline may be that of a node that has lost its data and created an empty cluster. */
+/* Warns if the archive has older timelines. The last one may come from a node that has lost its
+ * data and created an empty cluster. */
 static void warn_of_other_timelines(const struct archive *archive, const struct archive_file *base,
                                     const struct backup_context *context) {
     size_t count;
@@ -137,8 +138,11 @@ static uint64_t time_after_steps(const struct archive *archive, const struct arc
     return 0;
 }
 
-/* The archive does not know whether the clock was wrong before the step or after it. But if the
- * files that lead to the time end later than the step, their changes may belong anywhere. */
+/*
+ * Checks a requested time against later steps of the cluster's clock. A step causes a warning,
+ * because the clock may have been wrong before it. The time is refused as ambiguous if the clock
+ * was set back to before the end of the route's files.
+ */
 static int check_time(const struct archive *archive, const struct route *route, uint64_t revision,
                       const struct backup_context *context, bool *ret_doubtful,
                       struct failure *failure) {
@@ -194,7 +198,8 @@ static bool find_interval(struct archive *archive, const struct archive_file *ba
     return route_follow(archive, &route, context, extend_interval, ret, &ignored) == 0;
 }
 
-/* Either clock may have been the wrong one, so the time must select the same data by both. */
+/* Refuses a time that selects different revisions by the leader's clock and by the archiver's.
+ * Either of the two clocks may have been wrong. */
 static int check_skew(struct archive *archive, const struct route *route, uint64_t revision,
                       const struct backup_context *context, struct failure *failure) {
     const int64_t time = route->until.time;

@@ -104,7 +104,7 @@ static const char *add_permission(struct role *role, const Etcd__Permission *giv
         return "the role has more than 64 permissions";
     if (given->key.len > KEY_SIZE_MAX || given->range_end.len > KEY_SIZE_MAX)
         return "its key is too long";
-    /* When etcd checks a permission, an empty key counts as the highest key. */
+    /* A permission with an empty key allows nothing: etcd treats that key as the highest one. */
     if ((!permission.read && !permission.write) || given->key.len == 0 ||
         !range_from_etcd(bytes_in(given->key), bytes_in(given->range_end), role->ends[i],
                          &role->ranges[i]))
@@ -216,8 +216,9 @@ static int convert_user(void *data, const struct bolt_item *item, struct failure
     record.id = FIRST_USER_ID + accounts->contents->users;
     record.user = &user.message;
     has_password = take_password(accounts, &user, stored);
-    /* In etcd, a certificate is enough for an administrator. raftkv refuses each change of users
-     * and roles after which no administrator has a password. */
+    /* Give an administrator without a password one that no login matches. In etcd a certificate is
+     * enough, but raftkv refuses changes of users and roles unless an administrator has a
+     * password. */
     if (user.is_root && !has_password)
         bcrypt_store_locked(&user.password);
     if (user.is_root || has_password) {

@@ -170,8 +170,8 @@ static int visit_item(struct walk *walk, const struct bolt_item *item, bool is_b
     return walk->visit(walk->data, item, walk->failure);
 }
 
-/* Items must not overlap, or a small file could take very long. The item must start at *unused or
- * later. */
+/* Reads an item, which must start at *unused or later. With overlapping items, even a small file
+ * could take very long to read. */
 static int read_item(struct walk *walk, const struct tree_node *node, uint64_t element_position,
                      const uint8_t *element, uint64_t *unused) {
     const bool is_bucket = number_at(element, 4) & FLAG_BUCKET;

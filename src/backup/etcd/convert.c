@@ -47,7 +47,8 @@ static int compare_ids(const void *a, const void *b) {
     return (left > right) - (left < right);
 }
 
-/* etcd keeps a key whose lease is missing, and it never expires. */
+/* Returns the key's lease, or 0 with a warning if that lease is missing. In etcd, such a key never
+ * expires either. */
 static uint64_t lease_of(const struct conversion *conversion, const Etcd__KeyValue *item) {
     const uint64_t id = (uint64_t)item->lease;
     _cleanup_free_ char *key = NULL;
@@ -92,7 +93,7 @@ int etcd_file_convert(const struct etcd_file *file, int output,
                       struct failure *failure) {
     _cleanup_(conversion_deinit) struct conversion conversion = {.context = context};
     _cleanup_(etcd_keys_deinit) struct etcd_keys keys = {0};
-    /* Earlier releases cannot check etcd's passwords. */
+    /* Require protocol 6, because earlier releases cannot check etcd's passwords. */
     struct backup_header header = {.snapshot.protocol = PROTOCOL_V6};
     struct etcd_contents contents = {0};
     struct backup_totals totals;

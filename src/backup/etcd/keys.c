@@ -13,7 +13,8 @@ struct change_location {
     uint64_t size; /* 0: a delete */
 };
 
-/* A key that is too long for raftkv may have been deleted since, so it must be sorted too. */
+/* Shortens a key that is too long for raftkv to its start and its hash. Such a key must be sorted
+ * too, because a later change may delete it. */
 static struct bytes shorten(struct bytes key,
                             uint8_t memory[static KEY_SIZE_MAX + SHA256_DIGEST_LENGTH]) {
     if (key.size <= KEY_SIZE_MAX)
@@ -34,7 +35,7 @@ static int add_change(void *data, const struct bolt_item *item, struct failure *
     int r = schema_read_revision(item->key, item->offset, &revision, &deletes, failure);
 
     keys->revision = MAX(keys->revision, revision);
-    /* etcdutl's --bump-revision leaves an empty change. */
+    /* Skip an empty change, which etcdutl's --bump-revision leaves. */
     if (r != 0 || item->value.size == 0)
         return r;
     r = schema_decode(&etcd__key_value__descriptor, item->value, item->offset, &change, failure);
