@@ -21,7 +21,8 @@ void allocator_keep_freed(void) {
     keep_at_most(KEPT_MAX);
 }
 
-/* malloc_trim() shortens only the main arena. Only free() shortens the others. */
+/* malloc_trim() shrinks only the main arena. Other arenas shrink only in free(), so this first
+ * frees a block while malloc is set to keep nothing. */
 void allocator_trim(void) {
     if (keep_at_most(0)) {
         void *volatile trigger = xmalloc(TRIGGER_SIZE);

@@ -106,7 +106,7 @@ static bool take_relative_day(struct calendar *calendar) {
     return false;
 }
 
-/* Americans write the month first, and others the day. */
+/* Parses MM/DD/YYYY or DD/MM/YYYY. Sets a problem if both are valid and give different dates. */
 static bool take_slashed_date(struct calendar *calendar) {
     struct calendar other = *calendar;
     bool day_first = take_part(&other, "%d/%m/%Y");
@@ -261,7 +261,7 @@ static bool take_offset(struct calendar *calendar) {
     return calendar->has_offset = true;
 }
 
-/* Any other word must be a time zone. */
+/* Takes a word as the name of a time zone, unless a zone or an offset was given already. */
 static bool take_zone(struct calendar *calendar) {
     size_t length = strcspn(calendar->text, SEPARATORS);
 
@@ -302,7 +302,8 @@ static int64_t complete(const struct calendar *calendar, int64_t now) {
 
     if (calendar->has_offset)
         gmtime_r(&(time_t){(time_t)(now + calendar->offset)}, &today);
-    /* A later time in this month is more likely a mistake than a time of last year. */
+    /* Without a year, a later month means last year. A later day of this month does not, because it
+     * is more likely a mistake. */
     if (calendar->lacks_year)
         parts.tm_year = today.tm_year - (parts.tm_mon > today.tm_mon);
     if (days_back < 0 && calendar->weekday >= 0)

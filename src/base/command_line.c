@@ -69,8 +69,8 @@ static int index_of(const struct command_line *line, int code) {
     return index;
 }
 
-/* A word that does not look like an option is probably a value that starts with a dash, such as a
- * key in PEM format. */
+/* Whether the word has the form of an option. Any other word that starts with a dash is probably a
+ * value, such as a key in PEM format. */
 static bool looks_like_option(const char *word) {
     size_t length = strcspn(word, "=");
 
@@ -135,7 +135,8 @@ static int check_repeat(const struct command_line *line, int index, const char *
     return 0;
 }
 
-/* Another program's option may abbreviate one of ours: etcdctl's --rev is not --reverse. */
+/* Warns if a long option is abbreviated. The user may have meant another program's option:
+ * etcdctl's --rev would be read as --reverse. */
 static void warn_of_abbreviation(const struct command_line *line, int index, const char *word) {
     const char *name = line->options[index].name;
     size_t length = strcspn(word, "=");

@@ -4,8 +4,8 @@
 
 #include "base/released_phrases.h"
 
-/* These codes are results of the state machine. A node also returns InvalidArgument and TooLarge
- * when it validates a request, but then it does so for every attempt. */
+/* These codes are results of the state machine. InvalidArgument and TooLarge may also come from
+ * validation, but then the earlier attempts were refused in the same way. */
 bool error_ends_doubt(enum error_code code) {
     return code == ERROR_COMPARE_FAILED || code == ERROR_NOT_FOUND || code == ERROR_TOO_LARGE ||
            code == ERROR_INVALID_ARGUMENT || code == ERROR_ALREADY_EXISTS ||

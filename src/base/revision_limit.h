@@ -3,5 +3,5 @@
 
 #include <stdint.h>
 
-/* Leaves half of the integers that a JSON number can hold exactly. */
+/* Half of 2^53, up to which JSON numbers are exact. The other half is left for later revisions. */
 #define REVISION_MINIMUM_MAX (UINT64_C(1) << 52)

@@ -86,7 +86,8 @@ char *endpoint_list_spread(const char *earlier, const char *members) {
 
 /* ---- reading ---- */
 
-/* An editor may have added a byte order mark, or changed the ends of the lines. */
+/* Whether the text starts with this line. Ignores a byte order mark, trailing blanks and a carriage
+ * return, which an editor may have added. */
 static bool has_first_line(const char *text, const char *line) {
     size_t length = strlen(line) - strlen("\n");
 
@@ -136,7 +137,7 @@ static char *list_in(const char *text, const char *key) {
     if (!line)
         return NULL;
     value = xstrdup(strpbrk(line, "=:") + 1);
-    /* No address contains a quote, or a character that starts a comment. */
+    /* Strip quotes and a trailing comment. No address contains these characters. */
     rest = value + strspn(value, BLANKS "\"'");
     rest[strcspn(rest, "\"'#;\r\n")] = '\0';
     while ((address = endpoint_next(&rest)))
@@ -170,7 +171,8 @@ static char *load_inherited(void) {
     _cleanup_free_ char *first_line = NULL;
     struct stat status;
 
-    /* The path is in /proc. After the parent has exited, it may lead to another process's pipe. */
+    /* Accept only a regular file of this user. The path is in /proc, so after the parent has exited
+     * it may lead to another process's pipe. */
     if (!path || !endpoints || stat(path, &status) < 0 || !S_ISREG(status.st_mode) ||
         status.st_uid != geteuid())
         return NULL;

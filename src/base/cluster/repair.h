@@ -17,8 +17,9 @@ enum {
 };
 
 /*
- * How many of `count` repairs in a row still count. Both times are from the wall clock of the
- * repaired machine, so other clocks do not matter. A time far ahead was taken from a wrong clock.
+ * Returns `count`, the number of repairs in a row, or 0 if the last one is no longer recent. `last`
+ * and `now` are both from the wall clock of the repaired machine. If `last` is far in the future,
+ * that clock was wrong, and the result is 0 too.
  */
 static inline uint32_t repairs_recent(uint32_t count, uint64_t last, uint64_t now) {
     return (now > last ? now - last : last - now) < REPAIR_PERIOD_MS ? count : 0;

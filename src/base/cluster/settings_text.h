@@ -8,7 +8,8 @@
 
 #include <stdbool.h>
 
-/* With the NUL. Released programs leave about 900 bytes of a backup's header for new fields. */
+/* The size includes the NUL. The text must fit into a backup's header, where released programs
+ * leave about 900 bytes for new fields. */
 enum { SETTINGS_TEXT_SIZE = 768 };
 enum { SETTING_KEY_SIZE = 48, SETTING_VALUE_SIZE = 181 };
 

@@ -7,7 +7,7 @@
 
 #include "base/limits.h"
 
-/* A term takes at most 40 bytes. */
+/* The lineage has space for STANDING_TERMS_MAX terms, each of at most 40 bytes. */
 enum { STANDING_TERMS_MAX = 48, STANDING_LINEAGE_SIZE = 2048 };
 
 /* Part of a node's identity. Identity in proto/peer.proto describes the fields. */
