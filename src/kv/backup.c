@@ -34,7 +34,8 @@ static bool raise_protocol(void *data, struct bytes name, struct bytes content) 
     return *protocol < PROTOCOL_V5;
 }
 
-/* An earlier release would restore a password from etcd, but then refuse every login. */
+/* Sets the protocol to 6 if a user has a password from etcd. An earlier release would restore such
+ * a password, but then refuse every login with it. */
 static int raise_for_passwords(struct state *state, uint32_t *protocol) {
     const Raftkv__V1__StoredUser *user;
     struct kv_access *access;

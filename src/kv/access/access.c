@@ -238,7 +238,7 @@ static bool can_enter(const struct kv_user *user) {
     return user->stored->password || account_of(user) > 0;
 }
 
-/* USERS comes last, because it may free the user that is removed or replaced. */
+/* Updates the index USERS last, because that may free the user that is removed or replaced. */
 static void update_indexes(struct kv_access *access, struct kv_user *user,
                            void (*update)(struct kv_access *access, enum index index, void *item)) {
     if (account_of(user) > 0)

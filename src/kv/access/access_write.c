@@ -306,7 +306,8 @@ int access_finish(const struct writer *writer, struct kv_access **ret) {
     r = access_check(access, kv_access_limits(writer->protocol >= PROTOCOL_V8));
     if (r == 0 && !access_is_within(access, kv_access_limits(false)))
         state_set_protocol(writer->state, PROTOCOL_V8);
-    /* The next first role enables access control again. */
+    /* When no role is left, clear the flag "disabled", so that creating a role enables access
+     * control again. */
     if (r == 0 && !kv_role_at(access, 0))
         r = access_put_disabled(writer, false);
     if (r == 0)

@@ -238,8 +238,8 @@ int kv_read_change_page(struct state *state, const Raftkv__V1__ChangePosition *a
         page->outcome = KV_PAGE_TOO_EARLY;
     else
         r = check_position(state, after, page);
-    /* The changes before a step of the clock have no usable time, but none is later than the
-     * current time. */
+    /* When the reader starts now and the clock has been set, use the current time. The changes
+     * before that step have no usable time, but none is later than the current time. */
     if (r == 0 && after == &now && page->clock_step > 0)
         r = kv_current_time(state, &page->through.time);
     if (r != 0 || page->outcome != KV_PAGE_READ)

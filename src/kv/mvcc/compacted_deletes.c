@@ -151,7 +151,8 @@ static bool add_change(void *data, const struct kv_change *change) {
     }
     summary->revision = change->revision;
     summary->work += change->deleted ? DELETE_WORK : 1;
-    /* A change without a time may belong to a range delete that reports its keys late. */
+    /* Restart the summary at a change without a time. It may belong to a range delete that reports
+     * its keys late. */
     if (change->time == 0)
         start_over(summary, change->revision);
     else if (change->deleted)

@@ -97,7 +97,8 @@ static void check_gap(struct check *check) {
     gap->empty = true;
     for (size_t i = 0; i < gap->count && gap->empty; i++) {
         check_puts(check, &gap->interests[i]);
-        /* A key that has not changed was not deleted, whatever happened to its neighbors. */
+        /* Look for deletes, unless the interest is one key that exists. It has not changed,
+         * even if the summary of deletes covers it. */
         if (!(check->exists && is_one_key(&gap->interests[i])))
             check_deletes(check, &gap->interests[i]);
     }

@@ -56,7 +56,8 @@ int kv_check_revision(struct state *state, uint64_t revision, bool logged) {
         return retained ? 0 : ERROR_COMPACTED;
     if (!stored || revision < MAX(stored->common_revision, stored->compacted_revision - 1))
         return ERROR_COMPACTED;
-    /* Stopping is better than applying the command differently from the other members. */
+    /* If this member lacks the revision, return an error that stops it. It must not apply the
+     * command differently from the other members. */
     return retained ? 0 : -ENODATA;
 }
 
@@ -71,7 +72,8 @@ int kv_changed_since(struct state *state, uint64_t revision, bool *ret) {
 
     *ret = false;
     r = state_walk_changes(state, (struct change_place){revision + 1, 0}, note_piece, ret);
-    *ret |= r == -ENODATA; /* a damaged history file has later changes */
+    /* A damaged history file counts as a change, because it holds later changes. */
+    *ret |= r == -ENODATA;
     return r == -ENODATA ? 0 : r;
 }
 
@@ -180,8 +182,8 @@ uint64_t kv_find_common_revision(struct state *state) {
         return 0;
     if (first_change < first_timed)
         return 0;
-    /* Another member may have been migrated at a later revision than this member's floor, unless
-     * the floor comes from a restore. */
+    /* Use the revision before the first command with a time, because another member may have been
+     * migrated later than this one. A floor that comes from a restore is common to all members. */
     return floor >= RESTORED_REVISION_MIN ? floor : first_timed - 1;
 }
 

@@ -108,7 +108,8 @@ static int scan_rest(struct reading *reading, struct kv_slice *slice) {
     return kv_scan(slice, &reading->page->rest, visit_rest, reading);
 }
 
-/* Only sorting shows which items are within the limit. `rest.resume` is the last key so far. */
+/* Measures the rest of a list by sorting it, because only the order shows which items are within
+ * the limit. `rest.resume` is the last key so far. */
 static int sort_rest(const struct reading *reading, struct kv_slice *slice) {
     struct kv_list_options options = *reading->options;
     struct kv_page *page = reading->page;
@@ -148,7 +149,7 @@ static struct kv_list_options page_options(const struct reading *reading) {
         return options;
     }
     options.behind = buffer_bytes(&reader->last);
-    /* Small pages save memory, unless each of them costs a scan of the whole range. */
+    /* Use small pages to save memory, unless each page would cost a scan of the whole range. */
     if (is_in_key_order(&options) || reader->ahead_bytes > 0)
         options.max_bytes = MIN(options.max_bytes, LATER_PAGE_BYTES);
     return options;

@@ -120,7 +120,8 @@ void recorder_begin_part(struct recorder *recorder) {
     recorder->before.stored = false;
 }
 
-/* The state itself undoes the pieces that were stored during the part. */
+/* Without `keep`, resets the recorder to the start of the transaction's part. The state itself
+ * undoes the pieces that were stored since then. */
 void recorder_end_part(struct recorder *recorder, bool keep) {
     if (!keep) {
         if (recorder->before.stored) {

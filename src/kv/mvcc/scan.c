@@ -20,7 +20,8 @@ int kv_slice_rewind(struct kv_slice *slice, uint64_t revision, bool logged) {
         return KV_FUTURE_REVISION;
     if (revision == slice->revision)
         return 0;
-    if (slice->pinned) /* the store refuses what the pin does not cover */
+    /* For a pinned slice, the store itself refuses a revision that the pin does not cover. */
+    if (slice->pinned)
         r = revision >= state_complete_from(slice->state) ? 0 : ERROR_COMPACTED;
     else
         r = kv_check_revision(slice->state, revision, logged);
@@ -56,7 +57,7 @@ static int lookup(struct kv_slice *slice, struct bytes key, bool headers_only, b
     int r = deletes_get(slice->state, &deletes);
 
     kv_slice_spend(slice, KV_KEY_WORK);
-    /* Revision 0 is the empty state here, but the latest one to the store. */
+    /* A slice at revision 0 has no keys. state_get_at() would read 0 as the latest revision. */
     if (r == 0 && slice->revision == 0)
         return ERROR_NOT_FOUND;
     if (r == 0)
@@ -107,7 +108,8 @@ static bool visit_visible(void *data, const uint8_t *key, size_t key_size,
     return walk->result == 0 && walk->visit(walk->data, key, key_size, record);
 }
 
-/* Only at the latest revision can a deleted range be skipped without reading its keys. */
+/* At the latest revision, keys_scan() skips deleted ranges without reading their keys. At an
+ * earlier one that is not possible, so each key is checked against the range deletes. */
 static int scan_state(struct walk *walk, struct state_scan *scan) {
     struct state *state = walk->slice->state;
     int r;

@@ -45,7 +45,8 @@ int kv_slice_rewind(struct kv_slice *slice, uint64_t revision, bool logged);
  * passed them. Only slices with `pinned` and event reads with `with_pinned` see such revisions. The
  * state has one pin, which each call replaces; 0 releases it. See kv/mvcc/pins.h. */
 void kv_retain_from(struct state *state, uint64_t revision);
-/* Changes when another member's state replaces this one, which then retains nothing. */
+/* A number that changes when a state from another member replaces this one. Pinned revisions are
+ * lost then. */
 uint64_t kv_generation(const struct state *state);
 
 /* Reads one key; ERROR_NOT_FOUND if it is missing. The value is valid until the next read. With

@@ -27,7 +27,8 @@ static int start(const struct kv_slice *slice, struct kv_total_update *update) {
 
     if (r != 0)
         return r;
-    /* An unfinished range delete may hide keys before it has reported them. */
+    /* Keep no total for an earlier revision, or while a range delete is unfinished. Such a delete
+     * may hide keys before it has reported them as events. */
     if (!slice->latest || deletes->count > 0)
         *total = (struct kv_total){0};
     else if (total->revision == 0 || total->generation != kv_generation(slice->state) ||

@@ -22,7 +22,8 @@ static struct kv_event *add_event(struct page *page, const struct kv_change *cha
     if (changes->count < (page->request->limit ?: LIST_ITEMS_DEFAULT) &&
         changes->bytes < LIST_BYTES_DEFAULT)
         return kv_changes_add(changes, change);
-    /* The oldest version may have been written before the history starts. */
+    /* The next page starts at this change, but not before the history: the oldest version may have
+     * been written earlier than that. */
     page->versions->next = MAX(change->revision, page->oldest);
     return NULL;
 }
@@ -98,7 +99,7 @@ static int keep_ended_leases(struct state *state, struct kv_changes *changes) {
     return r;
 }
 
-/* A version that is older than the history has no time. */
+/* A version that was written before the history starts is returned without a time. */
 int kv_read_versions(struct state *state, const Raftkv__V1__HistoryRequest *request,
                      struct kv_versions *versions) {
     struct page page = {.request = request, .versions = versions};

@@ -107,7 +107,7 @@ static struct kv_list_options list_options(const struct execution *execution,
     };
 }
 
-/* The continuation is the last key. The service turns it into the form that clients get. */
+/* Sets the response's continuation to the last key. The service converts it for clients. */
 static int execute_list(struct execution *execution, const Raftkv__V1__ListRequest *request,
                         Raftkv__V1__TransactionResult *result) {
     struct kv_list_options options = list_options(execution, request);

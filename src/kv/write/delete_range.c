@@ -84,7 +84,8 @@ static bool take(void *data, const uint8_t *key, size_t key_size,
     return step->result == 0;
 }
 
-/* Restarts the scan after each key that was put later. */
+/* Removes keys until the step's budget is used up. The scan restarts after each key that was put
+ * after the delete. */
 static int remove_keys(struct step *step) {
     struct state *state = step->writer->state;
     bool with_values =
@@ -107,7 +108,7 @@ static int remove_keys(struct step *step) {
     return r;
 }
 
-/* Each entry handles at least one key. */
+/* Raises a budget of 0 to 1, so that each entry handles at least one key. */
 static int take_step(const struct writer *writer, Raftkv__V1__StoredDelete *stored, uint32_t keys,
                      uint64_t bytes, bool *ret_keys_left) {
     struct step step = {

@@ -67,7 +67,8 @@ int session_begin_write(struct state *state, uint64_t user, const struct kv_sess
     if (r < 0)
         return r;
     *ret_answered = true;
-    /* A chosen ID may be that of an ended session, whose writes must not be repeated. */
+    /* A lease whose ID the client chose is no session. The ID may be that of an ended session,
+     * whose writes must not be repeated. */
     if (r != 0 || lease.chosen)
         return result->code = ERROR_SESSION_ENDED, 0;
     answered = write->answered > lease.answered ? write->answered : lease.answered;

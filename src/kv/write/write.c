@@ -202,7 +202,8 @@ int write_end_lease(const struct writer *writer, uint64_t lease, uint64_t *ret_d
     uint64_t deleted = 0;
     int r = read_usable_lease(writer, lease, &stored);
 
-    /* Even the owner may have lost the permission to write a key since attaching it. */
+    /* Check the keys even for the lease's owner, who may have lost a permission since attaching
+     * them. */
     if (r == 0 && writer->user > 0)
         r = check_keys_of_lease(writer, lease);
     if (r == 0 && stored.keys > 0)
