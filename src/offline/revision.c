@@ -27,7 +27,8 @@ static enum revision_doubt find_doubt(uint64_t last, uint64_t taken_us, uint64_t
         return REVISION_CLOCK_OUT_OF_RANGE;
     if (has_time && taken_us > now_us + CLOCK_SKEW)
         return REVISION_CLOCK_BEFORE_BACKUP;
-    /* A cluster that was ahead of the clock at the time of the backup may have stayed ahead. */
+    /* The data is ahead if its revision exceeds the clock's, now or at the time of the backup. A
+     * cluster that was ahead then may have stayed ahead. */
     if (last >= revision_at(now_us) || (has_time && last > revision_at(taken_us + CLOCK_SKEW)))
         return REVISION_DATA_AHEAD_OF_CLOCK;
     return REVISION_NO_DOUBT;
@@ -42,7 +43,8 @@ struct revision_choice revision_choose(const struct revision_options *options, u
         .revision = MAX(at_present, options->minimum),
         .doubt = find_doubt(last, taken_us, options->now_us),
     };
-    /* Even a wrong clock advances, which puts a second restore above the first. */
+    /* With a doubt, `elapsed` is added to the revision. Even a wrong clock advances, so a second
+     * restore starts above the first. */
     bool age_known = at_backup > 0 && at_backup <= at_present;
     uint64_t elapsed = age_known ? at_present - at_backup : options->now_us % RESTORED_REVISION_MIN;
 

@@ -81,7 +81,8 @@ static void begin_backup(struct salvage *salvage, const struct directory *direct
     };
 
     if (salvage->lacks_shared && header.snapshot.protocol < PROTOCOL_V5)
-        header.snapshot.protocol = PROTOCOL_V5; /* for the records that take their place */
+        /* The records that replace the lost shared records need protocol 5. */
+        header.snapshot.protocol = PROTOCOL_V5;
     snprintf(header.version, sizeof header.version, "%s", raftkv_version);
     state_applied(state, &header.snapshot.index, &header.snapshot.term);
     backup_writer_begin(&salvage->backup, &header, &salvage->output);
@@ -231,7 +232,8 @@ static int take_key(void *data, struct bytes key, const struct state_record *rec
     return r;
 }
 
-/* If the count is right, the gaps held nothing but old versions and tombstones. */
+/* Reports the lost keys. If the number of keys matches the total, the gaps held only old versions
+ * and tombstones, and are not reported. */
 static void report_keys(struct salvage *salvage) {
     const struct salvage_source *source = &salvage->source;
     uint64_t total = source->lacks_rows ? source->keys : damaged_state_total(source->state, false);

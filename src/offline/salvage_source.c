@@ -65,7 +65,8 @@ static bool covers_state(const struct log_salvage *log, const struct salvage_sou
     return log->entries[index - 1].term == term;
 }
 
-/* A log that was never compacted can stand in for a damaged state. */
+/* Replaces a damaged state with an empty one if the log was never compacted, and so can rebuild it.
+ * Returns whether it has done so. */
 static bool starts_anew(struct salvage_source *source, const struct directory *directory,
                         struct log_salvage *ret_log) {
     if (source->state && damaged_state_is_whole(source->state) && !source->lacks_rows)
@@ -162,7 +163,8 @@ int salvage_source_open(struct salvage_source *source, const struct directory *d
         source->has_all_access = has_all_access(source, directory);
         log = log_salvage_read(directory->log_path, directory->member_id, index, term);
     }
-    /* A converted state would take a lost key for one that does not exist. */
+    /* Do not apply the log to a converted state that lacks rows. Commands would treat a lost key as
+     * one that does not exist. */
     if (!source->lacks_rows)
         apply(damaged_state_get(source->state), &log);
     if (applied_index(source, &term) == 0)

@@ -33,7 +33,8 @@ static void *decode_record(struct exported_accounts *accounts,
     return message;
 }
 
-/* Records are sorted, so this also makes the names sorted and unique. */
+/* Whether `name` is valid and matches the record's name. Records are sorted, so the names that pass
+ * are sorted and unique too. */
 static bool is_stored_under(const struct snapshot_shared *record, const char *name) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     const struct bytes expected = shared_name(record->name.data[0], 0, text_bytes(name), &memory);
@@ -150,8 +151,8 @@ static int compare_names(const void *a, const void *b) {
                          bytes_in(*(const ProtobufCBinaryData *)b));
 }
 
-/* Without a hash, no login succeeds. The option no_password stays off, because etcd could then
- * never give the user a password. */
+/* Adds a user in etcd's format. With `hash` NULL, the user cannot log in. The option no_password
+ * stays off even then, because it would keep etcd from ever giving the user a password. */
 static int collect_user(struct sorter *sorter, const struct kv_access *access,
                         const Raftkv__V1__User *user, bool administers, const char *hash,
                         struct failure *failure) {

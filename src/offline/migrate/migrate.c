@@ -62,7 +62,7 @@ static int count_shared(void *data, struct bytes name, struct bytes content) {
     return 0;
 }
 
-/* The key is stored again with a large value. */
+/* Counts the key twice, because a large value is stored with a copy of its key. */
 static int count_key(void *data, struct bytes key, const struct state_record *record) {
     *(uint64_t *)data += key.size;
     return count_shared(data, key, (struct bytes){record->value, record->value_size});
@@ -154,7 +154,8 @@ static int copy_shared(void *data, struct bytes name, struct bytes content) {
     return loader_add_shared(migration->loader, name, content);
 }
 
-/* The history reaches back only as far as the log, which has its values. */
+/* Opens the log, and raises the history's floor to the log's start. The values of the old history
+ * are only in the log. */
 static int open_log(struct migration *migration) {
     struct loader_summary *summary = &migration->old.summary;
     const struct log_store_options options = {
@@ -219,7 +220,7 @@ int upgrade_migrate(const struct directory *directory, void (*status)(const char
     struct journal_event event = JOURNAL_EVENT(MESSAGE_STATE_MIGRATED);
     int r;
 
-    /* If the migration fails, the previous release needs the ballast. */
+    /* Keep the whole ballast during the migration. If that fails, the previous release needs it. */
     ballast_keep(directory->ballast, UINT64_MAX);
     r = migrate(&migration, failure);
     ballast_keep(directory->ballast, 0);

@@ -89,7 +89,8 @@ int old_records_read_summary(struct old_state *old) {
     summary->configuration = buffer_bytes(&old->configuration);
     summary->protocol = (uint32_t)protocol;
     summary->floor = summary->complete_from = summary->applied_index;
-    /* A history that ends earlier has a gap: a release without watches has used the state. */
+    /* Keep the history only if it reaches the applied index. Otherwise it has a gap, because a
+     * release without watches has used the state. */
     if (history_first <= history_last && history_last == summary->applied_index)
         summary->floor = history_first > 0 ? history_first - 1 : 0;
     return 0;
@@ -177,7 +178,7 @@ static void end_gap(struct section *section, struct bytes before) {
 static int visit_record(struct section *section, struct bytes key, struct bytes value) {
     int r;
 
-    /* Page checksums do not reveal a page that is outdated or in the wrong place. */
+    /* Check the order of the keys. Page checksums do not reveal an outdated or misplaced page. */
     if (bytes_compare(buffer_bytes(&section->last_key), key) >= 0)
         return damaged(section->walk->old, section->tree, "its records are out of order");
     r = section->visit(section->walk, key, value);

@@ -29,7 +29,7 @@ static int cannot_open(const struct old_state *old, const char *file, int error)
                        strerror(-error), old->message[0] ? ": " : "", old->message);
 }
 
-/* ENOMEM means that the cache cannot be written out. */
+/* Berkeley DB returns ENOMEM when it cannot write out its cache, so that becomes -ENOSPC. */
 int old_errno(int result) {
     if (result == ENOMEM)
         return -ENOSPC;
@@ -76,7 +76,8 @@ static int find_end_of_log(struct old_state *old, DB_LSN *ret) {
     _cleanup_free_ DB_LOG_STAT *statistics = NULL;
     int r = open_environment(old, 0);
 
-    if (r == 0 && old->message[0]) /* Berkeley DB takes an error for the end */
+    /* Berkeley DB mistakes an error for the end of the log, so any message counts as a failure. */
+    if (r == 0 && old->message[0])
         r = -EIO;
     if (r == 0)
         r = old_errno(old->environment->log_stat(old->environment, &statistics, 0));
@@ -167,7 +168,8 @@ int old_state_open(struct old_state *old, const char *directory, struct failure 
         return failure_set(failure, ERROR_INTERNAL, "Can't read %s/current: %s.", directory,
                            strerror(-r));
     store_hooks_init();
-    /* If `current` is an old copy, another directory is the state, and must not be removed. */
+    /* Check that the state exists before removing the others. If `current` is out of date, one of
+     * the others is the real state. */
     if (access(old->path, F_OK) < 0)
         return cannot_open(old, "", -errno);
     if (!old->scratch) {

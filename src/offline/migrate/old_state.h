@@ -33,5 +33,5 @@ void old_state_close(struct old_state *old);
 
 /* Reports a damaged file of the environment. Returns ERROR_INTERNAL. */
 int old_state_damaged(const struct old_state *old, const char *file, const char *reason);
-/* 0 or the negative errno for a result of Berkeley DB. */
+/* Converts a result of Berkeley DB to 0 or a negative errno. */
 int old_errno(int result);
