@@ -106,8 +106,8 @@ struct ballast *ballast_open(const char *directory) {
     if (stat(directory, &status) == 0)
         ballast->location = (struct location){status.st_dev, mount_of(AT_FDCWD, directory)};
     ballast->needs_portions = type == BTRFS_SUPER_MAGIC;
-    /* A ballast in a container image reserves nothing, and copying it to the writable layer may use
-     * up the free space. */
+    /* Remove a ballast that comes from a container image. It reserves nothing, and copying it to
+     * the writable layer may use up the free space. */
     if (type == OVERLAYFS_SUPER_MAGIC && came_from_read_only_layer(ballast->path))
         (void)unlink(ballast->path);
     look(ballast);
@@ -145,7 +145,8 @@ static bool cut(struct ballast *ballast, uint64_t size) {
 
 /* ---- building ---- */
 
-/* XFS wants free space for the whole range of a call, even for the part that is allocated. */
+/* Allocates one portion per call. XFS requires free space for the whole range of a call, even for
+ * the part that is already allocated. */
 static bool allocate_portions(int fd, uint64_t size) {
     for (uint64_t at = 0; at < size; at += PORTION)
         if (fallocate(fd, 0, (off_t)at, (off_t)MIN(PORTION, size - at)) < 0)
@@ -153,7 +154,8 @@ static bool allocate_portions(int fd, uint64_t size) {
     return true;
 }
 
-/* An inherited file may be one large extent. It is replaced only while a new one is sure to fit. */
+/* Whether to replace a file from before the start, which may be one large extent instead of
+ * portions. It is replaced only if a new one is sure to fit. */
 static bool should_replace(const struct ballast *ballast, uint64_t size) {
     uint64_t free;
 

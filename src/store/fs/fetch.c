@@ -63,8 +63,8 @@ ssize_t fetch_pread(int fd, void *data, size_t size, off_t offset) {
         return (ssize_t)size;
     }
     n = read_once(fetch, fd, data, size, offset);
-    /* Some file systems refuse RWF_NOWAIT. A real error is left for the later, blocking read to
-     * report. */
+    /* Without `waits`, any failed or short read counts as refused, because some file systems reject
+     * RWF_NOWAIT. The later, blocking read reports a real error. */
     if (fetch->waits || n == (ssize_t)size)
         return n;
     fetch->refused = true;

@@ -64,7 +64,8 @@ static ssize_t library_write(int fd, const void *data, size_t size) {
     return (ssize_t)size;
 }
 
-/* If an allocation fails, the library may crash, or mistake that point for the end of the log. */
+/* The library gets allocators that never fail. After a failed allocation it may crash, or mistake
+ * the record that it was reading for the end of the log. */
 static void set_hooks(void) {
     db_env_set_func_fsync(library_sync);
     db_env_set_func_open(library_open);

@@ -11,7 +11,8 @@
 #include "store/fs/space.h"
 #include "store/fs/sync.h"
 
-/* The disk or the scrub may read the page in the middle of a write, which tears one copy. */
+/* The record is stored twice. The disk or the scrub may read the page in the middle of a write, and
+ * then gets one torn copy. */
 enum { COPIES = 2 };
 
 struct copy {

@@ -370,7 +370,8 @@ int manifest_read(const char *directory, struct layout **ret) {
         return -EBADMSG;
     layout = layout_new();
     is_valid = decode((struct bytes){data + CHECKSUM_SIZE, (size_t)size - CHECKSUM_SIZE}, layout);
-    is_newer = layout->header.protocol > PROTOCOL_MAX; /* whatever follows the header */
+    /* A newer protocol is reported even if the rest of the manifest cannot be parsed. */
+    is_newer = layout->header.protocol > PROTOCOL_MAX;
     if (!is_valid || is_newer) {
         layout_unref(layout);
         return is_newer ? -EPROTONOSUPPORT : -EBADMSG;

@@ -167,7 +167,8 @@ static bool directly_follows(const struct table_node *node, const struct row_key
 void table_sort(struct table *table) {
     struct table_node **nodes = (struct table_node **)table->unsorted.data, *path[LEVELS_MAX];
 
-    if (table->unsorted.size == 0) /* other lanes may be reading */
+    /* Write nothing to a sorted table, because other lanes may be reading it. */
+    if (table->unsorted.size == 0)
         return;
     for (size_t i = 0; i < table->unsorted.size / sizeof *nodes; i++) {
         if (i == 0 || !directly_follows(nodes[i - 1], &nodes[i]->key))
@@ -478,7 +479,8 @@ bool table_get(const struct table *table, uint32_t savepoint, const struct row_k
                uint32_t hash, struct row *ret) {
     struct table_cursor cursor = {table, savepoint, .with_old = key->number != ROW_CURRENT};
     const struct row_key current = {key->space, key->bytes, ROW_CURRENT};
-    /* The hash table is not safe to read while it changes. */
+    /* Readers at a savepoint use the skip list. The hash table is not safe to read while it
+     * changes. */
     const struct table_node *node =
         savepoint == TABLE_LATEST ? find_node(table, &current, hash) : find_sorted(table, &current);
 

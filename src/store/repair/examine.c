@@ -33,7 +33,8 @@ static int is_inaccessible(void *parent, const char *name) {
            store_each_entry(path, is_inaccessible, path) != 0;
 }
 
-/* Protects a directory of another program, to which DataDirectory= points by mistake. */
+/* Whether the directory is a node's. This keeps a repair out of another program's directory, to
+ * which DataDirectory= may point by mistake. */
 static bool was_used_by_a_node(const char *path) {
     struct data_survey survey;
 
@@ -56,7 +57,7 @@ static bool examine_identity(struct directory *directory, const char *name,
         request->member_id = request->member_id ?: directory->member_id;
         return true;
     }
-    /* The request may be from before a recovery. */
+    /* Refuse a request with another cluster ID, which may date from before a recovery. */
     if (request->cluster_id != 0 && request->cluster_id != directory->cluster_id)
         return false;
     request->cluster_id = directory->cluster_id;

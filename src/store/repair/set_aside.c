@@ -130,7 +130,8 @@ static int move_lost_files(struct move *move, enum damage damage) {
     return r;
 }
 
-/* Like any new member, the successor adopts the cluster id with its first entries. */
+/* Writes the successor's identity without a cluster ID. Like any new member, it adopts that ID with
+ * its first entries. */
 static int replace_member(struct move *move, const char *name, uint64_t id) {
     _cleanup_(directory_deinit) struct directory successor = directory_at(move->from);
 

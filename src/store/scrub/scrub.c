@@ -124,7 +124,8 @@ static void look(struct scrub *scrub) {
     _cleanup_(buffer_deinit) struct buffer names = BUFFER_NULL;
     uint64_t stamp = inventory_stamp(&scrub->inventory);
 
-    guard_check(); /* an idle node opens no file */
+    /* Check here too, because an idle node opens no file and so never calls the guard. */
+    guard_check();
     if (stamp != 0 && stamp == scrub->stamp)
         return;
     scrub->stamp = stamp;
@@ -237,7 +238,8 @@ static void limit_pass(struct scrub *scrub) {
 static void begin_pass_if_due(struct scrub *scrub, uint64_t interval) {
     struct scrub_record *record = &scrub->record;
 
-    /* If the clock was set back, the difference wraps around. */
+    /* Start a pass only if one is due. If the clock was set back, the difference wraps around, and
+     * a pass starts at once. */
     if (interval == 0 || record->kind != ITEM_KINDS ||
         (record->finished_at != 0 && clock_ms(CLOCK_REALTIME) - record->finished_at < interval))
         return;
@@ -276,7 +278,9 @@ static ssize_t continue_pass(struct scrub *scrub, const struct scrub_options *op
         return n;
     move_to(record, record->kind, record->number + 1);
     finding = scrub_record_find(record, name);
-    if (finding && n >= 0) /* it may have failed in a part that this pass had read before */
+    /* Read a known damaged file again: it may have failed in a part that this pass had already
+     * read. */
+    if (finding && n >= 0)
         finding->doubtful = true;
     return n;
 }

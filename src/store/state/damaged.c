@@ -139,7 +139,8 @@ static uint64_t newest_revision(struct damaged_state *damaged, size_t end) {
     uint64_t newest = 0;
 
     for (size_t i = end; i-- > 0;)
-        if (damaged->readable->runs[i].inputs == 0) /* a merge's output has rows of later runs */
+        /* Skip the output of an unfinished merge, which has rows of later runs. */
+        if (damaged->readable->runs[i].inputs == 0)
             lsm_cursor_add_run(&cursor, &damaged->readable->runs[i]);
     for (int r = lsm_cursor_seek(&cursor, &cursor.low); r == 0; r = lsm_cursor_next(&cursor)) {
         if (row->key.space == SPACE_SHARED && row->key.bytes.data[0] == SHARED_DELETE)

@@ -74,8 +74,8 @@ void state_pin(struct state *state, uint64_t revision) {
         state->maintenance.wants_merge = true;
 }
 
-/* The last revision of the file that ends first among those that reach `revision`. Walking up to
- * there needs only the few files that overlap it. */
+/* Returns the lowest last revision of the history files that reach `revision`. A walk up to that
+ * revision needs only the few files that overlap it. */
 static uint64_t window_end(const struct file_list *history, uint64_t revision) {
     uint64_t end = UINT64_MAX;
 

@@ -138,7 +138,8 @@ static int flush(struct loader *loader) {
     return r;
 }
 
-/* The history stays in small files, which expire one by one. */
+/* The table size at which to flush. Only current keys get large files: the history stays in small
+ * ones, which expire one by one. */
 static size_t table_limit(const struct loader *loader, const struct row_key *key) {
     return key->space == SPACE_KEYS && key->number == ROW_CURRENT
                ? lasting_value_file_size(loader->layout, &loader->sizes)

@@ -91,7 +91,8 @@ static void freeze(struct state *state) {
     copy_configuration(&maintenance->frozen_configuration, buffer_bytes(&state->configuration));
 }
 
-/* A file's space returns only when it is both closed and unlinked. */
+/* Closes the retired files that no reader uses, and queues them for unlinking. A file's space is
+ * freed only after both. */
 static void close_retired_files(struct state *state) {
     struct file_list *retired = &state->maintenance.retired;
 
@@ -124,7 +125,7 @@ void state_prepare_step(struct state *state, const struct state_step_options *op
         copy_configuration(&layout->configuration,
                            buffer_bytes(&maintenance->frozen_configuration));
     }
-    /* Only the floor in the manifest counts: a crash undoes a later one. */
+    /* The step uses the floor in the manifest, because a crash would undo a later floor. */
     maintenance->step = (struct merge_step){
         .directory = state->path,
         .reader = &maintenance->reader,

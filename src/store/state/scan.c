@@ -116,7 +116,8 @@ static int pass_tombstone(struct scanner *scanner) {
         extend_stretch(scanner, &cursor->row.key);
         scanner->stretch.tombstones += !known;
     }
-    /* A table's tombstones lie between its old versions. */
+    /* Seek past a known deleted range, except in a table whose old versions are wanted: they lie
+     * between its tombstones. */
     if (known && !(scanner->with_old && cursor->from_table))
         return lsm_cursor_skip_current(cursor, &scanner->skip_to.key);
     if (cursor->from_table)
@@ -162,7 +163,8 @@ static int scanner_end(struct scanner *scanner, int result) {
     if (budget)
         budget->work -= MIN(budget->work, work_done(scanner));
     end_stretch(scanner);
-    /* Tombstones that at most double the work of a scan are not worth a merge. */
+    /* Discount one tombstone for each visited row. Tombstones that at most double the work of a
+     * scan are not worth a merge. */
     scanner->skipped_in_files -= MIN(scanner->skipped_in_files, scanner->visited_rows);
     if (!scanner->state->reads_once)
         state_count_skipped(scanner->state, scanner->skipped_in_tables, scanner->skipped_in_files);

@@ -19,7 +19,7 @@ enum {
 #define FIRST_DIRECTORY "state-1"
 
 static int read_layout(struct state *state, struct layout **ret, struct failure *failure) {
-    /* After a kill, the manifest's name may not be durable yet. */
+    /* Sync first: if the last process was killed, the manifest's name may not be durable yet. */
     int r = store_sync_directory(state->path);
 
     if (r < 0)
@@ -217,7 +217,7 @@ static void restore_manifest(const struct state *state) {
         (void)manifest_write(state->path, state->layout);
 }
 
-/* The next start applies again whatever is not flushed here. */
+/* A failed flush is ignored, because the next start applies the missing entries again. */
 struct state *state_close(struct state *state) {
     if (state && state->layout && !state->maintenance.step.layout) {
         state_abort(state);

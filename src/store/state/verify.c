@@ -135,7 +135,8 @@ static int check_files(struct verification *verification) {
         const struct file *file = files.items[i].file;
 
         r = pages_check_size(state->reader.pages, file) ?: check_file(&state->reader, file);
-        if (file->damaged && file->kind != FILE_KEYS) { /* check_records() has read all values */
+        /* check_records() has read all values, so this damage is in a part that is not needed. */
+        if (file->damaged && file->kind != FILE_KEYS) {
             state_last_message(state, summary->spare_damage, sizeof summary->spare_damage);
             r = 0;
         }

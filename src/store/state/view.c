@@ -134,7 +134,8 @@ struct state *state_view_close(struct state *view) {
         list_remove(&view->views);
         state_release_content(view);
         pthread_mutex_unlock(&owner->views_lock);
-        if (state_view_is_outdated(view)) /* the next step may unlink its files */
+        /* The next step may now be able to unlink the files that the view has held. */
+        if (state_view_is_outdated(view))
             owner->maintenance.wants_merge = true;
     }
     if (view)

@@ -32,7 +32,8 @@ void block_cache_remove(struct block_cache *cache, struct block *block) {
     block_unref(block);
 }
 
-/* A used block gets a second chance. Unlike exact LRU, a hit then touches no other block. */
+/* Evicts blocks, but gives a used block a second chance. Unlike with exact LRU, a cache hit then
+ * touches no other block. */
 static void shrink(struct block_cache *cache, size_t memory) {
     while (cache->memory > memory) {
         struct block *block = container_of(list_pop(&cache->by_use), struct block, by_use);
@@ -120,7 +121,7 @@ void block_cache_add(struct block_cache *cache, struct block *block) {
     cache->memory += block->memory;
 }
 
-/* Another lane may have read the same block meanwhile. */
+/* Skips a block that is already cached: another lane may have read it meanwhile. */
 void block_cache_offer(struct block_cache *cache, struct block *block, enum caching caching) {
     futex_lock_acquire(&cache->lock);
     cache->misses++;

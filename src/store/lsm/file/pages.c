@@ -50,7 +50,8 @@ int pages_damaged(struct pages *pages, const struct file *file, const char *reas
     return file_read_error(file);
 }
 
-/* ENOMEM means that no page could be evicted; allocations never fail. */
+/* ENOMEM counts as a full disk. It means that no page could be evicted, since allocations never
+ * fail. */
 static int write_failed(struct pages *pages, int result) {
     if (result == ENOMEM || store_space_error(-result) == -ENOSPC)
         return -ENOSPC;
@@ -263,7 +264,8 @@ static void unpin_output(struct page_output *output) {
         pool->put(pool, TAKE(output->page), DB_PRIORITY_UNCHANGED, 0);
 }
 
-/* The page may have been written while it was incomplete. Only a put marks it as dirty again. */
+/* Stores the checksum with a put, which also marks the page as dirty again. The pool may have
+ * written the page while it was incomplete. */
 static int end_record(struct pages *pages) {
     struct page_output *output = &pages->output;
     uint32_t checksum = page_checksum(output->file, output->records,
@@ -352,7 +354,7 @@ int pages_finish(struct pages *pages) {
     return 0;
 }
 
-/* Only closing the environment drops the file's dirty pages. */
+/* Also closes the environment, because nothing else drops the file's dirty pages. */
 void pages_discard(struct pages *pages) {
     _cleanup_free_ char *path = NULL;
 

@@ -125,7 +125,7 @@ static void fetch_pages(struct page_read *read, size_t size) {
 
     read->open->waiters++;
     pthread_mutex_unlock(&read->pages->lock);
-    /* After a failure the library reads the page itself, and retries as usual. */
+    /* Ignore a failure. The library then reads the page itself, and retries as usual. */
     (void)fetch_read(fetch, fetch->fd, fetch->offset, size);
     pthread_mutex_lock(&read->pages->lock);
     read->open = find_open(read->pages, read->file);
@@ -202,7 +202,7 @@ static int read_pages(struct page_read *read, uint64_t offset, uint8_t *data, si
     return r;
 }
 
-/* tmpfs has no disk to wait for, but refuses reads that must not wait. */
+/* On tmpfs, reads may always wait: it has no disk, and it refuses RWF_NOWAIT. */
 void pages_share(struct pages *pages) {
     struct statfs status;
 

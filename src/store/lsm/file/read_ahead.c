@@ -22,7 +22,8 @@ struct read_ahead {
 struct read_ahead *read_ahead_new(struct pages *pages, size_t files) {
     struct read_ahead *ahead;
 
-    /* Key files need some of the open files too. */
+    /* No windows are needed if all value files can stay open. An eighth of the limit is left for
+     * key files. */
     if (files <= pages->open_max - pages->open_max / 8)
         return NULL;
     ahead = xcalloc(1, sizeof *ahead + 2 * files * sizeof *ahead->windows);
@@ -55,8 +56,8 @@ bool read_ahead_copy(struct read_ahead *ahead, const struct file *file, uint64_t
                      uint8_t *data, size_t size) {
     struct window *window;
 
-    /* All data blocks precede the root. A damaged page may be one that this reader does not need.
-     */
+    /* Read ahead only in the data blocks, which precede the root. Do not do it in a damaged file,
+     * where the window could include a bad page that this reader does not need. */
     if (file->kind != FILE_VALUES || !file->by_key || file->damaged ||
         size > ahead->window_size / 2 || offset > file->root.offset ||
         size > file->root.offset - offset)

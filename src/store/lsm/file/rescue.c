@@ -116,7 +116,7 @@ static void parse_stretch(struct rescue *rescue, uint64_t offset, uint64_t end,
         block.size += size - parser.rest.size - at;
         block.key_bytes += parser.key.bytes.size;
         saved_key_set(&latest, &parser.key);
-        /* The last key in the manifest may be only a bound. */
+        /* Compare the number of rows too, because the manifest's last key may be only a bound. */
         reached = row_key_compare(&parser.key, last) >= 0 ||
                   rescue->rows + block.count == rescue->file->rows;
     }

@@ -48,7 +48,8 @@ static bool is_full(const struct block_builder *block, size_t more, size_t page_
     return block->data.size + block->key_bytes + more >= page_size / 2;
 }
 
-/* The index repeats the last key of each block, which must not double the size of long keys. */
+/* Whether the block is at least 16 times as large as its last key. The index repeats that key, so
+ * small blocks of long keys would double the file's size. */
 static bool outweighs_key(const struct block_builder *block, size_t more) {
     return block->data.size + block->key_bytes + more >= 16 * block->last.key.bytes.size;
 }
@@ -83,7 +84,8 @@ static int write_child(struct file_writer *writer, struct block_builder *block, 
 }
 
 static int write_data(struct file_writer *writer, struct bytes tail) {
-    /* A scan may need few values of a file, but all of its index, and each block costs a page. */
+    /* Value files get larger index blocks. A scan may need few of the values but the whole index,
+     * and reading a block costs at least a page. */
     size_t index_pages = writer->file->kind == FILE_VALUES ? 2 : 1;
     int r = write_child(writer, &writer->data, tail, &writer->index);
 

@@ -39,7 +39,8 @@ static int rewrite(struct merge_step *step, size_t first, size_t count) {
     return step_finish_file(step, history, first);
 }
 
-/* Only this file listed the large values of its versions, so merge_values() must look them up. */
+/* Gives up a damaged history file, and marks the value files as uncounted. Only this file listed
+ * the large values of its versions, so merge_values() must look them up. */
 static void abandon(struct merge_step *step, const struct file *file) {
     _cleanup_free_ char *path = file_path(file, step->directory);
     struct journal_event event = JOURNAL_EVENT(MESSAGE_DAMAGED_HISTORY_DROPPED);

@@ -155,7 +155,8 @@ static uint64_t largest_file_weight(const struct sorted_run *run) {
     return largest;
 }
 
-/* Until a merge ends, the consumed part of one file of each input exists twice. */
+/* Estimates the extra disk space for a merge. Until the merge ends, the consumed part of one file
+ * of each input exists twice. */
 static uint64_t scratch_for(const struct merge_step *step, size_t inputs) {
     const struct layout *layout = step->layout;
     uint64_t total = 0, held = output_weight(step);

@@ -230,7 +230,8 @@ int merge_values(struct merge_step *step) {
     uint64_t dead = 0, weight = 0;
     size_t small;
 
-    /* Until the damaged history file expires, it is unknown which values are in use. */
+    /* Collect nothing while a history file is damaged. Until it expires, it is unknown which values
+     * are in use. */
     if (file_list_count_damaged(&step->layout->history) > 0)
         return 0;
     for (size_t i = 0; i < values->count; i++) {
