@@ -120,7 +120,8 @@ static void read_file(struct loading *loading, const char *file) {
         replace(&loading->options.password_user, loading->options.user);
 }
 
-/* A file that is meant for root must not stop the commands of other users. */
+/* Reads the file if it exists. An unreadable file causes only a warning, because a file that is
+ * meant for root must not stop the commands of other users. */
 static void read_optional_file(struct loading *loading, const char *file) {
     if (access(file, F_OK) < 0)
         return;
@@ -198,8 +199,9 @@ void client_options_deinit(struct client_options *options) {
 
 /* ---- which settings apply ---- */
 
-/* TLS= in a client.conf among the credentials names the originals, which the unit may not be able
- * to read. `file` is the one that was asked for, or NULL. */
+/* Whether the unit's credentials override TLS=. A client.conf among the credentials names the
+ * original files, which the unit may be unable to read. `file` is the configuration file that was
+ * asked for, or NULL. */
 static bool credentials_override(char *const *environment, const char *tls, const char *file) {
     const char *directory = tls_directory_of_unit(environment);
 

@@ -13,7 +13,7 @@ struct client_options {
     char *password_file;
     char *password_user;    /* the only user that password_file is for */
     char *tls;              /* as $RAFTKV_TLS */
-    bool tls_is_of_machine; /* and not from the user's own file */
+    bool tls_is_of_machine; /* `tls` is from the machine's file, not from the user's */
 };
 
 /*
@@ -25,7 +25,8 @@ int client_options_load(struct client_options *ret, char *const *environment, co
                         option_report report, void *data);
 void client_options_deinit(struct client_options *options);
 
-/* TLS=, or NULL if the unit's or the user's own files override it. `file` is as for the loading. */
+/* Returns TLS=, or NULL if the unit's or the user's own files override it. `file` is as for
+ * client_options_load(). */
 const char *client_options_tls(const struct client_options *options, char *const *environment,
                                const char *file);
 /* *ret is PasswordFile= if it is for this user, or else NULL. Fails if others have access to it. */

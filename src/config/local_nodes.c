@@ -68,7 +68,8 @@ static int load_identity(const struct local_node *node, struct buffer *text) {
     return file_load(path, O_NONBLOCK, IDENTITY_SIZE_MAX, text);
 }
 
-/* Whether the node has a certificate or data. The copy of a file may name the original's data. */
+/* Whether the node has a certificate or data. Data with another node's name does not count, because
+ * a copied configuration file may name the original's directory. */
 static bool is_in_use(const struct local_node *node) {
     _cleanup_free_ char *certificate = xasprintf(CONFIG_DIRECTORY "/%s/tls.crt", node->name);
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
@@ -177,7 +178,9 @@ uint64_t local_node_cluster_id(const struct local_node *node) {
     return cluster_id;
 }
 
-/* A directory that was moved aside has another name inside. Only root can see that. */
+/* Whether the default directory for this name has a member's data, while NAME.conf is missing. A
+ * directory that was moved aside does not count: its identity has another name. A caller that may
+ * not read the identity cannot tell, and gets true. */
 static bool is_member_without_file(const char *name) {
     _cleanup_free_ char *file = xasprintf(CONFIG_DIRECTORY "/%s.conf", name);
     _cleanup_free_ char *path = xasprintf(CONFIG_DATA_DIRECTORY "/%s/" DIRECTORY_IDENTITY, name);
@@ -205,7 +208,7 @@ char *local_node_without_file(void) {
     return NULL;
 }
 
-/* A certificate is valid for the advertised address, but maybe not for any other. */
+/* With TLS, prefers the advertised address, because the certificate may be valid for no other. */
 char *local_node_endpoint(const struct local_node *node) {
     const char *list = node->listen_clients;
     char first[ADDRESS_MAX + 1], host[ADDRESS_MAX + 1];

@@ -11,7 +11,8 @@
 
 /* In the directory of a node that was restored only as a test. */
 #define LOCAL_REHEARSAL_DIRECTORY "rehearsal"
-/* In a user's state directory: the default endpoint is not that of the machine's only node. */
+/* This file in a user's state directory notes that the default endpoint does not belong to the
+ * machine's only node. */
 #define LOCAL_NOTE_FILE "default-endpoint"
 
 struct local_node {

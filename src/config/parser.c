@@ -144,7 +144,8 @@ static void take_section(struct config_parser *parser, const char *file, unsigne
                       section);
 }
 
-/* A misspelled or misplaced key is an error. Any other may be from a newer version. */
+/* Reports an unknown key. A misspelled or misplaced key is an error. Any other key may be from a
+ * newer version. */
 static void refuse_key(struct config_parser *parser, const char *file, unsigned line,
                        const char *section, const char *name, bool is_equals) {
     struct config_key similar = similar_key(parser->schema, section, name);

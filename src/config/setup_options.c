@@ -25,7 +25,8 @@ static void note_conflict(void *data, const struct option_key *key, const struct
                         line, key->name);
 }
 
-/* Prefers the loopback interface, because on a clone the advertised address is the original's. */
+/* Finds the address at which this machine reaches the node. Prefers the loopback interface, because
+ * on a cloned machine the advertised address leads to the original. */
 static void find_endpoint(const struct options *options, char ret[static ADDRESS_MAX + 1]) {
     char address[ADDRESS_MAX + 1];
 

@@ -11,14 +11,16 @@
 
 /* ---- reporting ---- */
 
-/* Without these keys, the history is longer than with any value, including their defaults. */
+/* Whether this limit of the history is not in force. Such a key is not the same as its default,
+ * because any value would shorten the history. */
 static bool is_unset(const struct options *options, size_t index) {
     return (index == KEY_HISTORY && options->history_changes > 0) ||
            (index == KEY_HISTORY_BYTES && !options->history_bytes_is_set);
 }
 
-/* A list that is too long to travel is replaced by a checksum. Members can still compare that, but
- * no node copies it, because a valid list has no quotation marks. */
+/* Creates a setting to send to other nodes. A list that is too long is replaced by a checksum in
+ * quotation marks. Members can still compare the checksum. No node copies it, because a valid list
+ * has no quotation marks. */
 static struct shared_setting make_setting(size_t index, const char *value) {
     struct shared_setting setting = {0};
     size_t length = strlen(value);
@@ -89,8 +91,8 @@ static void compare_key(struct heir *heir, size_t index, const struct inheritanc
                                  !is_omitted && !inheritance->only_compares;
 }
 
-/* Returns whether it has copied any. That may permit others, as a short heartbeat does a short
- * election timeout. */
+/* Returns whether any key was copied. One copied key can make another valid: for example, a short
+ * heartbeat allows a short election timeout. */
 static bool copy_valid_keys(struct heir *heir) {
     bool has_copied = false;
 
@@ -138,7 +140,7 @@ void shared_options_inherit(const char *name, const char *file,
     if (options_load_from(&heir->options, name, file, config_ignore_report, heir, note_mention) !=
         0)
         return;
-    /* A new file will have this key, which rules out EtcdRules=yes. */
+    /* A new file will have SigningDirectory=, which rules out EtcdRules=yes. */
     if (heir->options.source != SOURCE_FILE)
         strcpy(heir->options.signing_directory, CONFIG_AUTHORITY_DIRECTORY);
     for (size_t i = 0; i < KEY_COUNT; i++)

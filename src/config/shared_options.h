@@ -15,7 +15,7 @@ void shared_options_format(const struct options *options, char ret[static SETTIN
 /* What a cluster passes on to a new node. */
 struct inheritance {
     const char *settings; /* of shared_options_format(), but untrusted; may be NULL */
-    uint64_t lifetime_ms; /* of certificates; unless 0, it comes before `settings` */
+    uint64_t lifetime_ms; /* of certificates; unless 0, it overrides `settings` */
     bool omits_tls;       /* `settings` must not change the section [TLS] */
     bool only_compares;   /* nothing is copied */
 };
