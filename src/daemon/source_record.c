@@ -46,8 +46,8 @@ int source_record_refuse(const struct options *options, const char *file, struct
                        file, options->name);
 }
 
-/* A node with SigningDirectory= keeps its renewed certificate with its data. init and join set up
- * only nodes of that kind. */
+/* Whether the node's files show that it has had SigningDirectory=, as all nodes from init and join
+ * do. Such a node keeps its renewed certificate in its data directory. */
 static bool had_signing_directory(const struct options *options) {
     _cleanup_free_ char *directory = xasprintf(CONFIG_DIRECTORY "/%s", options->name);
 
@@ -77,8 +77,9 @@ static int write_record(const char *directory, enum option_source source) {
     return store_replace_file(directory, CONFIG_SOURCE_RECORD, texts[source]);
 }
 
-/* Without the file that sets DataDirectory=, a start looks into the default directory. The node may
- * have no right to write there. */
+/* Writes the record to the data directory, and also to the default one: a start looks there if the
+ * file that sets DataDirectory= is gone. An error in the default directory is ignored, because the
+ * node may have no right to write there. */
 static int write_records(const struct options *options, const char *file,
                          enum option_source source) {
     _cleanup_free_ char *usual_file = xasprintf(CONFIG_DIRECTORY "/%s.conf", options->name);

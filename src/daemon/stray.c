@@ -16,7 +16,8 @@
 
 #define DEFAULT_ADDRESS (option_keys[KEY_LISTEN_CLIENTS].preset)
 
-/* A damaged or unreadable identity may be that of a member. */
+/* Whether the directory may hold a member's data. A damaged or unreadable identity counts as a
+ * member's. */
 static bool may_be_member(const char *directory) {
     _cleanup_free_ char *identity = NULL;
     uint64_t cluster_id;
@@ -27,7 +28,8 @@ static bool may_be_member(const char *directory) {
     return store_text_get_cluster_id(identity, &cluster_id) < 0 || cluster_id != 0;
 }
 
-/* Nodes that wait on other ports do not count: a machine's first node may be started after them. */
+/* Returns the name of a configured node (malloc'd), or NULL. A node that is in no cluster and uses
+ * another port does not count, because the machine's first node may be started after it. */
 static char *find_configured(void) {
     _cleanup_free_ struct local_node *nodes = NULL;
     size_t count = local_nodes_list(&nodes);
@@ -60,7 +62,8 @@ static char *find_waiting(const char *own_name) {
     return NULL;
 }
 
-/* A drop-in may have been pasted with the same wrong name, so it counts only with an address. */
+/* Whether the node has a configuration of its own. Drop-ins count only if they change the client
+ * address, because they may have been created under the same mistyped name. */
 static bool is_configured(const struct options *options) {
     if (options->source == SOURCE_DROP_INS)
         return strcmp(options->listen_clients, DEFAULT_ADDRESS) != 0;

@@ -36,8 +36,9 @@ static uint64_t list_descriptors(void) {
     return count - 1; /* minus the directory's own descriptor */
 }
 
-/* Since Linux 6.2 the directory's size is the number. Listing it takes milliseconds with thousands
- * of connections, so on older kernels a result is reused for a second per thousand. */
+/* Returns the number of open descriptors. Since Linux 6.2, that is the size of /proc/self/fd. Older
+ * kernels need a listing, which takes milliseconds with thousands of connections. Its result is
+ * therefore reused, for one second per thousand descriptors. */
 static uint64_t count_descriptors(void) {
     static uint64_t count, valid_until;
     uint64_t now = clock_ms(CLOCK_MONOTONIC) / 1000;

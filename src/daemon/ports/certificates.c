@@ -46,7 +46,8 @@ static int load_rotation(const struct options *options, struct rotation *rotatio
     return r;
 }
 
-/* The node works without the CA, so a problem with it must not prevent a start or a reload. */
+/* Loads the CA of SigningDirectory=. The node works without the CA, so a problem with it must not
+ * prevent a start or a reload. */
 static void load_signer(const struct options *options, struct certificates *loaded) {
     const struct tls_credentials *credentials = loaded->sides[SIDE_NODE];
     struct rotation *rotation = &loaded->rotation;
@@ -80,7 +81,8 @@ static bool lacks_host(const struct tls_credentials *credentials, const char *ad
            tls_validate_host(credentials, ret_host, failure) != 0;
 }
 
-/* If this fails, review_addresses() warns. */
+/* Renews the certificate if it lacks the advertised host. If that fails, review_addresses()
+ * warns. */
 static void certify_address(struct certificates *loaded, const char *advertised) {
     char host[ADDRESS_MAX + 1];
     struct failure ignored;
@@ -89,8 +91,9 @@ static void certify_address(struct certificates *loaded, const char *advertised)
         renew(loaded, host, &ignored);
 }
 
-/* The configured certificate may have expired long ago, or be for an earlier address. `current` is
- * NULL unless this is a reload. */
+/* Switches to the last renewed certificate, and renews it if necessary. The configured certificate
+ * may have expired long ago, or be for an earlier address. `current` is NULL unless this is a
+ * reload. */
 static void bring_up_to_date(const struct options *options, const struct certificates *current,
                              struct certificates *loaded) {
     int64_t now = time(NULL);
@@ -124,8 +127,8 @@ static enum tls_verdict judge(const struct tls_credentials *credentials, const c
                 : tls_validate_server(credentials, failure);
 }
 
-/* A verdict no worse than that of the `current` credentials causes only a warning. Without current
- * credentials, `tolerated` is the limit. */
+/* Refuses credentials whose verdict is worse than that of `current`, or than `tolerated` if
+ * `current` is NULL. Unusable credentials are always refused. Other faults cause a warning. */
 static int validate(const struct tls_credentials *credentials,
                     const struct tls_credentials *current, const char *name,
                     enum tls_verdict tolerated, struct failure *failure) {
@@ -170,7 +173,8 @@ static void review_address(const struct tls_credentials *credentials, const char
         journal(LOG_WARNING, "%s Add the address, or change %s=.", failure.message, key);
 }
 
-/* Under raftkv's rules, peers verify a member's name instead of its address. */
+/* Warns of advertised addresses that the certificates lack. AdvertisePeers= matters only under
+ * etcd's rules: under raftkv's, peers verify a member's name instead. */
 static void review_addresses(const struct certificates *loaded, const struct options *options) {
     if (options->etcd_rules && !options->self_signed_peers)
         review_address(loaded->sides[SIDE_NODE], "AdvertisePeers", options->advertise_peers);
@@ -234,7 +238,8 @@ static int prepare(const struct options *options, const struct certificates *cur
     return r;
 }
 
-/* systemd does not show credentials to the commands of ExecReload=. */
+/* Whether $CREDENTIALS_DIRECTORY is set but inaccessible. systemd hides the credentials from the
+ * commands of ExecReload=. */
 static bool credentials_are_hidden(void) {
     const char *credentials = getenv("CREDENTIALS_DIRECTORY");
 
@@ -253,7 +258,8 @@ int certificates_check(const struct options *options, const char *file, struct f
                ?: prepare(options, NULL, TLS_REVOKED, &loaded, failure);
 }
 
-/* The clock may be wrong at boot, and D-Bus needs no certificate: dates never prevent a start. */
+/* A certificate that is out of date does not prevent the start, because the clock may be wrong at
+ * boot, and D-Bus needs no certificate. */
 int certificates_open(struct certificates *certificates, const struct options *options,
                       const char *file, struct failure *failure) {
     return certificates_read(options, file, certificates, failure)

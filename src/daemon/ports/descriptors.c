@@ -38,8 +38,8 @@ static uint64_t raise_limit(void) {
 
 /* The shares that do not depend on MaxConnections=. */
 static struct descriptor_shares fixed_shares(const struct options *options, uint64_t limit) {
-    /* With so low a limit, the node itself may need all descriptors, so each port gets only enough
-     * to work. */
+    /* With so low a limit, the node may need all descriptors itself. So each port gets only the few
+     * connections that it needs to work. */
     if (limit < KEPT_MIN)
         return (struct descriptor_shares){
             .metrics = options->listen_metrics[0] ? METRICS_CONNECTIONS_MIN : 0,
@@ -72,7 +72,8 @@ struct descriptor_shares descriptors_divide(const struct options *options) {
         wanted + kept_from_clients(fixed_shares(options, UINT64_MAX), STATE_OPEN_FILES_MAX);
 
     shares.clients = MAX(MIN(limit, kept + wanted), kept + 2) - kept;
-    /* Most clients usually come through one port, but must not lock out those of the other. */
+    /* Keep an eighth of the connections from each port, so that the clients of one port cannot lock
+     * out those of the other. */
     shares.clients_per_port =
         MIN(max_connections, has_etcd_port ? shares.clients * 7 / 8 : shares.clients);
     if (shares.clients_per_port < max_connections)

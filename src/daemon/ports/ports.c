@@ -60,7 +60,8 @@ static void set_shares(struct ports *ports, struct descriptor_shares descriptors
     links_limit_incoming(ports->links, descriptors.peers);
 }
 
-/* On the etcd port, the native protocol must not reveal what etcd's API withholds. */
+/* Returns who may ask for the status in the native protocol. On the etcd port, that protocol must
+ * not reveal what etcd's API withholds. */
 static enum status_rule status_rule_of(const struct options *options) {
     if (!options->clients_on_etcd_port)
         return STATUS_IS_OPEN;
@@ -68,7 +69,8 @@ static enum status_rule status_rule_of(const struct options *options) {
                                                                             : STATUS_IS_OPEN;
 }
 
-/* etcd checks where a client comes from on this port, but not on the client port. */
+/* Returns the etcd port's TLS rules, with the origin check added under EtcdRules=yes. etcd checks a
+ * client's origin on its metrics port, but not on its client port. */
 static struct secure_rules metrics_rules(const struct certificates *certificates,
                                          const struct options *options) {
     struct secure_rules rules = certificates_etcd_rules(certificates, options);

@@ -34,7 +34,8 @@ static void run(struct job *job) {
 struct job *preview_prepare(struct preview *preview, const struct certificates *certificates,
                             const struct options *options, const char *file,
                             void (*done)(struct job *job)) {
-    /* A failure may have had a cause outside the files, such as a lack of file descriptors. */
+    /* Discard the cached result after a reload. A cached failure may have had a cause outside the
+     * files, such as a lack of file descriptors. */
     preview->is_cached &= preview->reloads == certificates->reloads;
     preview->reloads = certificates->reloads;
     preview->options = *options;

@@ -12,7 +12,8 @@ static void read_stamps(struct job *job) {
         refresh->found[side] = tls_side_stamp(refresh->ports->options, NULL, side);
 }
 
-/* A certificate and its key are not replaced at the same instant, so a failure is retried. */
+/* Loads one side's TLS files if they have changed. A failure is retried, because a certificate and
+ * its key are not replaced at the same instant. */
 static void refresh_side(struct refresh *refresh, enum tls_side side) {
     static const char *const sides[] = {"peers", "outgoing links", "clients"};
     struct certificates *certificates = refresh->certificates;

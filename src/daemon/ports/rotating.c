@@ -178,7 +178,8 @@ static void add_preview(struct rotator *rotator, Raftkv__V1__RotateAuthorityResp
     response->stored_local_revocations = without_const(summary->local);
     if (!certificates->signer)
         return;
-    /* Repeating a stage that has failed halfway may correct the files. */
+    /* Report no problem with the files during a rotation. A stage may have failed halfway, and
+     * repeating it may correct them. */
     if (rotation_is_unfinished(&certificates->rotation))
         return;
     if (!preview->can_load && !response->obstacle[0])

@@ -87,7 +87,7 @@ struct cluster_ids original_of_recovery(const struct offline *offline) {
     struct cluster_ids clusters = offline->directory.replaces;
     size_t running = 0;
 
-    /* An interrupted recovery has already decided. */
+    /* An interrupted recovery has already decided which clusters it replaces. */
     if (offline->directory.unfinished == DIRECTORY_RECOVERING)
         return clusters;
     cluster_ids_add(&clusters, offline->directory.cluster_id);
