@@ -7,7 +7,7 @@
 #include "base/memory.h"
 
 enum {
-    UPLOAD_BYTES = 64 * 1024, /* a holder with more is not merely an idle stream */
+    UPLOAD_BYTES = 64 * 1024, /* a holder with more bytes counts as an upload */
     /* As fractions of a limit. Evicting sorts all holders, so it is done in batches. */
     BATCH_DIVISOR = 16,
     GROWTH_DIVISOR = 64,

@@ -77,6 +77,6 @@ static inline bool accounts_are_overfull(const struct accounts *accounts, size_t
  */
 bool accounts_evict(struct accounts *accounts, size_t held, size_t limit,
                     char ret_name[static USER_NAME_MAX + 1]);
-/* Whether evicting has not been enough, so that the account must start nothing that cannot be
- * evicted. */
+/* Whether eviction has failed to free enough memory. The account must then start nothing that
+ * cannot be evicted. */
 bool account_is_exhausted(const struct account *account, size_t held, size_t limit);

@@ -108,7 +108,8 @@ struct origin_check *origin_check_start(const struct connection *connection,
     origin->next = origin->names;
     origin->done = done;
     origin->data = data;
-    /* Without names there is nothing to find, and the empty address fails at once. */
+    /* Look up the name of the address. If the certificate has no host names, pass an empty address
+     * instead, so that the lookup fails at once. */
     origin->queries[0].lookup = lookup_start_reverse(
         origin->network, origin->names[0] ? origin->address : "", on_found, &origin->queries[0]);
     start_lookups(origin);

@@ -273,8 +273,8 @@ void port_release(struct port *port, struct port_slot *slot) {
     close_when_empty(port);
 }
 
-/* The kernel's queue is empty once a poll brings no connection. The loop may not poll between two
- * calls of the task, but it does within three. */
+/* Closes the listener once a poll has brought no connection, which shows that the kernel's queue is
+ * empty. Two calls of this task can pass without a poll between them, so it waits for three. */
 static void close_listener(struct turn_task *task) {
     enum { LOOKS = 3 };
     struct port *port = container_of(task, struct port, last_look);

@@ -107,8 +107,9 @@ static bool has_event(int fd, short event) {
     return poll(&(struct pollfd){.fd = fd, .events = event}, 1, 0) > 0;
 }
 
-/* Once it has our signature, a client may finish, send a request or an alert, and close its side.
- * One that closes earlier can never finish. */
+/* Whether the client has closed its side before this node has sent anything. Such a client can
+ * never finish the handshake. A client that closes later may already have finished it, and sent a
+ * request or an alert. */
 static bool is_abandoned(const struct connection *c) {
     uv_os_fd_t fd;
 
@@ -139,7 +140,8 @@ static void run_queue(struct handshake_queue *queue, uint64_t end) {
     }
 }
 
-/* The loop's other work goes first: for one turn, and then for as long as the last slice took. */
+/* Whether handshakes must wait for the loop's other work. They wait for one turn, and while the
+ * loop stays busy, for as long as their last slice took. */
 static bool must_yield(struct network *network) {
     struct handshakes *handshakes = &network->handshakes;
 
@@ -152,8 +154,8 @@ static bool must_yield(struct network *network) {
     return handshakes->quiet_turns < QUIET_TURNS;
 }
 
-/* Handshakes in progress go first. Otherwise all handshakes would begin, and many would time out
- * half done. */
+/* Runs queued handshake steps for one slice of time. Handshakes in progress go before new ones.
+ * Otherwise all handshakes would begin, and many would time out half done. */
 static void run_slice(struct handshakes *handshakes) {
     uint64_t start = uv_hrtime(), end;
 
@@ -220,7 +222,8 @@ void secure_accept(struct connection *c) {
         return;
     c->secure.state = SECURE_UNDECIDED;
     c->secure.needs_tls = schemes.https ? !schemes.http : !rules->plain_too;
-    /* A plain client may stay silent indefinitely. */
+    /* Limit the time for the handshake only if TLS is required. A plain client may stay silent
+     * indefinitely. */
     if (c->secure.needs_tls)
         start_counting(c);
 }

@@ -45,7 +45,8 @@ static void pop(struct send_queue *queue) {
     free(block);
 }
 
-/* A hash collision only costs a copy, so it is enough to hash both ends of the data. */
+/* Returns a shared block with this data, and creates it if necessary. Only both ends of the data
+ * are hashed, because a collision costs no more than a copy. */
 static struct send_block *find_or_add(struct send_pool *pool, const uint8_t *data, size_t size) {
     uint32_t head = crc32c((uint32_t)size, data, SAMPLE_SIZE);
     uint32_t hash = crc32c(head, data + size - SAMPLE_SIZE, SAMPLE_SIZE);

@@ -91,7 +91,8 @@ bool http_claim_slot(struct http_stream *stream, const struct port_claimant *cla
 
 /* ---- slow and idle clients ---- */
 
-/* TCP notices a client that does not read its socket, but not one that keeps a window closed. */
+/* Aborts the streams whose output has not moved for too long. TCP notices a client that does not
+ * read its socket, but not one that keeps an HTTP/2 window closed. */
 static void abort_stalled_streams(struct http_client *client, uint64_t now) {
     const struct backpressure *backpressure = &client->server->port.backpressure;
 
@@ -159,7 +160,8 @@ static bool detect_protocol(struct http_client *client, struct bytes input) {
     return true;
 }
 
-/* A connection that is no longer trusted is only closed. */
+/* Passes the connection to the server's successor. A connection that is no longer trusted is closed
+ * instead. */
 static void pass_on(struct http_client *client, struct bytes input) {
     const struct http_server *server = client->server;
 
@@ -228,7 +230,8 @@ static void on_turn(struct connection *connection) {
     after = connection_pending(connection);
     if (!goes_on && after == 0)
         http_close_when_read(client);
-    /* A write that completes at once is not followed by another turn. */
+    /* Request another turn if there is more to do. A write that completes at once would not cause
+     * one. */
     else if (after > before && (!goes_on || after >= WRITE_BYTES || !list_empty(&client->waiting)))
         connection_touch(connection);
     backpressure_enforce(&client->server->port.backpressure);
@@ -259,7 +262,8 @@ static void on_distrusted(struct connection *connection, const char *reason) {
                               "certificate; the request had no effect.");
 }
 
-/* A probe may close its side right after its request, and still wait for the response. */
+/* Whether a client that has closed its side still waits for a response. A health check may close
+ * right after its request. */
 static bool awaits_response(const struct http_client *client) {
     const struct http_stream *stream;
 
@@ -288,8 +292,9 @@ static void on_closed(struct connection *connection) {
     free(client);
 }
 
-/* Patroni 3.0 repeats a refused call on the same node, and moves on only if the connection fails.
- */
+/* Whether a stopping server no longer answers with a refusal, and closes new connections instead.
+ * Patroni 3.0 repeats a refused call on the same node, and moves on only if the connection
+ * fails. */
 static bool has_stopped_explaining(const struct http_server *server) {
     return server->closed ||
            (server->refusal && http_now(server) - server->draining_since >= EXPLAIN_STOP_MS);

@@ -46,8 +46,8 @@ static bool drop(struct http_client *client) {
     return true;
 }
 
-/* A stream outlives its complete response only if the client does not read the response, or sends
- * more data. */
+/* Evicts a stream whose response is complete. Such a stream still exists only if the client does
+ * not read the response, or sends more data. */
 static bool evict_ended(struct http_stream *stream) {
     struct http_client *client = stream->client;
 

@@ -83,7 +83,8 @@ static int on_value(http_parser *parser, const char *text, size_t size) {
     return collect(parser->data, true, text, size);
 }
 
-/* http-parser has already refused a Content-Length that is invalid, repeated, or beside chunks. */
+/* Prepares to read the body. http-parser has already refused a Content-Length that is invalid,
+ * repeated, or combined with chunked encoding. */
 static void begin_body(struct http1 *h) {
     const char *encoding = http_request_header(h->stream, "transfer-encoding");
 
@@ -109,7 +110,8 @@ static int on_headers_complete(http_parser *parser) {
     if (parser->http_major != 1)
         http_stream_fail(stream, 505, "This port speaks HTTP/1.0, HTTP/1.1 and HTTP/2.");
     h->is_old = parser->http_minor == 0;
-    /* Handwritten probes end lines with LF alone, but a proxy may have read those differently. */
+    /* Accept lines that end with LF alone, as handwritten probes send them. But close the
+     * connection afterwards, because a proxy may have split such lines differently. */
     h->keep_alive = http_should_keep_alive(parser) && !h->framing.has_bare_lf;
     begin_body(h);
     expect = http_request_header(stream, "expect");
@@ -225,7 +227,8 @@ const char *http_status_text(unsigned status) {
     return status == 499 ? "Client Closed Request" : http_status_str((enum http_status)status);
 }
 
-/* Simple clients compare names in their traditional spelling, such as Content-Type. */
+/* Writes a header with its name capitalized, as in Content-Type. Simple clients recognize no other
+ * spelling. */
 static void put_field(struct http1 *h, const char *name, const char *value) {
     uint8_t *to = connection_append(&h->client->connection, strlen(name));
 

@@ -229,7 +229,8 @@ static bool flush(struct http_client *client, size_t limit) {
 
 /* ---- requests ---- */
 
-/* Streams whose client does not read their refusal can take the port well beyond its limit. */
+/* Whether the connection holds too much memory to open another stream. The bound is much lower once
+ * the port is well over its limit, which can happen if clients do not read their refusals. */
 static bool holds_too_much(const struct connection *connection) {
     size_t limit = connection->network->held_max;
     bool is_overrun = connection->network->held > limit + limit / 8;
@@ -241,7 +242,8 @@ static unsigned streams_max(const struct http_server *server) {
     return server->max_streams ?: HTTP_STREAMS_MAX;
 }
 
-/* At the limit, the client holds back its further requests, and usually reports no error. */
+/* Logs that a connection has reached the limit on streams. The client then holds back further
+ * requests, and usually reports no error itself. */
 static void log_stream_limit(struct http_client *client) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_STREAM_LIMIT);
     struct http_server *server = client->server;
@@ -261,7 +263,8 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
 
     if (frame->headers.cat != NGHTTP2_HCAT_REQUEST)
         return 0;
-    /* A GOAWAY that is still queued already promises that this stream is not processed. */
+    /* Refuse new streams while draining. The GOAWAY may still be queued, but it already promises
+     * that they are not processed. */
     if (client->refusal || holds_too_much(&client->connection))
         return nghttp2_submit_rst_stream(session, 0, frame->hd.stream_id, NGHTTP2_REFUSED_STREAM);
     stream = http_stream_new(client);
@@ -368,9 +371,9 @@ static void refuse_more(struct http_client *client) {
                           strlen(client->refusal));
 }
 
-/* libnghttp2 after 1.70 ends a connection that has 5,000 queued frames, even if the node was built
- * with an older version. The last read and the open streams still add frames after receive() has
- * paused the connection. */
+/* Raises libnghttp2's limit on queued frames. Versions after 1.70 end a connection at 5,000 frames,
+ * even if the node was built with an older version. The limit needs a margin: after receive() has
+ * paused the connection, the last read and the open streams still add frames. */
 static void raise_queue_limit(nghttp2_option *option) {
     enum { LIMIT = 3 * QUEUED_FRAMES_MAX };
 #if HAVE_NGHTTP2_QUEUE_OPTION
@@ -398,7 +401,8 @@ static void new_session(struct http2 *h) {
     nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_frame_sent);
     nghttp2_session_callbacks_set_send_data_callback(callbacks, send_data);
     nghttp2_option_set_no_auto_window_update(option, 1);
-    /* libnghttp2 would reject the :authority of some etcd clients, such as "http://host:2379". */
+    /* Turn off libnghttp2's checks of HTTP messages. They would reject the :authority of some etcd
+     * clients, such as "http://host:2379". */
     nghttp2_option_set_no_http_messaging(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_option_set_stream_reset_rate_limit(option, HTTP_RESETS_BURST, HTTP_RESETS_PER_SECOND);

@@ -40,8 +40,9 @@ static bool asks_for_server_options(const struct http_stream *stream) {
            (strcmp(stream->path, "/") == 0 || strcmp(stream->path, "*") == 0);
 }
 
-/* Load balancers check health with OPTIONS, so it gets the page's status like GET. A page is
- * produced regardless of backpressure, so a client that does not read gets no further ones. */
+/* Serves a page. OPTIONS gets the same status as GET, because load balancers check health with it.
+ * Pages ignore backpressure, so a client that does not read its responses is refused further
+ * pages. */
 static void serve_page(struct http_stream *stream, const struct http_page *page) {
     stream->is_page = true;
     if (!has_method(stream, "GET") && !has_method(stream, "HEAD") && !has_method(stream, "OPTIONS"))

@@ -57,8 +57,8 @@ static void on_long_probe_failed(void *data, const struct failure *failure) {
     link->check.long_probe = NULL;
 }
 
-/* Where the incarnation that has fallen silent was reached, or NULL. The name of a lost machine may
- * have been deleted. */
+/* Returns the address at which the silent incarnation of the member was last reached, or NULL. A
+ * new lookup might fail, because the name of a lost machine may have been deleted. */
 static const struct sockaddr_storage *last_address(const struct link_out *link) {
     const struct link_in *incoming = links_find_silent_incoming(link->links, link->peer.member_id);
 

@@ -9,9 +9,9 @@ struct link_out;
 struct link_check {
     struct liveness liveness; /* while the link is up */
     struct dial *probe;
-    /* A probe without a timeout. A proxy may need minutes to find that a machine is gone and reject
-     * it, and a paused member leaves it waiting for the whole pause. Meanwhile the short probes
-     * notice soon if the machine returns. */
+    /* A probe without a timeout. A proxy may need minutes to find that a machine is gone and to
+     * reject the probe. A paused member keeps the probe waiting for the whole pause. Meanwhile,
+     * short probes quickly notice if the machine returns. */
     struct dial *long_probe;
     struct sockaddr_storage reached; /* the member's address at its last welcome, or all zeros */
 };

@@ -17,7 +17,7 @@
 
 enum {
     RECEIPT_MS = 2000,
-    /* An incoming link that has brought nothing for so long has missed a ping. */
+    /* An incoming link that has been silent for this long has missed a ping. */
     PING_OVERDUE_MS = RECEIPT_MS + 1000,
 };
 
@@ -26,7 +26,7 @@ enum liveness_state {
     LIVENESS_CONFIRMED,
     LIVENESS_PINGED,
     LIVENESS_PROBING,
-    LIVENESS_OVERTAKEN, /* the probe has had a reaction, but the receipt is still missing */
+    LIVENESS_OVERTAKEN, /* the probe was answered or rejected, but no receipt has come */
 };
 
 struct liveness {
