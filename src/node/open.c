@@ -57,7 +57,8 @@ static int open_log(struct node *node, const struct node_options *node_options,
     return result;
 }
 
-/* The log has all entries after the mark. */
+/* Counts the entries and bytes that were applied after the log's mark, for the next log compaction.
+ * The log still has all of those entries. */
 static void count_since_mark(struct node *node, const struct log_recovery *recovery,
                              uint64_t applied_index) {
     uint64_t bytes = 0;
@@ -176,7 +177,8 @@ static int name_failure(int result, const struct node *node, struct failure *fai
     return result;
 }
 
-/* A removed node no longer knows its addresses, but loopback does not fit remote members. */
+/* Whether the node's addresses differ from those in the newest configuration. A removed node is not
+ * listed there. It counts as moved if it uses loopback while other members are remote. */
 static bool has_moved(const struct node *node, const struct log_recovery *recovery) {
     struct configuration members = *member_configuration(node->member), newer;
     const struct identity *own = &node->identity;

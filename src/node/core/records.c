@@ -54,7 +54,8 @@ static void write_work(struct job *job) {
 static bool is_fatal(const struct node_record *record, int result) {
     if (result >= 0 || result == -ENOSPC || record->is_optional)
         return false;
-    /* The scrub reports a directory that was deleted. */
+    /* A missing directory is fatal only if the caller waits for the write. Otherwise the scrub
+     * reports it. */
     return result != -ENOENT || record->is_awaited;
 }
 

@@ -137,7 +137,8 @@ static void accept_proposal(struct formation *next, const struct formation *from
     memmove(next->configuration, from->configuration, from->size);
 }
 
-/* A node that was wiped may use a ballot twice, so the cluster ids are compared as well. */
+/* Whether a majority has accepted the same proposal as this node. The cluster ids are compared as
+ * well as the ballots, because a node that was wiped may use a ballot twice. */
 static bool is_chosen(const struct agreement *agreement, const struct formation *own) {
     size_t count = 0;
 
@@ -173,7 +174,8 @@ void agreement_learn(const struct agreement *agreement, struct formation *next) 
         next->existing_id = find_existing(agreement);
     if (next->existing_id == 0 && is_chosen(agreement, next))
         next->existing_id = next->proposed_id;
-    /* A cluster id is proposed with only one configuration. */
+    /* Copy the existing cluster's first configuration from any node that has it. Each cluster id is
+     * proposed with only one configuration. */
     for (size_t i = 0; i < agreement->list.count && next->proposed_id != next->existing_id; i++) {
         const struct formation *state = state_at(agreement, i);
 

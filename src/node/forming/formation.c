@@ -61,7 +61,8 @@ __attribute__((format(printf, 3, 4))) static void report(struct initial_node *in
     journal_with(priority, event.fields, "%s", text);
 }
 
-/* A wrong setting is more worth reporting than a node that is not up yet. */
+/* Logs that a majority is missing, with the failure of one listed node. It prefers a wrong setting
+ * to a node that is not up yet. */
 static void report_minority(struct initial_node *initial) {
     const struct agreement *agreement = &initial->agreement;
     const struct failure *worst = NULL;

@@ -134,7 +134,8 @@ int restored_begin_state(struct node *node, struct failure *failure) {
     return result != 0 ? fail(node, result < 0 ? result : -EIO, failure) : 0;
 }
 
-/* The node may have voted in a later term while it was empty. */
+/* Raises the log's term to the state's. It never lowers the term, because the node may have voted
+ * in a later one while it was empty. */
 int restored_begin_log(struct node *node, struct log_recovery *recovery, struct failure *failure) {
     uint64_t index, term;
     int result = 0;
@@ -170,7 +171,8 @@ static void remove_done(struct job *job) {
         state_say_left_over(restored->directory, restored->result);
 }
 
-/* A configuration is applied only after the cluster's id is durable. */
+/* The removal of the initial state is due once a configuration has been applied. By then, the
+ * cluster's id is durable. */
 uint64_t restored_deadline(const struct node *node) {
     const struct restored_data *restored = &node->forming->restored;
     bool is_due = restored->present && !restored->directory && !node->stopping &&

@@ -129,7 +129,8 @@ static void confirmed(struct proposal *barrier, const struct failure *failure, c
     (void)result;
     replies->confirming = false;
     member_get_view(node->member, &view);
-    /* The term must be unchanged, because a later leader may have committed the barrier. */
+    /* Rely on the barrier only if the term is unchanged. Otherwise a later leader may have
+     * committed it. */
     if (!failure && view.serving && view.term == replies->term)
         replies->confirmed_until = node->host->now(node->host) + ANNOUNCE_REPEAT_MS;
 }
@@ -223,7 +224,8 @@ static bool is_copy_of_this_node(const struct node *node, const struct identity 
            from->runs[0] != node->identity.runs[0];
 }
 
-/* Only the leader decides that a node runs on a copy. */
+/* Whether to refuse the announcement, with the reason in *ret. Only the leader decides that a node
+ * runs on a copy. */
 static bool is_refused(struct node *node, const struct identity *from, bool serving,
                        struct announce_reply *ret) {
     int result = admission_check_identity(node, from, &ret->said);
@@ -251,7 +253,8 @@ void node_announced(struct node *node, const struct identity *from, struct annou
     }
     if (from->cluster_id == 0)
         offer_name(member_configuration(node->member), from, ret->name);
-    /* A deposed leader may have begun to fill a vacancy with this node. */
+    /* Do not report a node as removed if it matches a vacancy. A deposed leader may have begun to
+     * fill the vacancy with that node. */
     if (view.serving && !server && is_of_this_cluster(node, from) &&
         !configuration_find_vacancy(member_configuration(node->member), from->name,
                                     from->peer_address))
@@ -266,8 +269,8 @@ void node_announced(struct node *node, const struct identity *from, struct annou
         announce_reply_set(ret, ERROR_OK, "The configuration already has this address.");
     else
         answer_moved(node, from, ret);
-    /* While the member's last incarnation counts as answering, a node that is told it is a copy
-     * would exit instead of being repaired. */
+    /* Do not tell the node that it is a copy while the member's last incarnation still counts as
+     * answering. The node would exit instead of being repaired. */
     if (ret->copy && rollback_needs_majority(node, from))
         ret->copy = confirm_for(node, from, view.term) &&
                     !member_is_answering(node->member, from->member_id);

@@ -78,8 +78,9 @@ static bool is_known_copy(const struct known_member *known, const struct identit
 }
 
 /*
- * The member may have restarted since the probe began. A late reply then says nothing about whether
- * the new incarnation has ended, and the examined incarnation may be its predecessor, not its copy.
+ * Handles the reply to a probe of the member's last known incarnation. The member may have
+ * restarted since the probe began. So the reply can end only the incarnation that was probed, and a
+ * predecessor of the replying incarnation is not recorded as a copy.
  */
 static void examined(void *data, const struct identity *there, const struct failure *failure) {
     struct node *node = data;
@@ -132,7 +133,8 @@ static int say_outdated(const struct known_member *known, const struct identity 
                        from->name, known->peer_address, from->peer_address);
 }
 
-/* An incarnation that is known only from the file has no links to this node. */
+/* Returns the member's last known incarnation, or NULL. One that is known only from the file `runs`
+ * is stored in *past. It counts as ended, because it has no links to this node. */
 static const struct known_member *find_last_incarnation(struct node *node, uint64_t id,
                                                         struct known_member *past) {
     const struct known_member *known = known_find(node, id);
@@ -218,7 +220,8 @@ static int write_mark(struct node *node, const void *content) {
     return directory_set_copy(&node->directory);
 }
 
-/* Without disk space the node stops anyway, and its next start detects the copy again. */
+/* Called after the attempt to mark the directory as a copy. If the disk was full, the node stops
+ * anyway, and its next start detects the copy again. */
 static void marked(struct node *node, bool is_written) {
     (void)is_written;
     check(member_is_restricted(node->member, RESTRICTION_IS_COPY));

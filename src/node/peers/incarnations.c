@@ -71,7 +71,7 @@ static char *format(struct node *node) {
     return text;
 }
 
-/* A hello may have arrived during the write. */
+/* Saves again, because a hello may have arrived during the write. */
 static void saved(struct node *node, bool is_written) {
     (void)is_written;
     incarnations_save(node);
@@ -94,7 +94,8 @@ void incarnations_save(struct node *node) {
     if (records_is_writing(node, &runs_record) || node->stopping)
         return;
     text = format(node);
-    /* An empty file tells a damaged node that it has no member to wait for. */
+    /* Write an empty file only if this node is alone. After damage, an empty file tells the node
+     * that it has no member to wait for. */
     if (!text[0] && !is_alone(node))
         return;
     if (file->text ? strcmp(text, file->text) == 0

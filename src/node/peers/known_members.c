@@ -78,8 +78,9 @@ uint32_t known_member_protocol(void *data, uint64_t member_id) {
     return known ? known->protocol : 0;
 }
 
-/* A member that has sent no hello since this node started may have been downgraded, but not below
- * 0.2.0: earlier releases cannot open its data directory. */
+/* Returns the lowest protocol that the member may have. A member that has sent no hello since this
+ * node started may have been downgraded, but not below 0.2.0: earlier releases cannot open its data
+ * directory. */
 static uint32_t least_protocol_of(const struct node *node, uint64_t id) {
     const struct known_member *known = find(node, id);
     const struct past_incarnation *past = incarnations_past(node, id);
@@ -99,17 +100,19 @@ static uint32_t find_common_protocol(const struct node *node, uint32_t of_vacanc
             common = MIN(common, of_vacancy);
         else if (peers.servers[i].id != node->identity.member_id)
             common = MIN(common, least_protocol_of(node, peers.servers[i].id));
-    /* Nodes that cannot read the names in the log are not admitted. */
+    /* Every member has at least the protocol that the names in the log need, because older nodes
+     * are not admitted. */
     return MAX(common, member_names_protocol(node->member));
 }
 
-/* Each read calls this, so the result is cached until the next hello or change of membership. */
+/* Every read request calls this, so the result is cached until the next hello or change of
+ * membership. */
 uint32_t known_common_protocol(void *data) {
     struct node *node = data;
     uint64_t version = member_peers_version(node->member);
 
     if (node->peers->common_protocol_of != version) {
-        /* No older node may fill a vacancy. */
+        /* A vacancy counts as PROTOCOL_V6, because no older node may fill it. */
         node->peers->common_protocol = find_common_protocol(node, PROTOCOL_V6);
         node->peers->common_protocol_of = version;
     }

@@ -58,7 +58,7 @@ struct announcement {
     uint64_t begun;    /* when this node started */
     uint64_t patience; /* ms without a leader before the first announcement */
     bool under_way;    /* an announcement is in flight */
-    bool followed;     /* the announcement follows a redirection from the last reply */
+    bool followed;     /* the announcement goes where the last reply pointed */
     bool was_heard;    /* a leader has replied */
     uint64_t next_at;
     unsigned unreached;                   /* consecutive attempts without a reply */
@@ -166,7 +166,8 @@ struct redirection {
 
 struct relocation {
     char hints[JOIN_ADDRESSES_MAX][ADDRESS_MAX + 1]; /* where members may be */
-    /* By hint: an unlisted node of this cluster answers there. */
+    /* For each hint: whether a node of this cluster that is not in the configuration answers
+     * there. */
     bool has_newcomer[JOIN_ADDRESSES_MAX];
     size_t hint_count, turn;
     uint64_t patience;        /* ms without a leader before the search */
@@ -217,7 +218,8 @@ struct repair_replies {
     char turn[MEMBER_NAME_MAX + 1];
     uint64_t turn_until;
 
-    /* The entry that must commit before a stand-in may set files aside. */
+    /* The state of the entry that must commit before a stand-in may set files aside: a replacement
+     * or a barrier. */
     uint64_t stand_in, member_id;
     bool in_flight;
     struct change replacement;
@@ -312,7 +314,8 @@ uint64_t announce_deadline(const struct node *node);
 void announce_replies_move(struct node *node, const struct identity *mover);
 
 /* repair_replies.c */
-/* No leader compares the files of a damaged member that was removed. */
+/* The advice for a damaged member that was removed. It mentions the old directory, because no
+ * leader checks such a member's files for lost writes. */
 #define WITH_EMPTY_DIRECTORY                                                                      \
     "with an empty data directory; after a restore of disk images, keep the old one for raftkvd " \
     "--salvage."
@@ -429,8 +432,8 @@ void last_backup_tick(struct node *node);
 uint64_t last_backup_deadline(const struct node *node);
 
 /* second_cluster.c */
-/* Starts the period in which the cluster that this node has just created may turn out to be a
- * second one. */
+/* Starts the period in which a cluster that this node has just created counts as new, and may turn
+ * out to duplicate an existing one. */
 void second_cluster_suspect(struct node *node);
 /* The cluster whose members keep calling this empty node as one of theirs; 0: none. */
 uint64_t second_cluster_expected_by(const struct node *node);

@@ -95,7 +95,9 @@ void relocation_note_hello(struct node *node, const struct identity *from) {
         return;
     member_peers(node->member, &members);
     server = configuration_find(&members, from->member_id);
-    /* The member may advertise an address at which this node cannot reach it. */
+    /* Use the advertised address only if the link was abandoned, or if that is the configured
+     * address. Otherwise keep the redirection: the advertised address may be unreachable from
+     * here. */
     if (server &&
         (!redirection->address[0] || strcmp(from->peer_address, server->peer_address) == 0))
         redirect(node, server, from->peer_address);
@@ -244,7 +246,8 @@ static bool is_member(const struct node *node, const struct identity *there, uin
     return there && there->member_id == id && there->cluster_id == node->identity.cluster_id;
 }
 
-/* The node that was found may be a copy of a paused member, or have two of the listed names. */
+/* Whether to keep the current link to the member instead of redirecting it. The node that was found
+ * may be a copy of a paused member, or the same node under a second listed address. */
 static bool keeps_link(struct node *node, const struct server *server) {
     const struct known_member *known = known_find(node, server->id);
     struct relocation *relocation = &node->peers->relocation;
@@ -255,8 +258,8 @@ static bool keeps_link(struct node *node, const struct server *server) {
     return is_linked && find(relocation, server->id);
 }
 
-/* If the member also answers at its configured address, then the listed address is another name for
- * that one, or a copy runs there. */
+/* Handles the reply from the member's configured address. If the member answers there too, the
+ * address from Join= or InitialCluster= is only an alias, or a copy runs at it. */
 static void answered_at_configured(void *data, const struct identity *there,
                                    const struct failure *failure) {
     struct node *node = data;
@@ -295,7 +298,8 @@ static void answered_at_hint(void *data, const struct identity *there,
     if (node->stopping || !server || server->id == node->identity.member_id ||
         !is_member(node, there, server->id))
         return;
-    /* The listed address may be another name for the configured one, even if that fails now. */
+    /* If the member has not moved, use its configured address, even if that fails now. The address
+     * that was found may be only an alias. */
     if (!has_moved(&members, there) || strcmp(server->peer_address, found->address) == 0) {
         redirect(node, server, server->peer_address);
         return;

@@ -115,7 +115,8 @@ static int check_claim(const struct node *node, const struct server *server,
     return 0;
 }
 
-/* Under raftkv-etcd, a node that has lost its identity may not know its name as a member. */
+/* Puts the node's member name into the reply. Under raftkv-etcd, a node that has lost its identity
+ * may not know that name. */
 static void remind_of_name(const struct node *node, const struct identity *from,
                            struct announce_reply *ret) {
     const struct configuration *members = member_configuration(node->member);
@@ -149,8 +150,9 @@ static uint32_t last_protocol_of(struct node *node, uint64_t id) {
     return known_member_protocol(node, id) ?: past ? past->protocol : 0;
 }
 
-/* A member that is down may still run an earlier release, which could not read a configuration that
- * counts repairs. A member that asks for a repair is known to be new enough. */
+/* Returns a member that may run an earlier release, or NULL. Such a release cannot read a
+ * configuration that counts repairs. A member that is down is in doubt, but one that asks for a
+ * repair is known to be new enough. */
 static const struct server *find_possibly_older(struct node *node) {
     const struct configuration *members = member_configuration(node->member);
 
@@ -171,7 +173,8 @@ static uint32_t count_earlier_repairs(struct node *node, const struct server *se
                                       const struct repair_request *request) {
     uint32_t recorded = repairs_recent(server->repairs.count, server->repairs.time, request->clock);
 
-    /* A successor that has never started is replaced again within the same repair. */
+    /* Do not count the repair of a successor that has never started. Replacing it again is part of
+     * the same repair. */
     if (recorded > 0 && server->role != MEMBER_VOTER && last_protocol_of(node, server->id) == 0)
         recorded--;
     return MAX(recorded, request->count);
@@ -353,7 +356,8 @@ static void compare_files(struct node *node, const struct identity *from,
     ret->fork_index = relation.fork == UINT64_MAX ? 0 : relation.fork;
 }
 
-/* A log of another history cannot be continued, even if it is intact. */
+/* Returns what the repair must replace. An outdated member is replaced as a whole: a log of another
+ * history cannot be continued, even if it is intact. */
 static enum damage damage_to_repair(const struct server *server, const struct identity *from,
                                     const struct announce_reply *reply) {
     return from->repair.member_id == server->id && !reply->outdated ? from->repair.damage

@@ -57,7 +57,8 @@ void node_meet(struct node *node, const struct identity *other) {
     witnesses_note(node, other);
 }
 
-/* A leader does not find the fork if it runs 0.5.0, or if the lineages do not overlap. */
+/* Uses the fork that the leader has reported, or else this node's own evidence. A leader reports no
+ * fork if it runs 0.5.0, or if the lineages do not overlap. */
 bool rollback_has_lost_writes(struct node *node, const struct announce_reply *reply) {
     return reply->fork_index != 0 ? member_has_writes_from(node->member, reply->fork_index)
                                   : rollback_has_other_history(node);
@@ -77,8 +78,8 @@ void rollback_note_outdated(struct node *node, const struct announce_reply *repl
     member_restrict(node->member, RESTRICTION_OUTDATED, true);
 }
 
-/* An admitted member stays in the list until there is a leader, so that all voters' surveys have
- * the same result. */
+/* Updates this node's standing, and its list of outdated members. An admitted member stays in that
+ * list until there is a leader, so that all voters' surveys have the same result. */
 void rollback_update(struct node *node) {
     struct rollback *rollback = &node->peers->rollback;
     struct standing *standing = &node->identity.standing;
@@ -227,7 +228,8 @@ static bool has_missed_promotion(const struct survey *survey, const struct confi
     return false;
 }
 
-/* A voter whose removal is in the log is still asked, but its vote no longer counts here. */
+/* Whether the voters that nobody refuses can elect a leader. A voter whose removal is in the log
+ * takes part in the survey, but its vote does not count here. */
 static bool can_elect_without_refused(const struct node *node, const struct configuration *members,
                                       size_t voters) {
     const struct survey *survey = &node->peers->rollback.survey;

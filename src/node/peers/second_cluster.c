@@ -31,9 +31,10 @@ uint64_t second_cluster_expected_by(const struct node *node) {
 }
 
 /*
- * Addresses are reused and host names resolve wrongly, so the caller may have nothing to do with
- * this node. An established cluster stops only if both the name and the address are its own. A new
- * one has little to lose, and also stops for older members, which send neither.
+ * Whether this node has taken the place of the member that the caller expects. The caller may be
+ * unrelated, because addresses are reused and host names resolve wrongly. So in an established
+ * cluster, both the name and the address must match. A new cluster has little to lose: there the
+ * name is enough, and so is any call from an older release, which sends neither.
  */
 static bool replaces(const struct node *node, const struct identity *from,
                      const struct peer *expected) {
@@ -44,7 +45,8 @@ static bool replaces(const struct node *node, const struct identity *from,
         member_newest_configuration_index(node->member) != BOOTSTRAP_INDEX)
         return false;
     member_peers(node->member, &members);
-    /* A node that is being added starts with the first entry of its cluster, too. */
+    /* Check the id as well: a node that is being added also has a configuration with one member at
+     * first, from its cluster's first entry. */
     if (members.count != 1 || members.servers[0].id != node->identity.member_id)
         return false;
     if (from->protocol < PROTOCOL_V6)
@@ -57,8 +59,8 @@ static int write_mark(struct node *node, const void *original_id) {
     return directory_set_second_cluster(&node->directory, *(const uint64_t *)original_id);
 }
 
-/* Without disk space the node stops anyway, and detects the second cluster again after its next
- * start. */
+/* Called after the attempt to mark the directory. If the disk was full, the node stops anyway, and
+ * detects the second cluster again after its next start. */
 static void marked(struct node *node, bool is_written) {
     (void)is_written;
     node->peers->second.recorded = true;
@@ -83,7 +85,9 @@ void second_cluster_note_caller(struct node *node, const struct identity *from) 
     strcpy(callers->addresses[callers->count++], from->peer_address);
 }
 
-/* A repair would return a node that is joining another cluster to the one that it has left. */
+/* Records that a cluster expects a member at this empty node's address. The caller is not asked for
+ * a repair if the data was set aside on purpose. A repair would return the node to the cluster that
+ * it has left. */
 static void note_call_while_empty(struct node *node, const struct identity *from,
                                   const struct peer *expected) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_FORMER_CLUSTER);

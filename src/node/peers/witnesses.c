@@ -13,7 +13,8 @@ enum {
 
 /* ---- the table ---- */
 
-/* A member at another address has moved, or is a copy; copies.c decides that. */
+/* Whether the node is at another address than its member. It has then moved or is a copy; copies.c
+ * decides which. */
 static bool may_be_copy(const struct node *node, const struct server *listed,
                         const struct identity *from) {
     return listed ? strcmp(listed->peer_address, from->peer_address) != 0
@@ -92,7 +93,8 @@ const char *witnesses_address(const struct node *node, unsigned turn) {
 
 /* ---- newer writes ---- */
 
-/* Between two histories that both have committed entries, the majority decides. */
+/* Whether another voter's log contradicts the witness's. Both histories then have committed
+ * entries, and the majority decides between them. */
 static bool is_disputed(const struct witnesses *witnesses, const struct witness *witness) {
     for (size_t i = 0; i < witnesses->count; i++)
         if (witnesses->all[i].is_voter && !witnesses->all[i].standing.superseded &&
@@ -124,9 +126,10 @@ char *witnesses_describe_wait(const char *name) {
 }
 
 /*
- * Whether a witness lacked the required entry after that was committed, and would have won an
- * election among the voters of this member if its log is the newer one. Members without a leader
- * announce themselves to each other, which renews their standings.
+ * Whether the witness's standing proves that it lacks the required entry. The standing must be from
+ * after the commit of that entry. If the witness's log is not older than this member's, it must
+ * also list the same voters. Standings stay fresh, because members without a leader announce
+ * themselves to each other.
  */
 static bool is_conclusive(const struct node *node, const struct witness *witness) {
     const struct standing *own = &node->identity.standing;
@@ -154,8 +157,9 @@ static bool majority_lacks_writes(const struct node *node, bool needs_proof) {
     return count > standing_voters(&own->standing) / 2;
 }
 
-/* A member that lags, is cut off or was removed lacks writes too. So the advice needs a fault that
- * a node has reported, or the proof that a majority has forgotten. */
+/* Logs that the cluster waits for this voter's log. It does so only if a node has reported a fault,
+ * or a majority has provably lost writes. Missing writes alone prove nothing: a member that lags,
+ * is cut off or was removed lacks them too. */
 static void report_wait(struct node *node, const struct witness *awaited) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_ROLLBACK_WAITS);
     struct witnesses *witnesses = &node->peers->witnesses;
@@ -165,7 +169,8 @@ static void report_wait(struct node *node, const struct witness *awaited) {
 
     member_get_view(node->member, &view);
     knows_fault = node->peers->rollback.is_refused || (awaited->is_damaged && !view.awaits_adding);
-    /* A member without a state leads now and then, but cannot pass on what it has compacted. */
+    /* Keep reporting the awaited voter while it leads. Without a state it leads now and then, but
+     * cannot pass on the entries that it has compacted. */
     if (view.leader != awaited->id)
         witnesses->blocker[0] = '\0';
     if (view.leader != 0)
@@ -281,7 +286,8 @@ static void compare_memberships(struct node *node, const struct witness *witness
     if (standings_have_same_voters(own, other))
         return;
     if (own->configuration_index < relation.fork) {
-        /* After one demotion, all majorities overlap, and either side can repair the other. */
+        /* Do not stop if the member lists differ by only one demotion. All majorities then overlap,
+         * and either side can repair the other. */
         if (own->configuration_index < other->configuration_index &&
             !standings_differ_by_demotion(own, other))
             supersede(node, witness);

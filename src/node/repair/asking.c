@@ -57,7 +57,7 @@ static bool waits_for_reads(struct repair *repair) {
     return true;
 }
 
-/* An empty node may be added to the cluster while its request is under way. */
+/* Whether this empty node was added to the cluster while its repair request was under way. */
 static bool has_joined_since_request(const struct node *node) {
     return node->repair->phase == REPAIR_ASKING &&
            node->identity.repair.cluster_id != node->identity.cluster_id;

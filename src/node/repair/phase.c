@@ -11,7 +11,7 @@ static const unsigned transitions[REPAIR_PHASE_COUNT] = {
     [REPAIR_ASKING] = TO(CLOSING) | TO(HEALTHY) | TO(RECEIVING),
     /* If the disk is full, each phase that writes returns to an earlier phase. */
     [REPAIR_CLOSING] = TO(STANDING_IN) | TO(ASKING) | TO(VOTING),
-    /* Without a grant, the member resumes if it can. */
+    /* Without a grant from the leader, the member resumes if it can. */
     [REPAIR_STANDING_IN] = TO(SETTING_ASIDE) | TO(ASKING) | TO(VOTING),
     /* If no member can serve, a damaged state is better than none. */
     [REPAIR_VOTING] = TO(CLOSING) | TO(ASKING),

@@ -42,7 +42,8 @@ static void recheck_done(struct job *job) {
         recheck->has_seen_error = true;
         return;
     }
-    /* If only a start or a write can see the damage, the node must not reopen all the time. */
+    /* If no recheck has seen the error, only a start or a write may reveal it. Wait in that case,
+     * so that the node does not reopen all the time. */
     if (node->stopping || (!recheck->has_seen_error && waited < REPAIR_STAND_IN_MS))
         return;
     repair_log(node, LOG_NOTICE, MESSAGE_REPAIR_WAITS,

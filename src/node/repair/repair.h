@@ -62,7 +62,8 @@ struct repair {
     struct wanted_repair wanted;
     struct last_repair last;
     uint64_t look_at;
-    /* When RECEIVING found that the leader cannot send its state; 0: it can. */
+    /* Since when the leader has been unable to send its state in the phase RECEIVING; 0: it is able
+     * to. */
     uint64_t stuck_since;
     Raftkv__V1__RepairReason reason; /* for the status; changes together with the alarms */
     bool has_alarm;                  /* one of the alarms of a repair is raised */

@@ -130,7 +130,8 @@ void repair_report(struct node *node) {
     node->repair->has_alarm = raised != ALARM_COUNT;
     for (size_t i = 0; i < sizeof alarms / sizeof *alarms; i++)
         service_set_alarm(node->service, alarms[i], alarms[i] == raised ? message : NULL);
-    /* A member that is damaged again gives up its turn, or two could wait for each other. */
+    /* Report the impairment only while the repair is under way. A member that is damaged again thus
+     * gives up its turn. Otherwise two members could wait for each other. */
     member_set_impairment(node->member, IMPAIRMENT_REPAIRING,
                           request->stands_in || repair_is_receiving(node->repair));
 }

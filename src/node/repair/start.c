@@ -166,7 +166,8 @@ static void start_voting(struct node *node) {
     repair_log(node, LOG_NOTICE, MESSAGE_REPAIR_WAITS,
                "The cluster cannot spare this member. Until it can, the member votes and stores "
                "entries, but serves no clients.");
-    /* The next start tries the state again, unless some of its files have been moved. */
+    /* Remove the repair request, so that the next start tries the state again. After a grant the
+     * request stays, because some of the state's files may have been moved. */
     if (repair->wanted.granted_at == 0)
         (void)wanted_repair_remove(repair->path);
 }

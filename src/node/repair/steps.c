@@ -19,9 +19,9 @@ static bool has_lost_directory(const struct node *node) {
            !node->forming->restored.present && !last_repair_is_unfinished(&node->repair->last);
 }
 
-/* After a restore of images, the others may refuse an empty successor, or expect another id in its
- * place. A lagging follower also expects another id, so the leader first gets time to send
- * entries. */
+/* Whether this node is an empty successor that the others refuse, or in whose place they expect
+ * another id. Both can happen after a restore of disk images. A lagging follower also expects
+ * another id, so this first gives the leader time to send entries. */
 static bool is_abandoned_successor(const struct node *node) {
     const struct announcement *announcement = &node->peers->announcement;
 
@@ -88,7 +88,8 @@ static void alarm_cleared(void *data, const Raftkv__V1__Response *response) {
         repair->cleared = response->update_members->revision;
 }
 
-/* The alarm data-differs is replicated, so it comes back with the fresh state. */
+/* Asks the cluster to clear this member's alarm "data-differs". The alarm is replicated, so the
+ * fresh state has it too. */
 static void clear_alarm(struct node *node) {
     Raftkv__V1__UpdateMembersRequest body = RAFTKV__V1__UPDATE_MEMBERS_REQUEST__INIT;
     Raftkv__V1__MemberUpdate update = RAFTKV__V1__MEMBER_UPDATE__INIT, *updates = &update;
@@ -158,7 +159,8 @@ static void advance_stand_in(struct node *node) {
         repair_ask(node);
 }
 
-/* A member that only votes has no state to check, but its log may be damaged or out of date too. */
+/* Chooses the next step in the phase VOTING. The member has no state to check, but its log may turn
+ * out to be damaged or out of date. */
 static void advance_voter(struct node *node) {
     const struct repair *repair = node->repair;
     const char *cause;
@@ -179,8 +181,9 @@ static void advance_voter(struct node *node) {
         repair_ask(node);
 }
 
-/* A leader that has crashed may have to commit the barrier again, and may need this member's vote
- * for that. */
+/* Chooses the next step in the phase RECEIVING. If the leader cannot send its state for some time,
+ * the member goes back to voting. After a crash, the leader may need this member's vote to commit
+ * the barrier again. */
 static void advance_receiver(struct node *node) {
     enum { STUCK_MS = 5000 };
     struct repair *repair = node->repair;

@@ -38,7 +38,8 @@ static int set_aside(struct repair *repair) {
     check(repair->granted != DAMAGE_NONE &&
           repair->granted >= repair->node->identity.repair.damage);
     r = repair_set_aside(&repair->damaged, repair->node->identity.name, &repair->write.last);
-    /* On a full disk, the member could not even open its directory again. */
+    /* Delete the damaged files if the disk is full. Otherwise the member could not even open its
+     * directory again. */
     if (repair->write.lacks_space || store_space_error(r) == -ENOSPC)
         discard_damaged(repair);
     return r;

@@ -15,8 +15,8 @@ enum {
     STEP_FRACTION = 16,
     STORED_AGES = 32,
     FULL_DISK_AGE_MS = 2000,
-    /* A minority with full disks blocks no writes, so it must not cost the other members all their
-     * history. Its space counts as at least this much. */
+    /* The lower bound for the space of the fullest member. A minority with full disks blocks no
+     * writes, so it must not cost the other members all their history. */
     MINORITY_SPACE_MIN = 24 * 1024 * 1024,
     SPACE_MARGIN = 16 * 1024 * 1024, /* disk space that the history leaves for writes in flight */
     BYTES_MIN = 256 * 1024,          /* less history than this is not worth removing for space */
@@ -31,7 +31,8 @@ static int64_t now_of(const struct node *node) {
 
 /* ---- following the state ---- */
 
-/* A time that cannot be read counts as recent until the floor moves, which only delays expiry. */
+/* If the time of the oldest retained change cannot be read, that change counts as recent until a
+ * compaction removes it. This only delays expiry. */
 struct history_extent history_look(struct node *node) {
     struct history_extent *extent = &node->storage->history.on_lane;
     uint64_t step = extent->clock_step;
@@ -83,8 +84,8 @@ int history_load(struct node *node) {
     return r;
 }
 
-/* The stored ages are used for changes that have no time. They do not include the time that has
- * passed since they were stored. */
+/* Rebuilds the timeline from the stored ages, which date the changes that have no recorded time.
+ * The time that has passed since the ages were stored is not added. */
 void history_start(struct node *node) {
     struct node_history *history = &node->storage->history;
     const Raftkv__V1__StoredHistory *stored = history->loaded.stored;
@@ -107,7 +108,8 @@ void history_start(struct node *node) {
     set_extent(node, history->loaded.extent);
 }
 
-/* If nothing expires by age, only a full disk needs the timeline, and only its recent marks. */
+/* Returns the timeline's resolution in ms. If nothing expires by age, the timeline is needed only
+ * on a full disk, and then only for recent changes. */
 static uint64_t resolution_of(const struct node_history *history) {
     return history->max_age > LONGEST_FINITE_MS ? FULL_DISK_AGE_MS / 2
                                                 : 1 + history->max_age / (TIMELINE_MARKS_MAX / 2);
@@ -133,9 +135,10 @@ void history_applied(struct node *node, const struct service_batch *batch,
     set_extent(node, extent);
 }
 
-/* ---- from limits to a floor: these read no clock and change nothing ---- */
+/* ---- from limits to the new floor of the history; these read no clock and change nothing ---- */
 
-/* The history takes at most two thirds of the space that it shares with future writes. */
+/* Returns how large the history may be: two thirds of the space that it shares with future
+ * writes. */
 static uint64_t affordable_bytes(struct member_room space) {
     uint64_t least = MAX(space.least, MINORITY_SPACE_MIN);
     uint64_t bytes = MIN(MIN(space.majority, least), UINT64_MAX / 4);
@@ -148,8 +151,9 @@ static struct retention retention_within(struct retention configured, struct mem
     configured.bytes = MIN(configured.bytes, affordable_bytes(space));
     if (!disks_are_full)
         return configured;
-    /* The changes of new keys take space too, but only old versions count as bytes. So everything
-     * expires, except for a tail that is too small to matter. */
+    /* Let everything expire by age, except for a tail that is too small to matter. The limit on
+     * bytes would not free enough: it counts only old versions, but the changes that create keys
+     * take space too. */
     return (struct retention){
         .age = MIN(configured.age, FULL_DISK_AGE_MS),
         .bytes = configured.bytes,
@@ -157,9 +161,9 @@ static struct retention retention_within(struct retention configured, struct mem
     };
 }
 
-/* A large mistaken write must not push its own old versions out of the history. So changes beyond
- * the default size still stay until they expire, as long as they take no more space than is free on
- * every disk. */
+/* Returns limits that keep recent changes beyond the default size, until they expire or take more
+ * space than is free on every disk. Otherwise a large mistaken write would push the values that it
+ * has replaced out of the history. */
 static struct retention retention_keeping_recent(struct retention configured,
                                                  struct member_room space) {
     configured.old_bytes = configured.bytes - configured.bytes / STEP_FRACTION;
@@ -179,8 +183,9 @@ static struct retention retention_as_fallback(struct retention configured) {
     return configured;
 }
 
-/* Each step overrides those before it. The first two ignore read errors, because damage to expired
- * history must not keep it from being removed. */
+/* Finds the floor, the revision up to which the history is removed. Each step overrides those
+ * before it. The first two ignore read errors, because damage to expired history must not prevent
+ * its removal. */
 static int find_floor(struct state *state, const struct floor_limits *limits,
                       struct history_floor *ret) {
     const struct retention *retention = &limits->retention;
@@ -272,7 +277,7 @@ static void postpone(struct node *node) {
         now_of(node) + (int64_t)(history->plan.limits.retention.age / STEP_FRACTION);
 }
 
-/* The first compaction is needed even if the tail keeps everything
+/* Whether to propose a compaction. A cluster needs its first one even if that removes nothing
  * (service/history/common_start.c). */
 static bool plan_needs_command(const struct node *node) {
     const struct node_history *history = &node->storage->history;
@@ -320,8 +325,8 @@ static enum compactor compactor_of(struct node *node) {
     member_get_view(node->member, &view);
     if (view.serving && has_command)
         return COMPACTOR_LEADER;
-    /* Once the state needs PROTOCOL_V5, every leader compacts. A node that is replaying the log may
-     * yet meet a command that reads what it would trim. */
+    /* Do not trim locally once the state needs PROTOCOL_V5, because every leader then compacts. Do
+     * not trim while replaying the log either: a later command may read the trimmed history. */
     if (kv_protocol(node->state) >= PROTOCOL_V5 || !view.readable || view.role == MEMBER_NONE ||
         view.installing)
         return COMPACTOR_NONE;
@@ -343,7 +348,8 @@ static struct retention find_retention(struct node *node, enum compactor compact
         return retention_as_fallback(configured);
     if (history->keeps_recent && history->extent.state.bytes > configured.bytes)
         configured = retention_keeping_recent(configured, space);
-    /* The tail that is kept on a full disk must not protect changes that have expired anyway. */
+    /* If changes have expired anyway, use the ordinary limits. The limits for a full disk keep a
+     * tail, which would protect those changes. */
     if (disks_are_full && configured.tail.changes == 0 && configured.revisions == 0 &&
         now_of(node) >= overdue_at(node, configured.age))
         disks_are_full = false;

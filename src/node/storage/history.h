@@ -50,7 +50,8 @@ struct node_history {
     uint64_t compactions;
     uint64_t deadline, not_before; /* host time */
 
-    /* After the tail has stopped a compaction, only further changes allow the next. */
+    /* A compaction that was limited by the retained tail. Only further changes allow the next
+     * one. */
     struct {
         struct retention retention;
         uint64_t revision; /* the last change at that time; 0 if some history was removed */

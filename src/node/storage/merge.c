@@ -187,8 +187,9 @@ static uint64_t flush_weight(const struct node *node) {
     return full - full * node->storage->merge.early_percent / 100;
 }
 
-/* All members apply the same entries, and would all slow down for a flush at the same time. A pause
- * or a log compaction puts them in step again, so the next table is then cut much shorter. */
+/* Chooses at random how early the next table is flushed. All members apply the same entries, and
+ * would otherwise slow down for a flush at the same time. A pause or a log compaction puts them in
+ * step again, so after those the range is much wider. */
 static void stagger_next_flush(struct node *node) {
     bool in_step = node->storage->merge.backlog.weight < flush_weight(node);
 
@@ -204,8 +205,8 @@ static bool table_is_small(const struct node *node) {
            !merge->has_grown && merge->checked_mode != MERGE_BUSY && !is_tight(node);
 }
 
-/* However little a table holds, its flush writes several files and a manifest. A trickle of writes
- * must not pay for that each time. */
+/* Returns when to flush a small table. Such flushes are put off, because each writes several files
+ * and a manifest, however little the table holds. */
 static uint64_t small_flush_due_at(const struct merge *merge) {
     if (!merge->has_changes)
         return merge->first_applied_at + IDLE_AGE_MS;
@@ -240,7 +241,8 @@ static uint64_t merge_due_at(const struct node *node, uint64_t now) {
                : UINT64_MAX;
 }
 
-/* Tombstones must not use up the space that is needed to remove what they have deleted. */
+/* Whether a merge step goes before a flush: if merges are behind, or space is short. Flushed
+ * tombstones must not use up the space that a merge needs to remove the deleted data. */
 static bool merges_go_first(const struct node *node) {
     return node->storage->merge.steps_since_flush < node->storage->merge.backlog.merge_steps ||
            find_scratch(node) < SCRATCH_TABLES * node->limits.table_bytes;

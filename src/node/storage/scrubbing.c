@@ -18,7 +18,8 @@ enum {
     RETRY_MAX_MS = 60 * 1000,
 };
 
-/* The longer an error lasts, the less likely it is to pass. */
+/* Schedules the next check of the damaged file. The pause grows, because an error that has lasted
+ * long is less likely to pass. */
 static void plan_retry(struct scrubbing *scrubbing, uint64_t now) {
     scrubbing->retry_at =
         now + MIN(RETRY_MIN_MS + (now - scrubbing->damaged_since) / 10, RETRY_MAX_MS);

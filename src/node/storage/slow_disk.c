@@ -79,7 +79,8 @@ static void note_stall(struct node *node, uint64_t stall, uint64_t now) {
     set_slow(node, true, longest_age);
 }
 
-/* An idle disk would seem to have recovered, so the alarm ends only after a write. */
+/* Probes the disk with a write, and ends the alarm if no stall follows. Without a write, an idle
+ * disk would seem to have recovered. */
 static void check_recovery(struct node *node, uint64_t now) {
     struct slow_disk *disk = &node->storage->slow_disk;
 
@@ -94,7 +95,8 @@ static void check_recovery(struct node *node, uint64_t now) {
 void slow_disk_check(struct node *node) {
     struct slow_disk *disk = &node->storage->slow_disk;
     uint64_t now = node->host->now(node->host), writes, reads, background, stall;
-    /* A short stall should delay requests, not fail them. */
+    /* The disk counts as blocked only well above the limit, because a short stall should delay
+     * requests, not fail them. */
     uint64_t blocked = disk->limit + disk->limit / 2;
 
     if (now - disk->checked_at < disk->interval / 2)

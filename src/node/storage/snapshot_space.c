@@ -47,8 +47,8 @@ void snapshot_space_exhausted(struct node *node) {
     node->storage->space.snapshot_checked_until = node->host->now(node->host) + CHECK_MS;
 }
 
-/* A snapshot's size on disk can be much smaller than announced, so a first attempt is always
- * made. */
+/* Refuses a snapshot only after an earlier one has filled the disk. The first attempt is always
+ * made, because a snapshot can be much smaller on disk than announced. */
 bool snapshot_space_admits(struct node *node, uint64_t index, uint64_t bytes) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_STATE_NOT_STAGED);
     uint64_t free = node->storage->space.free;

@@ -138,7 +138,8 @@ struct install {
 struct measure {
     bool under_way;
     struct job job;
-    /* A scrape does not wait for a slow lane, so it reads a copy that no job writes. */
+    /* Statistics for the metrics. A scrape does not wait for a slow lane, so it reads a copy that
+     * no job writes. */
     struct {
         struct log_store_stats log;
         struct state_stats state;

@@ -61,7 +61,8 @@ static void check_agreement(struct node *node, uint64_t recorded) {
     node->storage->wall_time.disagrees = disagrees;
 }
 
-/* If this machine's clock is ahead of the leader's, it must not make the history look older. */
+/* The offset is only lowered here, so that a local clock that is ahead of the leader's does not
+ * make the history look older. */
 void wall_time_applied(struct node *node, struct kv_moment moment) {
     struct wall_time *wall = &node->storage->wall_time;
 
