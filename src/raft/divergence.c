@@ -212,7 +212,9 @@ void member_require_log(struct member *member, struct log_position position) {
     member->divergence.required = position;
 }
 
-/* If the member's own log is new enough, libraft refuses the older candidates itself. */
+/* Whether to ignore a vote request or a granted vote that would help to elect a log without the
+ * required position. If this member's own log has that position, libraft refuses older candidates
+ * itself. */
 bool divergence_withholds_vote(struct member *member, const struct raft_message *message) {
     const struct log_position required = member->divergence.required;
     const struct raft_request_vote *request = &message->request_vote;

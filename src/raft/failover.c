@@ -48,8 +48,8 @@ void failover_begin(struct member *member) {
     } else if (!withdrawal_shuns_elections(member)) {
         member->failover.runs_late = true;
         member->failover.due += member->election_timeout / BACKLOG_DIVISOR;
-        /* If libraft's timer expired first, the others would support this member while it is not
-         * yet a candidate. */
+        /* Delay libraft's election timer. If it expired first, the others would support this member
+         * before it is a candidate. */
         member_delay_election(member, member->failover.due - now);
     }
 }
@@ -69,8 +69,8 @@ static void watch_leader(struct member *member, uint64_t leader) {
         failover_begin(member);
 }
 
-/* A leader may restart so quickly that its links never seem closed. It comes back as a follower, so
- * an election is needed. */
+/* Starts an early election if the leader has restarted, because it comes back as a follower. A
+ * restart can be so quick that the links never seem closed. */
 void member_note_restart(struct member *member, uint64_t id) {
     if (libraft_followed_leader(&member->raft) != id || !can_run(member))
         return;
@@ -79,10 +79,11 @@ void member_note_restart(struct member *member, uint64_t id) {
 }
 
 /*
- * When a fast link turns slow, TCP's window is still large, and the leader's heartbeats wait in the
- * kernel behind a large value. The arriving bytes show that the leader is alive, but not in which
- * term, so they only restart timers. The kernel of a leader that has died goes on sending, but
- * closes the other link.
+ * Restarts the timers when part of a message arrives from the leader. When a fast link turns slow,
+ * TCP's window is still large, and heartbeats wait in the kernel behind a large value. The bytes
+ * show that the leader is alive, but not in which term, so they have no other effect. They count
+ * only while the link to the leader is up: the kernel of a dead leader goes on sending, but closes
+ * that link.
  */
 void member_receive_part(struct member *member, uint64_t from) {
     if (libraft_followed_leader(&member->raft) != from || member->expelled || member->failed ||
@@ -152,7 +153,8 @@ void failover_run(struct member *member) {
     member->failover.due = member_now(member);
 }
 
-/* Hazard L40: libraft refuses every candidate until its own, random timeout has ended. */
+/* Forgets a leader that has been silent for an election timeout. Otherwise libraft would refuse
+ * every candidate until its own random timeout ends (hazard L40). */
 static void forget_silent_leader(struct member *member) {
     if (libraft_followed_leader(&member->raft) == 0 ||
         member_now(member) - member->leader_heard < member->election_timeout)
@@ -163,8 +165,8 @@ static void forget_silent_leader(struct member *member) {
         libraft_forget_leader(&member->raft);
 }
 
-/* A leader that has lost its majority reveals that by requesting pre-votes. The other members are
- * better connected, so one of them should lead. */
+/* Whether this member's leader requests pre-votes, which shows that it has lost its majority. The
+ * other members are better connected, so one of them should lead. */
 static bool has_stepped_down(const struct member *member, const struct raft_request_vote *request) {
     return request->pre_vote && request->term > member->raft.current_term &&
            request->candidate_id == libraft_followed_leader(&member->raft) && can_run(member);

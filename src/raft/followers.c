@@ -57,8 +57,8 @@ bool member_hears_majority(const struct member *member) {
                  (member_progress(member, newest->servers[i].id, &match, &last_contact) &&
                   member_now(member) - last_contact < 3 * member->heartbeat);
     }
-    /* Followers also reply to each part of a large message, because all other messages wait behind
-     * it. */
+    /* A large message does not make a follower seem silent: it holds up all other messages, but the
+     * follower replies to each of its parts. */
     return member_is_leader(member) && heard > voters / 2 && !confirm_is_overdue(member);
 }
 

@@ -30,8 +30,8 @@ void group_commit_note_completion(struct group_commit *group, uint64_t now_us) {
     group->submitted_at_us = 0;
 }
 
-/* Pauses the waiting for writers if it takes longer than a commit. The average must agree, so that
- * one writer that is late by chance does not end the batching. */
+/* Stops waiting for writers for a while if the wait took longer than a commit. The average wait
+ * must be that long too, so that one late writer does not end the batching. */
 static void note_idle_wait(struct group_commit *group, uint64_t now_us) {
     add_sample(&group->idle_us, now_us - group->idle_since_us);
     if (MIN(group->idle_us, now_us - group->idle_since_us) > group->commit_us)

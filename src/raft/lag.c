@@ -44,8 +44,8 @@ static void drop_applied_samples(struct member *member) {
             memmove(lag->samples, lag->samples + 1, lag->count * sizeof *lag->samples);
 }
 
-/* Whether the lag has reached the limit. A limit that was reached is halved, so that the result
- * does not flap for a member near the limit. */
+/* Whether the lag has reached the limit. With `was_reached`, half the limit is enough, so that the
+ * result does not flap for a member near the limit. */
 static bool reaches(const struct member *member, uint64_t limit_ms, bool was_reached) {
     const struct lag *lag = &member->lag;
 

@@ -63,7 +63,7 @@ void lineage_trim(struct lineage *lineage, uint64_t index) {
 
 /* ---- comparing ---- */
 
-/* For two spans of one term: whether `other` cannot have the beginning of `span`. */
+/* For two spans of one term: whether they show that the term begins differently in the two logs. */
 static bool begins_otherwise(const struct term_span *span, const struct term_span *other) {
     if (span->id == TERM_ID_UNKNOWN)
         return false;

@@ -214,7 +214,8 @@ void member_expel(struct member *member, uint64_t configuration_index) {
     member_changed(member);
 }
 
-/* A former leader may not know yet that this member was added again. */
+/* Handles a removal notice. It is ignored if this member follows another leader, because a former
+ * leader may not know that the member was added again. */
 void removing_receive(struct member *member, uint64_t from, const Raftkv__V1__Removed *removed) {
     struct member_view view;
 

@@ -42,8 +42,9 @@ static void replace(struct member *member, const struct identity *there,
     successor = *old;
     successor.id = change->member_id;
     successor.repairs = change->repairs;
-    /* The programs that manage etcd keep track of its members by their ids. If the change has no
-     * count of repairs, some member may be too old to read this field. */
+    /* Give the successor the old member's public id, because the programs that manage etcd track
+     * members by id. Skip this if the change has no count of repairs: some member may then be too
+     * old to read the field. */
     if (change->repairs.count != 0)
         successor.reservation_id = server_public_id(old);
     successor.role = MEMBER_STANDBY;
@@ -101,7 +102,9 @@ bool repairing_has_passed_log_on(const struct member *member) {
     return false;
 }
 
-/* libraft installs only a snapshot whose last entry is not in the follower's log. */
+/* Arranges a snapshot for a follower that has lost its state. libraft installs a snapshot only if
+ * the follower's log lacks its last entry. So if the follower has all entries, the leader first
+ * appends a barrier. */
 void repairing_offer_state(struct member *member, uint64_t id) {
     uint64_t match, last_contact;
 

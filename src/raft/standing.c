@@ -125,7 +125,8 @@ static void update_lists(struct member *member, struct standing *standing) {
             standing->members[standing->member_count++] = digest_of(&peers.servers[i]);
 }
 
-/* This runs in each turn of the loop. Within a term, only the indexes of the lineage change. */
+/* This runs in each turn of the loop, so the lists are rebuilt only for a new term or
+ * configuration. Within a term, only the indexes of the lineage change. */
 void member_update_standing(struct member *member, struct standing *standing) {
     uint64_t last_term = member_last_term(member);
     uint64_t configuration_index = member_newest_configuration_index(member);

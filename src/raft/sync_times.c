@@ -43,8 +43,9 @@ enum {
  * after the barrier's sync. */
 enum { FIRST_ELECTION_TIMEOUTS = 2, FIRST_SYNCS_MIN = 2, HELPED_FACTOR = 2 };
 
-/* A handover because of a stall starts the same pause. But a stall may be a hang, so the pause
- * covers only stalls that are not much longer than those which handovers have failed to end. */
+/* A handover because of a stall also starts a pause. But a stall may be a hang, which needs a
+ * handover at once. So the pause applies only to stalls that are not much longer than those that
+ * earlier handovers have failed to end. */
 enum { STALL_FACTOR = 3, HANG_ELECTION_TIMEOUTS = 10 };
 
 static uint64_t hang_ms(const struct member *member) {
@@ -357,7 +358,8 @@ static void start_comparison(struct member *member) {
 void member_time_write(struct member *member, uint64_t ran_us, uint64_t waited_us) {
     struct sync_times *times = &member->sync_times;
     bool leads = member_is_leader(member);
-    /* A thread that has waited for a CPU before and after the write has also waited during it. */
+    /* A leader subtracts the time that its thread has waited for a CPU around the write, as an
+     * estimate of such waits during the write. */
     uint64_t sample = leads ? ran_us - MIN(waited_us, ran_us) : ran_us;
 
     times->samples[times->count++ % SYNC_SAMPLES] = MAX(MIN(sample, UINT32_MAX), 1);

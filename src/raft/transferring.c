@@ -201,8 +201,9 @@ void transferring_advance(struct member *member) {
     membership_finish(member, NULL, member->committed.index, leader->name);
 }
 
-/* An impaired target would transfer leadership straight back, or be unable to lead. A full disk
- * alone does not rule the target out, and a backlog may end in time. */
+/* Starts the transfer, or refuses it if the target is more impaired than this leader. Such a target
+ * would transfer leadership straight back, or be unable to lead. A full disk alone does not rule
+ * the target out, and a backlog may end in time. */
 static void start_unless_impaired(struct member *member, const struct server *target) {
     unsigned impairments = withdrawal_condition(member, target->id).impairments &
                            ~(IMPAIRMENT_NO_SPACE | IMPAIRMENT_BACKLOG);

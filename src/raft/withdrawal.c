@@ -105,8 +105,8 @@ static bool reports_faster_disk(const struct member *member, uint64_t id) {
     return 2 * (delay + member->heartbeat) < member->withdrawal.disk.stall_ms;
 }
 
-/* Older members report no delay, so the voter must also have stored this leader's pending write
- * some time ago. */
+/* Whether the voter's disk is faster than this leader's. Older members report no delay, so the
+ * voter must also have stored this leader's pending write some time ago. */
 static bool has_faster_disk(const struct member *member, uint64_t id) {
     const struct sender *sender = member_sender(member, id);
 
@@ -118,8 +118,8 @@ static bool has_faster_disk(const struct member *member, uint64_t id) {
              member_now(member) - sender->stored_at >= member->election_timeout / 2));
 }
 
-/* A voter that is catching up from this leader's disk cannot have stored the pending write, so only
- * its report counts. */
+/* Like has_faster_disk(), but for a voter that is catching up from this leader's disk, only its
+ * report counts. That voter cannot have stored the pending write. */
 static bool would_be_faster(const struct member *member, uint64_t id) {
     const struct sender *sender = member_sender(member, id);
 
@@ -158,15 +158,17 @@ static bool is_healthier(const struct member *member, uint64_t id) {
 
     if (escapes_stall(member, id))
         return impairments_are_milder(other & ~IMPAIRMENT_DISK_SLOW, own | IMPAIRMENT_DISK_SLOW);
-    /* The successor would need our vote, which we may be unable to store. */
+    /* Unless the others are a majority, the successor would need our vote, which we may be unable
+     * to store. */
     if ((own & IMPAIRMENTS_OF_WRITING) && !others_are_majority(member, follower_is_live))
         return false;
     /* Another leader would not commit faster, so our slow disk is no reason to transfer. */
     return impairments_are_milder(other, own & ~IMPAIRMENT_DISK_SLOW);
 }
 
-/* A backlog is no reason to give leadership back: the predecessor may be stopping, or waiting for
- * this member to remove it. Returns 0 if no voter is ruled out. */
+/* Returns the voter that must not get the leadership, or 0. That is the predecessor, if this leader
+ * has at most a backlog. The predecessor may be stopping, or waiting for this member to remove
+ * it. */
 static uint64_t ruled_out(const struct member *member) {
     const struct withdrawal *withdrawal = &member->withdrawal;
     bool was_chosen = withdrawal->predecessor_term + 1 == member->raft.current_term;
@@ -240,7 +242,7 @@ bool withdrawal_for_faster_disk(struct member *member, const struct sender *succ
     struct withdrawal *withdrawal = &member->withdrawal;
     struct journal_event event = JOURNAL_EVENT(MESSAGE_LEADER_WITHDRAWS);
 
-    /* A request that changes the membership could fail if the leader changed. */
+    /* Do not hand over during a change of membership, which could fail if the leader changed. */
     if (member->change || member->promotion.awaiting || !hand_over(member, successor->id))
         return false;
     member_event(&event, member, withdrawal->transfer.name);
@@ -304,8 +306,8 @@ static void advance_as_log_only_leader(struct member *member) {
         step_down(member);
 }
 
-/* A link may pass heartbeats and no entries, for example if it drops large packets. Unlike a slow
- * link, it then breaks again and again. */
+/* Whether entries reach the follower. A link may pass heartbeats but no entries, for example if it
+ * drops large packets. Unlike a slow link, it then breaks again and again. */
 static bool receives_entries(const struct member *member, uint64_t id) {
     const struct sender *sender = member_sender(member, id);
 
@@ -327,7 +329,8 @@ static void check_links(struct member *member) {
     step_down(member);
 }
 
-/* A new leader may not have heard from the healthier voter yet. */
+/* A leader with impaired data sends no snapshot if a healthier voter can take over. It also sends
+ * none early in its term, when it may not have heard from that voter yet. */
 bool withdrawal_withholds_state(struct member *member) {
     if (has_only_log(member))
         return true;
@@ -339,8 +342,8 @@ bool withdrawal_withholds_state(struct member *member) {
 
 /* ---- the other members ---- */
 
-/* After another member has taken over, the outcome of this stalled member's proposals is decided,
- * but it cannot apply the entries to learn that outcome. */
+/* Fails the pending requests of a stalled leader after another member has taken over. Their outcome
+ * is decided by then, but this member cannot apply the entries to learn it. */
 static void abandon_requests(struct member *member) {
     static const char message[] = "The leader's disk stalled, and another member took over; the "
                                   "request may have taken effect.";
@@ -416,16 +419,17 @@ void member_set_impairment(struct member *member, enum impairment impairment, bo
     member_changed(member);
 }
 
-/* A disk that is always slow may be idle at this moment. Such a disk is still no better than a
- * leader's disk that stalls for about as long as taking over would take. */
+/* Reports at least the time that a takeover would need on this disk. A disk that is always slow may
+ * be idle at this moment, and must not seem better than the leader's for that reason. */
 static void update_reported_delay(struct withdrawal *withdrawal) {
     uint64_t takeover = TAKEOVER_WRITES * withdrawal->usual_write_ms;
 
     withdrawal->own.disk_delay_ms = (uint32_t)MAX(withdrawal->disk.delay_ms, takeover);
 }
 
-/* The estimate rises at once, because disks often become slow together. It is bounded, and falls
- * with the first fast write, so that past stalls do not delay the escape from a disk that hangs. */
+/* Updates the estimate of a usual write's duration. It rises at once, because disks often become
+ * slow together. It is bounded, and falls with the first fast write, so that past stalls do not
+ * delay a handover when the disk hangs. */
 void withdrawal_note_write(struct member *member, uint64_t took_ms) {
     struct withdrawal *withdrawal = &member->withdrawal;
     uint64_t took = MIN(took_ms, member->election_timeout / TAKEOVER_WRITES);
