@@ -84,7 +84,8 @@ static int read_found_crls(const char *path, STACK_OF(X509_CRL) * *crls, struct 
     return failure_set(failure, own.code, "%s", own.message);
 }
 
-/* The key of the CA is discarded, so it can sign nothing else. */
+/* Generates a temporary CA, and a certificate from it. The CA's key is discarded, so the CA can
+ * sign nothing else. */
 static int generate(struct tls_contents *contents, struct failure *failure) {
     char name[] = "raftkv", authority_name[] = "raftkv CA", addresses[] = "localhost";
     const struct subject of_authority = {CERTIFICATE_AUTHORITY, authority_name, NULL};

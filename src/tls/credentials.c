@@ -7,7 +7,8 @@
 
 enum { CHAIN_BYTES_MAX = 32 * 1024 }; /* of the other side's certificates */
 
-/* OpenSSL parses these parts only when it needs them. Returns NULL if they are intact. */
+/* Returns what is damaged in the certificate, or NULL. OpenSSL itself parses these parts only when
+ * it needs them. */
 static const char *find_damage(X509 *certificate) {
     if (!ASN1_TIME_check(X509_get0_notBefore(certificate)) ||
         !ASN1_TIME_check(X509_get0_notAfter(certificate)))
@@ -32,8 +33,9 @@ static int reject_unverified(X509_STORE_CTX *context) {
 }
 
 /*
- * OpenSSL uses its store only to complete our own certificate if that comes without intermediate
- * CAs. It does so in each handshake and ignores the verdict, so it need not check the signatures.
+ * Checks the CAs, and adds them to OpenSSL's store. OpenSSL uses the store only to complete our own
+ * chain if that lacks intermediate CAs. It does so in each handshake and ignores the verdict, so
+ * the store's signature checks are turned off.
  */
 static int use_authorities(SSL_CTX *context, STACK_OF(X509) * authorities, const char *path,
                            struct failure *failure) {
@@ -56,8 +58,8 @@ static const char *certificate_source(const struct tls_files *files) {
     return files->certificate ?: "the generated certificate";
 }
 
-/* Not every version of OpenSSL checks this when it loads a certificate. Nobody relies on the
- * signature of a root. */
+/* Whether the certificate is signed with a weak hash. Not every version of OpenSSL checks this when
+ * it loads a certificate. A root is exempt, because nobody relies on its signature. */
 static bool has_weak_hash(const SSL_CTX *context, X509 *certificate) {
     enum { BITS_OF_LEVEL_1 = 80 };
     int bits;
@@ -96,7 +98,7 @@ static bool has_issuer(const struct tls_contents *contents, X509_CRL *crl,
            crl_has_issuer(crl, contents->chain, test);
 }
 
-/* A CRL with a bad signature would silently revoke nothing. */
+/* Verifies the signatures of the CRLs. A CRL with a bad signature would silently revoke nothing. */
 static int check_crls(const struct tls_contents *contents, struct failure *failure) {
     for (int i = 0; i < sk_X509_CRL_num(contents->trust.crls); i++) {
         X509_CRL *crl = sk_X509_CRL_value(contents->trust.crls, i);

@@ -303,7 +303,8 @@ struct search {
     int signatures;        /* checked so far */
 };
 
-/* Copies of a certificate with other dates or issuers count too, so that no path has a cycle. */
+/* Whether the path already has this certificate, or a copy with other dates or another issuer. This
+ * keeps cycles out of the path. */
 static bool is_in_path(STACK_OF(X509) * path, const X509 *candidate) {
     const ASN1_OCTET_STRING *names = extension_value(candidate, NID_subject_alt_name);
 

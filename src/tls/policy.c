@@ -38,7 +38,8 @@ void tls_checks_deinit(struct tls_checks *checks) {
 
 /* ---- the handshake ---- */
 
-/* Go also knows the suites with ChaCha20 by names without the hash. */
+/* Whether `word` names this cipher suite. As in Go, the name of a suite with ChaCha20 may omit the
+ * hash. */
 static bool names_suite(const char *word, void *cipher) {
     const char *name = SSL_CIPHER_standard_name(cipher);
     size_t length = strlen(word);

@@ -23,8 +23,8 @@ static uint64_t hash_of(const void *data, size_t size) {
     return number;
 }
 
-/* Only CAs with raftkv's default names count, because any other unknown issuer may be an
- * intermediate CA of clients. */
+/* Whether the CRL is from a CA that a rotation has replaced. Only CAs with raftkv's default names
+ * count, because any other unknown issuer may be an intermediate CA of clients. */
 static bool is_of_replaced_authority(const struct trust *trust, X509_CRL *crl, const char *issuer) {
     return fnmatch(AUTHORITY_NAME_PREFIX "[0-9]*", issuer, 0) == 0 &&
            !crl_has_issuer(crl, trust->authorities, crl_names_issuer);
@@ -50,7 +50,7 @@ static void collect(const struct trust *trust, X509_CRL *crl, bool only_local, s
     }
 }
 
-/* The latest date comes first, since a name can be revoked again. */
+/* Sorts the entries for one id with the latest date first. A name can be revoked more than once. */
 static int compare(const void *first, const void *second) {
     const struct revocation *a = first, *b = second;
 

@@ -167,8 +167,9 @@ const char *tls_recheck(struct tls *tls, const struct tls_credentials *credentia
         return NULL;
     if (!certificate)
         return demand == TLS_REQUIRES_CERTIFICATE ? "a client certificate is now required" : NULL;
-    /* After a missed renewal, the reload that repairs one node must not cut it off from the rest.
-     */
+    /* Ignore the dates, except those of a client. After a missed renewal, the other nodes'
+     * certificates may have expired too, and the reload that repairs this node must not cut it off
+     * from them. */
     if (tls->role != TLS_ACCEPTS_CLIENT)
         X509_VERIFY_PARAM_set_flags(SSL_get0_param(tls->ssl), X509_V_FLAG_NO_CHECK_TIME);
     error = verify(tls, &credentials->trust, certificate, SSL_get_peer_cert_chain(tls->ssl));

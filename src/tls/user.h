@@ -10,8 +10,8 @@
 #define TLS_VARIABLE_AUTHORITY "RAFTKV_CACERT"
 #define TLS_VARIABLE_CERTIFICATE "RAFTKV_CERT"
 #define TLS_VARIABLE_KEY_FILE "RAFTKV_KEY_FILE"
-/* The earlier name of TLS_VARIABLE_KEY_FILE. "raftkvctl watch" also uses it for the key that has
- * changed. */
+/* The older variable for the key file, before TLS_VARIABLE_KEY_FILE. "raftkvctl watch" also uses it
+ * for the key that has changed. */
 #define TLS_VARIABLE_KEY "RAFTKV_KEY"
 
 /* What a user has asked for. If all are NULL, the default directories apply. */

@@ -53,7 +53,8 @@ static int check_user(const struct tls_credentials *credentials, struct failure 
                        credentials->certificate_path);
 }
 
-/* Path validation ignores the signature of a root, but it reveals damage to the root's key. */
+/* Verifies the signatures of the roots. Path validation ignores them, but a bad one reveals damage
+ * to the root's key. */
 static int check_roots(const struct tls_credentials *credentials, struct failure *failure) {
     for (int i = 0; i < sk_X509_num(credentials->trust.authorities); i++) {
         X509 *root = sk_X509_value(credentials->trust.authorities, i);

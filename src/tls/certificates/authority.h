@@ -1,4 +1,4 @@
-/* The part of certificates.h that the daemon needs, where "struct subject" is that of a member. */
+/* The part of certificates.h that the daemon needs. It leaves out struct subject. */
 #pragma once
 
 #include <openssl/types.h>

@@ -210,7 +210,8 @@ static int save(const char *path, const struct buffer *text, const struct file_o
     return r < 0 ? say_errno(path, -r, failure) : 0;
 }
 
-/* The daemon reads its key through the group, and cannot change it. */
+/* A node's key belongs to root and the daemon's group, so that the daemon can read it but not
+ * change it. */
 int certificate_file_write(const char *directory, enum certificate_file file,
                            enum certificate_kind kind, const struct buffer *text, bool replace,
                            struct failure *failure) {

@@ -78,7 +78,8 @@ static bool is_numeric(const char *host) {
     return inet_pton(AF_INET, host, &ignored) == 1 || inet_pton(AF_INET6, host, &ignored) == 1;
 }
 
-/* A name with only digits and dots is not a DNS name, and is probably a mistyped IP address. */
+/* Whether this is a valid host name or IP address. Other text with only digits and dots is refused,
+ * because it is probably a mistyped IP address. */
 static bool host_valid(const char *host) {
     char with_port[ADDRESS_MAX + 1], ignored[ADDRESS_MAX + 1];
     unsigned port;

@@ -26,7 +26,7 @@ static int could_not(const char *what, struct failure *failure) {
     return -EIO;
 }
 
-/* Ed25519 has its hash built in. */
+/* Returns the hash for signatures, or NULL for Ed25519 and Ed448, which have theirs built in. */
 static const EVP_MD *hash_for(const EVP_PKEY *key) {
     return EVP_PKEY_is_a(key, "ED25519") || EVP_PKEY_is_a(key, "ED448") ? NULL : EVP_sha256();
 }
@@ -161,8 +161,8 @@ static bool set_serial(X509 *certificate, const struct terms *terms) {
     return set;
 }
 
-/* A short lifetime is backdated less, because renewals and warnings are due at fractions of the
- * whole validity period. */
+/* Sets the validity period, and backdates its start. A short lifetime is backdated less, because
+ * renewals and warnings are due at fractions of the whole period. */
 static bool set_times(X509 *certificate, const X509 *issuer, int64_t lifetime) {
     const ASN1_TIME *last = X509_get0_notAfter(issuer);
     long early = lifetime / 10 < CLOCKS_DIFFER_S ? (long)(lifetime / 10) : CLOCKS_DIFFER_S;
@@ -242,7 +242,8 @@ int authority_extend(struct authority *authority, unsigned days, struct failure 
 }
 
 /* Returns when the CA's validity was extended, or 0. An extension keeps the start date, and no CA
- * lasts less than a day, so a signature a day after the start reveals one. */
+ * lasts less than a day. So a CA that was signed a day or more after its start has been
+ * extended. */
 int64_t authority_extended_at(const X509 *authority) {
     int64_t signed_at = certificate_terms(authority, 0).first_issued;
     int64_t start = certificate_seconds(X509_get0_notBefore(authority));

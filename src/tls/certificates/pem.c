@@ -35,7 +35,7 @@ static BIO *reader_of(struct bytes text) {
     return reader;
 }
 
-/* Without a callback, OpenSSL prompts on the terminal. */
+/* Refuses to supply a passphrase. Without this callback, OpenSSL would prompt on the terminal. */
 static int no_passphrase(char *buffer, int size, int writing, void *data) {
     (void)buffer;
     (void)size;
@@ -65,8 +65,8 @@ static bool is_at_end(void) {
     return ERR_GET_LIB(error) == ERR_LIB_PEM && ERR_GET_REASON(error) == PEM_R_NO_START_LINE;
 }
 
-/* Call after reading `count` blocks. OpenSSL takes a block with a damaged first line for a comment,
- * so the last lines are counted as well. */
+/* Checks that no block is damaged, after `count` blocks were read. OpenSSL treats a block with a
+ * damaged BEGIN line as a comment, so the END lines are counted as well. */
 static int check_complete(struct bytes text, const char *last_line, int count, const char *what,
                           struct failure *failure) {
     if (!is_at_end())
@@ -141,7 +141,8 @@ int crls_from_pem(struct bytes text, STACK_OF(X509_CRL) * *list, struct failure 
     return check_complete(text, "-----END X509 CRL-", count, "CRL", failure);
 }
 
-/* An empty file is more likely a failed download than an intent to lift all revocations. */
+/* Refuses an empty file, which is more likely a failed download than an intent to lift all
+ * revocations. */
 int crls_parse_file(struct bytes text, STACK_OF(X509_CRL) * *list, struct failure *failure) {
     const uint8_t *at = text.data;
     int count = 0, before, r;

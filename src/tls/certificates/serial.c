@@ -79,7 +79,8 @@ ASN1_INTEGER *serial_of_name(const struct subject *identity) {
     bool is_node = identity->kind == CERTIFICATE_NODE;
     uint8_t hash[SHA256_DIGEST_LENGTH];
 
-    /* The node db_1 may have a certificate for db-1. */
+    /* Treat '-' and '.' in a node's name as '_', because the node db_1 may have a certificate for
+     * db-1. */
     for (char *at = name; is_node && (at = strpbrk(at, "-."));)
         *at = '_';
     check(SHA256((const uint8_t *)name, strlen(name), hash));

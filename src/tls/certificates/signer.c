@@ -171,7 +171,8 @@ static bool extends(const char *list, const char *start) {
     return strncmp(list, start, length) == 0 && (list[length] == ',' || !list[length]);
 }
 
-/* A certificate that the administrator has installed for another key, address or CA must win. */
+/* Compares the key, the name and the addresses, so that an earlier renewal never replaces a
+ * different certificate that the administrator has installed. */
 bool certificate_is_renewal_of(X509 *renewed, X509 *own) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary before, after;
     const EVP_PKEY *key = X509_get0_pubkey(renewed);

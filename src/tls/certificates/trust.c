@@ -81,7 +81,8 @@ bool trust_revokes(const struct trust *trust, STACK_OF(X509) * path) {
 int trust_verify(const struct trust *trust, X509 *certificate, STACK_OF(X509) * intermediates,
                  const X509_VERIFY_PARAM *parameters, STACK_OF(X509) * *ret_path) {
     _cleanup_(certificates_free) STACK_OF(X509) *path = NULL;
-    /* A path to a root comes first, so that the root's constraints apply if it is trusted too. */
+    /* Try a path to a root first, so that the constraints of a trusted root apply even if an
+     * intermediate CA is trusted too. */
     int error = build_path(trust, certificate, intermediates, parameters, 0, &path);
 
     if (error == TRUST_UNKNOWN_ISSUER) {

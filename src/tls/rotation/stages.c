@@ -66,8 +66,8 @@ int rotation_recertify(const struct rotation *rotation, const char *directory,
                             rotation->message->lifetime_ms, failure);
 }
 
-/* After a crash between writing the certificate and writing the key, the node signs nothing until
- * the stage is repeated. */
+/* Writes the new CA's certificate and key. After a crash between the two, the node signs nothing
+ * until the stage is repeated. */
 static int replace_authority(const struct authority *new, const char *directory,
                              struct failure *failure) {
     _cleanup_(secret_buffer_deinit) struct buffer key = BUFFER_NULL;
