@@ -91,7 +91,8 @@ class Page:
         self.wait(f"{name} is clicked", lambda: self.try_click(self.driver.find_element(By.XPATH, path)))
 
     def try_click(self, element):
-        """The driver clicks at a position, from which an update may move the element. A miss is ignored."""
+        """Clicks the element. The driver clicks at a position, and an update of the page may move the element
+        away. The page is made to ignore a click that misses."""
         script = """removeEventListener("click", window.checkClick, true);
             window.wasHit = false;
             window.checkClick = event => {

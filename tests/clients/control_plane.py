@@ -84,7 +84,7 @@ class ControlPlane:
         self.server.wait_until("the API server is ready", lambda: self.send("GET", "/readyz").ok)
 
     def start_manager(self, *options):
-        """Its lease is long, so that a slow machine does not make it exit."""
+        """Starts kube-controller-manager with a long lease, so that it does not exit on a slow machine."""
         self.manager = self.programs.start(
             "kube-controller-manager", PATHS["kube-controller-manager"], f"--kubeconfig={self.kubeconfig}",
             "--secure-port=0", f"--controllers={CONTROLLERS}", f"--leader-elect-renew-deadline={LIMIT}s",

@@ -217,7 +217,8 @@ class Pigsty(Installation):
         self.etcdctl("user", "add", "shop", "--new-user-password=shop")
         self.etcdctl("user", "grant-role", "shop", "shop")
         settings = super().patroni_settings() | {"username": "shop", "password": "shop"}
-        # Pigsty has a newer Patroni than Debian 12. Older ones list the members before they log in.
+        # Pigsty has a newer Patroni than Debian 12. Set use_proxies for older versions, which would otherwise
+        # list the members before they log in.
         return settings | {"use_proxies": [*map(int, PATRONI_VERSION.split("."))] < [4, 1, 1]}
 
 

@@ -26,7 +26,7 @@ MARKUP = "<img src=x onerror=alert(1)>&amp;"
 
 @pytest.fixture(scope="module")
 def cluster(_shared_cluster):
-    """Tests may stop its nodes, which are restarted afterwards."""
+    """The shared cluster. Tests may stop its nodes, which are restarted afterwards."""
     return _shared_cluster
 
 

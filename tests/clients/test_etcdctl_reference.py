@@ -18,7 +18,7 @@ untested = {theirs for theirs, _ in ROWS} - {"snapshot restore FILE"}
 
 
 def rows(pattern):
-    """The pairs of commands whose first one matches."""
+    """The pairs of an etcdctl and a raftkvctl command in which the etcdctl command matches the pattern."""
     found = [(theirs, ours) for theirs, ours in ROWS if re.match(pattern, theirs)]
     assert found, pattern
     untested.difference_update(theirs for theirs, _ in found)
@@ -30,7 +30,8 @@ def each_row(pattern):
 
 
 class Tools:
-    """Runs commands at the leader. `words` has the placeholders; a pair has one form for each tool."""
+    """Runs commands at the leader. `words` maps placeholders to their values. A value may be a pair, with one
+    form for each tool."""
 
     def __init__(self, cluster, directory):
         self.cluster, self.directory, self.words = cluster, directory, {}

@@ -39,7 +39,7 @@ def killed(site, *members):
 
 @contextmanager
 def unplugged(site, machine):
-    """Its packets are lost without an error."""
+    """Unplugs the machine from the switch, so that its packets are lost without an error."""
     port = f"port{site.network.machines.index(machine) + 1}"
     site.network.ip(f"link set {port} nomaster")
     yield

@@ -58,7 +58,8 @@ def expect_count(events, first, last):
 
 
 def lists_from_the_cache(plane):
-    """The cache serves a consistent list of an idle resource only after a progress response."""
+    """Whether the API server has served a consistent list of an idle resource from its cache. It can do so
+    only after a progress response from the store."""
     plane.patch(COUNTER, data={"seen": version_of(plane.get(CONFIG_MAPS))})
     plane.get("/api/v1/podtemplates")
     metrics = plane.request("GET", "/metrics").text

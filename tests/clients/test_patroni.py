@@ -126,12 +126,12 @@ class GuideStore:
         self.settings = yaml.safe_load(SETTINGS.replace("/etc/", f"{etc}/"))["etcd3"]
 
     def lock(self):
-        """Returns its holder and the revision at which it was taken."""
+        """Returns the holder of Patroni's lock, and the revision at which the lock was taken."""
         item = self.members[0].ok("get", LOCK, f"--timeout={LIMIT}")
         return self.reader.follow(section(GUIDE, "## Configure Patroni")), item["create_revision"]
 
     def replace_leader(self):
-        """Returns a function that starts the old one again."""
+        """Stops the leader and waits for a new one. Returns a function that starts the old leader again."""
         killed = self.reader.machines[self.members[0].ok("health", f"--timeout={LIMIT}")["leader"]]
         stop(killed)
         next(member for member in self.members if member.nodes).ok("health", f"--timeout={LIMIT}")
@@ -171,7 +171,7 @@ def store(request, programs):
 def test_patroni_survives_the_leader_and_then_fails_over(store, programs, start_database):
     shared = yaml.safe_load(SETTINGS) | {"etcd3": store.settings}
     shared["bootstrap"]["initdb"] = ["no-sync"]
-    # Quicker rounds, and as much patience with a slow machine as the ttl allows.
+    # Shorten Patroni's loop, and give it the longest retry_timeout that the ttl allows, for slow machines.
     shared["bootstrap"]["dcs"] |= {"ttl": store.ttl, "loop_wait": 1, "retry_timeout": store.ttl // 2 - 1}
 
     primary = start_database("db1", shared)

@@ -17,7 +17,7 @@ TEXT = section(python_package.GUIDE, "## Web servers")
 GUNICORN, UWSGI, UVICORN = "".join(blocks(TEXT, "sh")).splitlines()
 WSGI, ASGI = blocks(TEXT, "python")
 
-# With these additions, a report takes until the test puts the key "go".
+# With these additions, building a report blocks until the test puts the key "go".
 SLOW_WSGI = """
 def build_report():
     with store.mirror("go") as go:

@@ -20,7 +20,8 @@ static struct grpc_connection *client;
 static int client_socket;
 static unsigned open_calls;
 
-/* Replaces the C library's, so that libuv's timers do not depend on the speed of the machine. */
+/* Replaces the C library's function with the world's virtual time, so that libuv's timers do not
+ * depend on the speed of the machine. */
 int clock_gettime(clockid_t clock, struct timespec *ret) {
     (void)clock;
     *ret = (struct timespec){(time_t)(world.now / 1000), (long)(world.now % 1000 * 1000000)};

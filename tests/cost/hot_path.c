@@ -124,7 +124,8 @@ static void call_get(unsigned number) {
     call_range(number, "", 0);
 }
 
-/* Unlike a native page, it counts the keys up to the end of the range. */
+/* Requests a page through the etcd port. Unlike a native list, this also counts the keys up to the
+ * end of the range. */
 static void call_page(unsigned number) {
     call_range(number, "config/service0", PAGE_KEYS);
 }

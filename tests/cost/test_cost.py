@@ -20,14 +20,15 @@ import tempfile
 from pathlib import Path
 
 FIGURES = Path(__file__).with_name("instructions.json")
-# One process does them all. The reads come first, so that they find the keys as they were loaded.
+# One process measures all of these. The reads come first, so that they find the keys as they were loaded.
 WORKS = ["pages", "gets", "etcd-pages", "etcd-gets", "puts", "etcd-puts"]
 ALLOWED = 1.05
-# None of these covers the keys of hot_path, but two start as those do.
+# A value for LogWrites=. No prefix matches the keys of hot_path, but two begin like those keys.
 OTHER_PREFIXES = "app/ config/secrets/ config/services/ nginx/"
 ALLOWED_FOR_LOG_WRITES = 1.01
 SKIPPED = 77
-# The C library chooses its copying functions by processor; these are on all of them.
+# Make the C library use only copying functions that every processor has, so that the counts are the same on
+# all machines.
 SAME_FUNCTIONS = "glibc.cpu.hwcaps=-AVX2,-AVX2_Usable,-AVX_Fast_Unaligned_Load,-ERMS,-AVX512F,-AVX512VL"
 
 
@@ -53,8 +54,9 @@ def count(program, directory, works, log_writes=""):
 
 
 def log_writes_is_cheap(program, counted):
-    """Two short runs show what the setting adds; they are alike, because earlier work changes a put's cost.
-    The limit refers to `counted`, because fixed costs inflate the figures of a short run."""
+    """Compares two short runs, with and without LogWrites=. Both do the same work, because earlier work
+    changes a put's cost. The difference is divided by the figures in `counted`, because fixed costs inflate
+    those of a short run."""
     works = {"few-puts": "puts", "few-etcd-puts": "etcd-puts"}
     with tempfile.TemporaryDirectory() as directory:
         without = count(program, directory, works)

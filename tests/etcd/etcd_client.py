@@ -31,7 +31,8 @@ METHODS = {}
 
 
 def define(service, name, json_path, stem=None):
-    """The messages are STEMRequest and STEMResponse, or the shared ones if those do not exist."""
+    """Defines a method. Its messages are STEMRequest and STEMResponse, where STEM is `stem` or `name`. If
+    those do not exist, they are Empty and HeaderResponse."""
     assert name not in METHODS, f"{name} is already defined, and all test modules share METHODS"
     request = MESSAGES.get(f"{stem or name}Request", MESSAGES["Empty"])
     response = MESSAGES.get(f"{stem or name}Response", MESSAGES["HeaderResponse"])

@@ -2,7 +2,7 @@
 
 import random
 
-# At most 12, up to which etcd's sort keeps equal items in key order.
+# Use at most 12 keys. With more, etcd's sort does not keep equal items in key order.
 KEYS = [b"\0", b"a", b"a\0", b"a/1", b"a/2", b"ab", b"b", b"b/1", b"c", b"\xff", b"\xff\xff"]
 BOUNDS = KEYS + [b"a/", b"a0", b"z"]
 VALUES = [b"", b"1", b"2", b"10", b"\0\xff", b"large" * 1000]

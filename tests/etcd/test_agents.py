@@ -108,8 +108,8 @@ def fleet(secured):
         yield fleet
 
 
-# The memory allowed for each agent, in KiB. Python's key exchange and the CA that it sends take about 9 KiB
-# more than a client in Go.
+# The memory allowed for each agent, in KiB. A Python agent costs the node about 9 KiB more than one in Go,
+# because of its key exchange and the CA certificate that it sends.
 BUDGETS = [(NativeAgent, 39), (GrpcAgent, 63), (GrpcAgentWithTenStreams, 87)]
 # OpenSSL 3.5 adds ML-KEM to the key exchange, and keeps the client's expanded key with the connection.
 ML_KEM_KEY = 7 if ssl.OPENSSL_VERSION_INFO >= (3, 5) else 0

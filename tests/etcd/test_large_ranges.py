@@ -124,7 +124,7 @@ def test_compacted_history_is_released_when_half_of_the_free_space_is_gone(make_
                 native.call("snapshot")
             return state_bytes(node) < 4 * MIB
 
-        # Sooner than the 30 s after which any hold ends.
+        # The limit is below 30 s, after which the node would end any hold on the history anyway.
         wait_until("the space has returned", has_released, limit=25)
         with pytest.raises((http.client.IncompleteRead, ConnectionError)):
             response.read()

@@ -239,7 +239,8 @@ def test_mistakes_are_refused(old, members, directory):
 
 
 def test_a_new_user_never_gets_the_id_of_an_imported_one(directory, members, connect, make_node):
-    """Imported users are numbered from 1, and a new one has the revision of its creation."""
+    """The IDs could collide: imported users are numbered from 1, and a new user's ID is the revision of its
+    creation."""
     users, file = 40, directory / "users.db"
     with RealEtcd(directory, "--heartbeat-interval=10", "--election-timeout=100") as server:
         client = connect(server)

@@ -21,7 +21,8 @@ SYSTEMS = {
     "ubuntu-26.04": ("testing", "newcomer"),
 }
 IMITATIONS = {"ubuntu-24.04": ubuntu.imitate_24_04, "ubuntu-26.04": ubuntu.imitate_26_04}
-# They depend on where CPython switches threads and delivers signals, so they run with each system's version.
+# These tests run with each system's Python, because they depend on where CPython switches threads and
+# delivers signals.
 PYTHON_TESTS = "tests/cluster/python/test_python_{failures,locks,package,services}.py"
 DOWNLOAD = "/srv/my downloads"
 PACKAGES_MAX = 230

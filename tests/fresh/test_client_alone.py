@@ -17,7 +17,8 @@ pytestmark = [pytest.mark.long, needs_namespaces, pytest.mark.skipif(bool(why_no
 
 INSTALL = "apt-get -qq update; DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends"
 FOR_TESTS = "dbus-daemon libsystemd0 openssl protobuf-compiler python3-protobuf python3-pytest-timeout"
-# The archive's programs, at the paths where the tests expect those of a build. They do not run raftkv-bench.
+# Links the archive's programs to the paths where the tests expect those of a build. An empty file stands for
+# raftkv-bench, which these tests do not run.
 LINK_PROGRAMS = """
 tar --extract --file raftkv-*.tar.gz
 mkdir -p build/src/daemon build/src/client build/bench

@@ -26,7 +26,7 @@ def first_command(number):
 
 
 def test_the_quick_start_serves_and_the_demo_reuses_its_build(system):
-    """The ports are others, because the network is the machine's."""
+    """Uses free ports instead of the default ones, because the container shares the machine's network."""
     start = f"{first_command(0)} --ports={free_port()},{free_port()},{free_port()}"
     follow = "sed -n '/^raftkv is running/,$s/^    //p' /tmp/printed | bash -e"
     for what in "the quick start", "its second run":

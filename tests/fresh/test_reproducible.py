@@ -13,7 +13,8 @@ from lib.other_systems import why_not
 pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(why_not()), reason=why_not() or "")]
 
 [RECIPE] = blocks(section("docs/guide/install.md", "## Verify a build"), "sh")
-# The files keep their real times, so the clock can be only ahead. apt would refuse its lists much later.
+# Runs a command with a clock that is a day ahead. It cannot be behind, because the files keep their real
+# times. It cannot be far ahead either, because apt would refuse its lists as expired.
 TOMORROW = ["env", "NO_FAKE_STAT=1", "faketime", "-f", "+25h"]
 
 
@@ -40,7 +41,8 @@ def build_first(directory):
 
 
 def run_elsewhere(directory, script):
-    """In an old clone of a user with other habits, on another day, and without the compiler's cache."""
+    """Runs the script in a clone with old files, other permissions, another locale and time zone, on another
+    day, and without the compiler's cache."""
     clone, temporary = directory / "the second clone", directory / "another-temporary-directory"
     if not clone.exists():
         temporary.mkdir()

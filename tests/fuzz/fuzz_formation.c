@@ -45,7 +45,7 @@ static void vary(struct identity *node, const struct identity *nodes, struct inp
     node->member_id = node->member_id ?: 1; /* as hello_get_identity() ensures */
 }
 
-/* As formation.c does it. */
+/* Advances the agreement by one step, as formation.c does. */
 static void step(const struct agreement *agreement, struct identity *self, bool starts_ballot) {
     struct formation next = self->formation;
     const char *reason;

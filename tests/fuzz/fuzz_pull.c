@@ -47,7 +47,8 @@ static void take_push_record(struct input input) {
         check(record.revision > 0 && is_printable(record.user) && is_printable(record.host));
 }
 
-/* The linker puts these in the place of a mirror, which then has one key. */
+/* The linker replaces a mirror's functions with these wrappers, which imitate a mirror with one
+ * key. */
 static struct raftkv_item only_item;
 typeof(raftkv_mirror_get) __wrap_raftkv_mirror_get, __wrap_raftkv_mirror_next;
 
@@ -110,7 +111,7 @@ static void take_permissions(struct input input) {
               table.rows[i].permissions.mode);
 }
 
-/* As a manifest, and as the held version. */
+/* Reads the input both as a pull's manifest and as its record of the held version. */
 static void take_work_file(struct input input) {
     _cleanup_(pull_manifest_deinit) struct pull_manifest manifest = {0};
     const char *directory = fuzz_directory();

@@ -56,7 +56,7 @@ static void take_addresses(const char *directory, const char *name,
     check(!text || endpoint_list_has(found, "new:1"));
 }
 
-/* For another cluster, more files are revised than for the same one. */
+/* Revises the file as for another cluster, because that case changes more files. */
 static char *revise_endpoints(const char *path, const char *members) {
     return saved_endpoints_revise(path, members, true);
 }

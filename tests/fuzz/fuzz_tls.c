@@ -12,7 +12,7 @@
 #include "tls/certificates/certificates.h"
 #include "tls/tls.h"
 
-enum { MEMORY_MAX = 512 * 1024 }; /* with what OpenSSL makes once, for all sessions */
+enum { MEMORY_MAX = 512 * 1024 }; /* includes OpenSSL's one-time allocations */
 
 static void write_files(const char *directory) {
     struct buffer certificate = BUFFER_NULL, key = BUFFER_NULL, authority = BUFFER_NULL;
@@ -77,7 +77,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     tls = tls_new(credentials, &options);
     while (input.size > 0 && result == TLS_GOES_ON) {
         struct input piece = take_part(&input, 1 + input.size % 7 + step * 3);
-        /* Memory of its own, so that reading behind it is seen. */
+        /* Copy the piece into its own allocation, so that ASan notices a read beyond its end. */
         uint8_t *copy = xmemdup(piece.data, piece.size);
 
         result = tls_receive(tls, copy, piece.size, &said);

@@ -4,7 +4,7 @@
 
 #define LITERAL(text) text, sizeof(text) - 1
 #define TRANSACTION "\x0a\x07\x10\x02\x1a\x01k\x30\x05\x12\x04\x22\x02\x1a\x00"
-/* With gRPC's prefix, and in a stored block. */
+/* TRANSACTION in gzip's format, as an uncompressed block, after gRPC's prefix. */
 #define GZIP_TRANSACTION \
     "\1\0\0\0\46\37\213\10\0\0\0\0\0\4\3\1\17\0\360\377" TRANSACTION "\366\64\171\45\17\0\0\0"
 

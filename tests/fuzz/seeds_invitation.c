@@ -23,7 +23,7 @@ static void tokens(void) {
     write_part(PART_TOKEN_FIELDS, fields, sizeof fields);
 }
 
-/* It asks for another name and kind than it gets. */
+/* The certificate request asks for a name and a kind that the invitation does not grant. */
 static void certificate_requests(void) {
     static const char head[] = "\3\016host,192.0.2.1"; /* PART_DER_REQUEST, and the addresses */
     _cleanup_(subject_deinit) struct subject identity = {.kind = CERTIFICATE_NODE,

@@ -34,8 +34,8 @@ def flip(file, offset):
 
 
 def files_in_use(node, suffix):
-    """The sizes of the state's files, by path. A merge may have left files whose loss would be no damage, so
-    only those count whose number and size are in the manifest."""
+    """The sizes of the state's files, by path. Only files whose number and size are in the manifest are
+    included, because a merge may have left others, whose loss would be no damage."""
     sizes = {}
     for file in node.data.glob(f"state/*/*{suffix}"):
         with suppress(FileNotFoundError):

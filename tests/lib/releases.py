@@ -31,7 +31,7 @@ EXIT_STATUS_NO_HISTORY = 77
 
 
 def releases_to_build():
-    """Each commit is tested with three releases. LAST_0_1 is the one that the migration tests start from."""
+    """All releases in a full run, and otherwise three. The migration tests start from LAST_0_1."""
     return list(RELEASES) if os.environ.get("RAFTKV_FULL") else [OLDEST, LAST_0_1, LATEST]
 
 

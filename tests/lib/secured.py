@@ -11,7 +11,7 @@ from lib.waiting import wait_until
 
 
 class Secured:
-    """Makes nodes that have certificates where a node looks for them by itself."""
+    """Makes nodes whose certificates are in the default location."""
 
     def __init__(self, cluster, authority):
         self.cluster = cluster

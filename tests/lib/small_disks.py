@@ -34,7 +34,7 @@ class Disk:
         self.inside = ["nsenter", f"--mount=/proc/{process.pid}/ns/mnt"]
 
     def fill(self, leave):
-        """Leaves so many bytes free."""
+        """Fills the disk until only `leave` bytes are free."""
         with self.filler.open("ab", buffering=0) as file:
             if (missing := leave - self.free()) > 0:
                 file.truncate(max(0, file.tell() - missing))

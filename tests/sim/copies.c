@@ -62,8 +62,8 @@ static bool is_member_with_other_voters(const struct raft_configuration *configu
     return found && voters > 1;
 }
 
-/* The copy of a sole voter would elect itself. The disk may hold the newest configuration or the
- * applied one, so both must have other voters. */
+/* The copy of a sole voter would elect itself. Check both the newest configuration and the applied
+ * one for other voters, because the disk may hold either. */
 bool copies_need_others(const struct machine *machine) {
     const struct member *member = node_member(machine->node);
     uint64_t id = node_identity(machine->node)->member_id;

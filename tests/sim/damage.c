@@ -178,7 +178,7 @@ static void remove_part(const struct machine *machine, const char *name, bool le
     check(store_remove_tree(path) == 0);
     if (leaves_directory && !store_is_missing(machine->directory, "identity"))
         check(mkdir(path, 0700) == 0);
-    (void)store_sync_directory(machine->directory); /* it may have been wiped */
+    (void)store_sync_directory(machine->directory); /* fails if the disk was wiped */
 }
 
 void damage_remove(struct machine *machine, const char *name) {

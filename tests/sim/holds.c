@@ -122,7 +122,7 @@ void holds_lose(struct machine *machine) {
             release(&all.holders[i]);
 }
 
-/* Watches always pin the latest revision. */
+/* Whether the node pins a past revision. The latest one does not count: watches always pin it. */
 static bool has_old_pin(const struct node *node) {
     uint64_t oldest = kv_pins_oldest(&node->service->pinning.pins);
 

@@ -147,7 +147,7 @@ static unsigned count_voters(const struct raft_configuration *configuration) {
 static void check_election(const struct machine *leader) {
     const struct member *member = leader->node->member;
 
-    /* The only voter of its newest list leads before any other member can reach it. */
+    /* Skip a sole voter, because it becomes leader before any other member can reach it. */
     if (count_voters(&member->raft.configuration) == 1)
         return;
     for (unsigned i = 1; i <= machine_count; i++) {

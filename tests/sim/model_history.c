@@ -52,8 +52,9 @@ uint64_t model_history_maybe_compacted(void) {
     return (compacted > first ? compacted : first) - 1;
 }
 
-/* Until the first compaction in the log, a node that has not met all members trims its history by
- * itself, so its floor may be higher than the model's. */
+/* Checks the revision at which the node's history starts (its floor). Until the first compaction in
+ * the log, a node that has not met all members trims its history by itself, so its floor may be
+ * higher than the model's. */
 void model_history_check_floor(const struct machine *machine) {
     uint64_t first = compactions.count > 0 ? compactions.entries[0].index : UINT64_MAX;
     uint64_t found = state_floor(machine->node->state) + 1, expected, index, term;

@@ -10,7 +10,7 @@ uint64_t model_history_compacted(uint64_t index);
 bool model_history_is_common(uint64_t revision);
 /* The highest revision that any node may refuse as compacted. */
 uint64_t model_history_maybe_compacted(void);
-/* Checks the floor of the node's state. */
+/* Checks the revision at which the node's history starts. */
 void model_history_check_floor(const struct machine *machine);
 /* Compares all versions in the node's state with the model. */
 void model_history_check_versions(const struct machine *machine);

@@ -55,7 +55,7 @@ static Raftkv__V1__Compare *draw_compare(unsigned key, uint64_t answered) {
     case 0:
         compare->target_case = RAFTKV__V1__COMPARE__TARGET_EXISTS;
         compare->exists = known->exists;
-        /* Leaves NOT_EQUAL or EQUAL. */
+        /* The mask turns the relation into NOT_EQUAL or EQUAL. */
         compare->relation &= RAFTKV__V1__RELATION__RELATION_NOT_EQUAL;
         break;
     case 1:

@@ -23,8 +23,8 @@ void scrapes_prepare(struct machine *machine) {
 
 static void scraped(struct scrape *scrape, const char *text) {
     must(strstr(text, "\nraftkv_has_leader "), "a scrape lacks raftkv_has_leader");
-    /* If one failure is tolerated, several members have answered, so the differing setting must
-     * show. */
+    /* If the metrics show one tolerated failure, several members have answered. The setting in
+     * which they differ must then be counted. */
     must(!strstr(text, "\nraftkv_tolerated_failures 1\n") ||
              strstr(text, "\nraftkv_differing_settings 1\n"),
          "a scrape does not count the one setting that differs");

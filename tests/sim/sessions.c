@@ -137,7 +137,8 @@ static void take_renewal(struct session *session, const Raftkv__V1__RenewLeasesR
 
 static void step(struct happening *happening);
 
-/* Now and then the lease expires, or is renewed so late that its expiry has been saved. */
+/* Schedules the session's next step. Sometimes the pause is so long that the lease expires, or that
+ * its expiry is saved before the renewal. */
 static void pause_session(struct session *session) {
     uint64_t ttl = session->ttl_ms * MS;
     uint64_t longest = chance_one_in(5) ? ttl : ttl / 3;

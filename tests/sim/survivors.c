@@ -52,7 +52,8 @@ void survivors_harm(struct machine *machine, uint64_t applied) {
     _cleanup_(inventory_deinit) struct inventory inventory = {.directory = &directory};
     enum harm harm = chance_below(HARM_COUNT);
 
-    /* Without the log, only the state is left. That is durable up to the log's mark. */
+    /* If the log is destroyed, only the state is left, which is durable up to the log's last
+     * compaction. */
     ledger_entrust(machine,
                    harm == HARM_LOG ? machine->node->storage->compaction.stats.index : applied,
                    harm == HARM_NONE || harm == HARM_FILES || harm == HARM_STATE);

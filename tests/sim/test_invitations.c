@@ -242,8 +242,8 @@ static void form_cluster(void) {
     run_until(is_settled, "the cluster does not form");
 }
 
-/* The node is invited before the faults, because an attempt that takes effect late would revoke its
- * token. */
+/* Invites the node before the faults begin. With faults, an earlier attempt to invite it could take
+ * effect late, and revoke the node's token. */
 static void plan_rounds(void) {
     rounds[0].is_node = true;
     strcpy(rounds[0].name, machines[machine_count].name);

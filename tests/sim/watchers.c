@@ -292,7 +292,7 @@ static void step(struct happening *happening) {
 /* A watch that is being read learns within bounded time whether its node has a leader. Watches that
  * wait for the history are exempt, since the disk may be slow. */
 static void check_leader_known(struct reader *reader) {
-    /* The node's clock may run at half speed. */
+    /* The limit is doubled, because the node's clock may run at half speed. */
     enum { CHECKS_MAX = 2 * (WATCH_PROGRESS_MS + 1000) / LEADER_CHECK_MS };
     bool reads = machine_up(reader->machine) && reader->capacity > 0;
     struct member_view view = {0};

@@ -39,7 +39,7 @@ void fake_host_submit(struct host *host, enum lane number, struct job *job) {
     fake_lane_add(&fake->lanes[number], job);
 }
 
-/* Tests hold lanes to choose the order of events, not to imitate a slow disk. */
+/* Reports no delay: tests hold lanes to choose the order of events, not to imitate a slow disk. */
 static uint64_t host_job_age(struct host *host, enum lane lane) {
     (void)host, (void)lane;
     return 0;

@@ -120,7 +120,7 @@ def test_a_singleton_enters_neither_a_rehearsal_nor_a_cluster_after_a_purge(mach
     assert f"into another cluster: {USUAL}." in host.fails("raftkvctl", "init").output
     assert host.show("usual", "ActiveState") == "inactive"
 
-    # A second timer that has a singleton is not advised to get one.
+    # If a second timer already has a singleton, the status must not advise giving it one.
     timer = "[Timer]\nOnActiveSec=1d\nUnit=job.service\n"
     other.write(f"{UNITS}/job.service", SLEEP)
     other.write(f"{UNITS}/a.timer", f"[Unit]\nAfter=b.timer\n{timer}")

@@ -85,7 +85,7 @@ class Site:
         host.boot()
 
     def enable_and_reboot(self, host, subjects):
-        """Enables the servers and reboots, as configuration management would that knows no singletons."""
+        """Enables the servers and reboots, like configuration management that knows nothing of singletons."""
         servers = [self.units[subject] for subject in ("nginx", "postgres", "redis")]
         host.run("systemctl", "enable", *servers)
         yield from self.reboot(host, subjects)

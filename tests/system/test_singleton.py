@@ -123,7 +123,7 @@ def test_the_units_of_the_guide_leave_a_machine_that_is_cut_off(machines, all_ma
 
 
 def test_the_floating_address_leaves_a_link_without_a_carrier(machines):
-    """The cluster uses another link, so the machine could keep its lock without this one."""
+    """The cluster uses another link, so losing the carrier does not by itself cost the machine its lock."""
     first, second = pair = machines[:2]
     singleton = "raftkv-singleton@front"
     for host in pair:
@@ -167,7 +167,7 @@ def test_the_unit_is_dead_in_time_whatever_happens_to_its_supervisor(machines):
     stopped = [both.supervisor, stopping.supervisor, address.supervisor]
     host.run("systemctl", "kill", "--signal=STOP", both.guard, *stopped)
     host.run("systemctl", "kill", "--signal=KILL", killed.supervisor, killed.guard)
-    # The deliberate overlap: a guard that is gone, and cannot be started again.
+    # Cause one overlap on purpose: kill a guard, and keep systemd from restarting it.
     host.write(f"/run/systemd/system/{unguarded.guard}.d/defect.conf", "[Service]\nRestart=no\n")
     host.freeze(frozen.supervisor)
     host.freeze(unguarded.supervisor)
@@ -390,7 +390,7 @@ def test_the_kill_spares_what_undoes_something_and_nothing_else(machines, number
     finally:
         host.freeze("dbus.service", False)
         for unit in frozen[:3]:
-            # Otherwise the singleton would start its unit again.
+            # End the singleton before thawing it. Otherwise it would start its unit again.
             os.kill(host.main_process(unit), signal.SIGTERM)
             host.freeze(unit, False)
 

@@ -18,7 +18,7 @@ from roots import codename
 pytestmark = pytest.mark.skipif(codename() != "bookworm", reason="needs Debian 12, to build the archive")
 
 GUIDE = "docs/guide/other-systems.md"
-# The archive also contains libcrypt and zlib, without which the host does not work.
+# The archive's libraries that the host lacks. The host keeps libcrypt and zlib, because it needs them itself.
 ABSENT = ("db-5", "raft", "uv", "protobuf-c", "json-c", "nghttp2", "http_parser", "yaml")
 UNIT = "raftkv@first.service"
 SINGLETON = "raftkv-singleton@report.service"

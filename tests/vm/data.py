@@ -110,7 +110,7 @@ class Data(Scenario):
         return path
 
     def finish_restore(self):
-        """A restore is repeated, unless it has got far enough to leave an intact node."""
+        """Repeats an interrupted restore. That may fail only if the first attempt has left an intact node."""
         node = self.configure(1)
         self.run(f"raftkvd --restore={self.known.restoring} {node} || raftkvd --verify {node}")
         self.remember(restoring="")

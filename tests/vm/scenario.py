@@ -8,7 +8,7 @@ from guest import NO_SYNCS, CommandFailed
 from lib.client import Refused
 from lib.waiting import LIMIT, poll_until
 
-EXIT_STATUS_FAILURE = 1  # the only one of a node that systemd is meant to restart
+EXIT_STATUS_FAILURE = 1  # the only exit status after which systemd should restart a node
 # raftkvctl found no node or no leader in time, as on a slow machine.
 EXIT_STATUSES_NOT_YET = (15, 16, 17, 19, 22)
 # A node notices a failed write only at its next sync, so it can also exit after the fault has ended.
@@ -63,7 +63,7 @@ class Scenario:
             del self.nodes[name]
 
     def exit_statuses(self):
-        """Of the nodes that have ended by themselves, by name."""
+        """The exit statuses of the nodes that have ended by themselves, by name."""
         found = re.findall(r"(\S+)\.status:(\d+)", self.guest.run("cd /run/nodes; grep -sH . *.status; true"))
         return {name: int(status) for name, status in found if name in self.nodes}
 

@@ -52,7 +52,7 @@ class Volume:
 
 
 class ThinVolume(Volume):
-    """It shares its pool with a neighbour, another volume that can take all free space."""
+    """A thin volume. It shares its pool with a neighbour, another volume that can take all free space."""
 
     BLOCK, METADATA_SIZE, GROWTH = 128, 16 * MIB, 128 * MIB
     FEATURES = "3 skip_block_zeroing ignore_discard error_if_no_space"

@@ -28,7 +28,7 @@ class Model:
     def __init__(self, fleet, seed, program=RAFTKVCTL, recovery_seconds=RECOVERY_SECONDS):
         self.program, self.recovery_seconds = program, recovery_seconds
         self.fleet, self.random, self.numbers = fleet, random.Random(seed), itertools.count()
-        self.failed = {}  # for each such version, the symptom if a further machine takes it
+        self.failed = {}  # for each failed version, the message to fail with if another machine takes it
         self.retries = Counter()
         self.machines = fleet.start("abcd", "--one-at-a-time", program=program)
         self.settle("first")

@@ -263,7 +263,7 @@ def test_etcd_fails_on_the_directory(alone):
         client.put(b"key", b"value")
     alone.stop()
     assert etcd_fails()
-    # kubespray runs a backup for v2 if this exists.
+    # The directory "member" must not exist, or kubespray would run a backup for etcd's v2 API.
     assert not (alone.data / "member").exists()
 
     (alone.data / "proxy").unlink()  # 0.3.0 does not create this file

@@ -95,7 +95,8 @@ def system_rules(bus_program, with_queries):
 
 @pytest.mark.parametrize("with_queries", [True, False], ids=["shipped policy", "policy without queries"])
 def test_a_paused_reader_costs_no_watch_a_change(make_cluster, bus_program, directory, with_queries):
-    """Without the queries, the node ends each watch after some MiB, and raftkvctl resumes it."""
+    """If the bus's policy denies the node's queries, the node ends each watch after some MiB, and raftkvctl
+    resumes it."""
     cluster = make_cluster(1, bus_rules=system_rules(bus_program, with_queries))
     [node] = cluster.nodes
     revisions = [cluster.put(node, b"k", b"").revision]

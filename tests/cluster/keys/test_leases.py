@@ -83,7 +83,7 @@ class Owner:
         """Waits for a renewal that starts after this call."""
         before = self.renewals
         wait_until("the lease is renewed", lambda: self.ended or self.renewals > before + 1)
-        # On a busy machine the owner itself can be late, which excuses the end of the lease.
+        # The lease may have ended only if its owner renewed it too late, as can happen on a busy machine.
         assert not self.ended or self.longest_gap * 1000 >= TTL_MS, "it was renewed in time"
 
 

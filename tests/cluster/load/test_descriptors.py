@@ -10,7 +10,8 @@ import pytest
 from lib.cluster import free_port
 from lib.waiting import LIMIT, wait_until
 
-# For each limit, what connections must leave unused, for more files of the state and links to more members.
+# For each limit of open files, the number of descriptors that connections must leave free. The node needs
+# them for more files of the state, and for links to more members.
 FOR_THE_NODE = {1024: 300, 512: 300, 256: 200, 64: 16}
 FLOOD = 700
 

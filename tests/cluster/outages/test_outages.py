@@ -70,7 +70,8 @@ def is_working(thing, events):
 
 @contextmanager
 def fair_clock():
-    """Yields a function for the seconds since now, without those in which a busy machine has run nothing."""
+    """Yields a function that returns the elapsed seconds. It leaves out the time in which the machine was too
+    busy to run this process."""
     steps, has_ended = [], threading.Event()
 
     def tick():

@@ -155,7 +155,7 @@ def test_older_roles_are_kept_only_if_the_log_shows_no_change(node, changed):
     if changed:
         as_root(node, "user", "remove", "bob")
     node.stop()
-    # Otherwise the whole log is replayed.
+    # Damage the log too. Otherwise the salvage would replay all of it.
     flip(node.data / LOG, (node.data / LOG).read_bytes().index(b"nodeA"))
     for file in node.data.glob("state/*/*.keys"):
         if b"value" in file.read_bytes():
@@ -199,8 +199,8 @@ LEAF, BRANCH, OVERFLOW = 5, 3, 7
 
 
 def pages_of(file, kind):
-    """Maps the offset of each such page of a B-tree to the keys that start its items. The unused part
-    of a page may have copies of other records."""
+    """Maps the offset of each B-tree page of this kind to the keys that start its items. It follows the
+    page's index, because the unused part of a page may have copies of other records."""
     content, pages = file.read_bytes(), {}
     for start in range(PAGE, len(content), PAGE):
         count, page_kind = struct.unpack_from("=H3xB", content, start + 20)

@@ -252,7 +252,7 @@ def test_a_compacted_point_names_the_earliest_one_and_a_backup_serves_instead(ct
     ctl("revert", source, "--prefix=c/", "--yes")
     assert stored(client) == {**old, b"c/leased": b""} and not ctl("diff", source, "--prefix=c/").stdout
 
-    # In another cluster, the same ID was another lease.
+    # The backup comes from another cluster, in which the same ID meant another lease.
     record = snapshot.SnapshotRecord(key=b"f", create_revision=2, modify_revision=point, version=1)
     # A small ID, as earlier releases granted.
     record.lease = client.call("grant_lease", ttl_ms=600_000, lease=1).lease

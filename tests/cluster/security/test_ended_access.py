@@ -105,7 +105,7 @@ def test_one_command_of_the_guide_locks_a_machine_out_of_all_members(network):
     desktop.ok("put", "app/x", "1")
     assert [each["revoked"] for each in late.ok(*listing)["certificates"]] == [True, False]
 
-    # A member can revoke without the CA's key, and it is no fault that only one member has the CRL.
+    # A member can revoke without the CA's key. No fault is reported although only one member has the CRL.
     (late.etc / "authority/ca.key").unlink()
     message = refusal(late.ctl(*everything), 0)
     assert RECORDED in message and "An unused token" in message

@@ -116,7 +116,7 @@ def test_root_does_not_write_to_the_old_cluster_while_the_new_node_is_down(
 
     put = machine.ctl("put", "stray", "value")
     assert old[0].ctl("get", "stray").returncode == NOT_FOUND
-    # Those clusters have another member.
+    # The put succeeds only after a join, because the joined cluster has another member to serve it.
     assert (put.returncode == 0) == (change in (join, join_beside_another_node))
     if change in (begin_to_recover, recover):
         assert REFUSAL in put.stderr

@@ -216,7 +216,7 @@ def test_leave_warns_if_it_may_revoke_by_the_host_name_alone(originals, has_addr
     original.clone(original.application, ["namesake"])
     directory = original.spare.home / ".config/raftkv"
     if not has_address:
-        (directory / "key-host").unlink()  # 0.8.0 does not write this file
+        (directory / "key-host").unlink()  # as in 0.8.0, which does not write this file
     with original.spare.terminal("leave", f"--directory={directory}") as terminal:
         terminal.wait_for(r"Continue\?")
         assert ("also for any clone or original" in terminal.read()) != has_address

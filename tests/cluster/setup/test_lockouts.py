@@ -99,7 +99,7 @@ def test_join_continues_if_its_node_was_added_but_has_stored_nothing(network):
     new.ok("join", token)
     new.launch(new.name)
     data = new.data / new.name
-    # The node keeps running, because the copy would be outdated after a restart.
+    # Copy the data while the node runs, and do not restart it, because that would make the copy outdated.
     empty = shutil.copytree(data, new.directory / "empty", ignore=shutil.ignore_patterns("*.new"))
     member.ok("member", "add", new.name, "192.0.2.12:4712", "--nonvoter")
     wait_until("it has met the leader", lambda: new.ctl("status").returncode == 0)

@@ -295,7 +295,7 @@ def test_join_names_a_blocked_peer_port_and_adds_no_member(first, machine, outgo
         machine.ok(*command)
         machine.launch(machine.name)
 
-        def names_the_port():  # on a busy machine, the short time limit may end it first
+        def names_the_port():  # is retried, because join may time out first on a busy machine
             result = machine.ctl(*command, "--timeout=2")
             assert result.returncode != 0
             return f"{address(target)}:4712" in result.stderr and "firewall" in result.stderr

@@ -208,7 +208,7 @@ def test_after_a_theft_only_confirmed_keys_get_anything(network):
     assert "impostor" in refusal(first.ctl(*ROTATE), PERMISSION_DENIED), "it remembers --stolen"
     assert not (second.etc / "db-2/rotation").exists()
 
-    # In no stage is a certificate of the old CA exchanged.
+    # At no stage of the rotation can a user exchange a certificate of the old CA for a new one.
     key = key_of(second)
     for number in itertools.count(12, 6):
         if not killed_at(first, "connect", number, *ROTATE, key):

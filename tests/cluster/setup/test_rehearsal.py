@@ -59,7 +59,8 @@ def guide(network, directory):
 
 @pytest.mark.parametrize("user, role", [("admin", "admin"), ("shop", "app")])
 def test_a_rehearsal_leaves_the_backup_host_as_it_was(network, guide, user, role):
-    """As admin, it follows the guide while the cluster is down. Otherwise raftkvctl detects the rehearsal."""
+    """The user admin follows the guide while the cluster is down. For another user, raftkvctl has to detect
+    by itself that the restore is a rehearsal."""
     host = add_user(network, guide.member, user, role)
     before, home = files_of(host.home, host.etc, host.data), files_of(host.home)
     if user == "admin":

@@ -42,7 +42,7 @@ def advised(message, start):
     return shlex.split(re.search(f'"raftkvctl ({start}[^"]*)"', message)[1])
 
 
-# A file in /etc/raftkv and its text, in which {own} is that of the node's own file.
+# Each slip is a file in /etc/raftkv and its text. {own} stands for the text of the node's own file.
 SLIPS = [
     ("conf.d/typo.conf", "[Node]\nLogWrite=app/"),
     ("{name}.conf.d/value.conf", "[Raft]\nHistorySec=one week"),

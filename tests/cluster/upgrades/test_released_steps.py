@@ -14,7 +14,8 @@ from lib.waiting import LIMIT, wait_until
 pytestmark = needs_mounts
 
 VARYING = r"(?<=raftkvctl join )\S+|\b[0-9a-f]{16}\b|\d+"
-# For a copy, releases up to 0.8.0 give wrong advice, which moves applications away from the original.
+# Old messages and their corrections. For a copy of a cluster, releases up to 0.8.0 give wrong advice, which
+# moves applications away from the original.
 CORRECTED = {
     'init: The CA is new. These users need "raftkvctl invite --user=NAME", '
     'and "join --force" on their machines: shop.':

@@ -138,7 +138,7 @@ def test_released_and_current_nodes_send_each_other_snapshots(make_cluster, rele
     cluster.program = programs.pop()
     second = cluster.make_node()
     second.start()
-    # An older release cannot join after a write that only current members have seen.
+    # Add the older release now, because it cannot join after a write that only current members have seen.
     cluster.change("add_nonvoter", name=second.name, peer_address=second.peer_address)
     second.stop()
     joined = first.status().applied_index
@@ -380,7 +380,8 @@ def test_the_table_of_option_versions_matches_the_released_schema(release, tmp_p
 
 
 def unguarded_fields(sources, protocol_max):
-    """A field without a row needs PROTOCOL_MAX, which protects it only if no release speaks that version."""
+    """The request fields that a release could silently ignore. A field without a row in proto/versions.c
+    needs PROTOCOL_MAX, which protects it only if no release speaks that version."""
     if protocol_max > max(RELEASES.values()):
         return set()
     table = (sources / "proto/versions.c").read_text()
@@ -408,7 +409,8 @@ def test_a_new_field_in_the_schema_needs_a_new_protocol_version(message, kind, t
 def test_abidiff_finds_only_additions_to_the_library(directory):
     released = build_release(LATEST)
     command = ["abidiff", "--no-added-syms", "--fail-no-debug-info", "--drop-private-types"]
-    # Types are public if a file of this name declares them. With --header-file, abidiff 2.2 finds none.
+    # Put raftkv.h into a directory for --headers-dir. abidiff treats a type as public if a file of that name
+    # declares it. With --header-file, abidiff 2.2 finds no public types.
     shutil.copy(REPOSITORY / "src/library/raftkv.h", directory)
     command += ["--headers-dir1", directory, "--headers-dir2", directory]
     result = run(*command, *(build / "src/library/libraftkv.so" for build in (released, BUILD)))

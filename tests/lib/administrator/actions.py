@@ -81,8 +81,8 @@ class Administrator:
         return self.leader
 
     def tempt_clients(self, leaders):
-        """Checks that clients avoid replaced clusters. The check restarts the new one, so it updates
-        `leaders`."""
+        """Checks that clients avoid replaced clusters. That check restarts the new cluster, so this method
+        also updates `leaders`."""
         new = self.host.met
         for old in new.replaces & leaders.keys():
             self.counts["old clusters that returned"] += 1
@@ -187,7 +187,8 @@ class Administrator:
                 cluster.contents.replaced += old_clients[:1]
 
     def follow_hints(self, command):
-        """Tries the least followed kinds first, until one has changed something."""
+        """Follows the command's hints until one has changed something. The kinds of hints that were followed
+        least often come first."""
         status, kinds = command.result.returncode, ["force"] if self.site.is_other_build else FOLLOWED
         hints = [hint for hint in command.hints if hint.kind in kinds and status >= 0]
         self.met.update({hint.kind for hint in hints})

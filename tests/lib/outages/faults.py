@@ -11,7 +11,8 @@ from lib.processes import processes_of
 from lib.waiting import wait_until
 
 FAULTS = {}
-# The singleton's guard needs descriptors to stop the unit, and the other program is systemd.
+# These programs keep their limit of descriptors. The singleton's guard needs descriptors to stop the unit,
+# and service-manager stands in for systemd.
 KEEP_DESCRIPTORS = ("guard", "service-manager")
 LOWEST_LIMIT = 4  # poll() refuses more entries than the limit
 

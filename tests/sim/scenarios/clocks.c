@@ -23,7 +23,7 @@ enum {
 
 static struct {
     struct write {
-        uint64_t revision, begun, ended; /* the times are real */
+        uint64_t revision, begun, ended; /* real times, not those of a node's clock */
     } writes[WRITES_MAX];
     size_t count;
     uint64_t puts;

@@ -35,7 +35,7 @@ void scenario_run(void) {
     scenario_form_cluster(VOTERS, configure);
     for (unsigned key = 0; key < KEYS; key++)
         scenario_complete(requests_put(++number, key, VALUE_SIZE));
-    /* The leader knows the size of entries only in groups, so start a new one. */
+    /* Start a new group of entries, because the leader knows their sizes only by group. */
     while (model_last() < GROUP_ENTRIES)
         scenario_complete(requests_put(++number, KEYS, 24));
     scenario_wait_for(oracle_agree, 60, "the members do not agree");

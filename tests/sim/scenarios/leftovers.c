@@ -164,7 +164,8 @@ static void boot_after_restore(bool is_voter) {
              "the leftover %s disturbs n%u", leftover->name, i);
 }
 
-/* Random seeds rarely end in this state, which excuses a missing leader without any advice. */
+/* Restores the last member to a time before the other voters were removed. The cluster then has no
+ * leader, and no node may give advice. Random seeds rarely reach this state. */
 static void restore_last_member(void) {
     struct disk *image = disk_new(MACHINES_MAX + 1);
     struct figures figures = {0};

@@ -91,7 +91,7 @@ static void send_request(struct machine *machine) {
     machine_turn(machine);
 }
 
-/* Setting the prefixes again covers both restarts and reloads. */
+/* Sends random requests. Setting the prefixes of LogWrites= again imitates restarts and reloads. */
 static void send_requests(bool with_crashes) {
     for (unsigned i = 0; i < REQUESTS; i++) {
         struct machine *machine = &machines[chance_between(1, VOTERS)];

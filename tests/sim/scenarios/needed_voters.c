@@ -207,7 +207,7 @@ void leader_loads_a_damaged_entry(void) {
     leave_bare_majority();
     for (unsigned i = 2; i <= machine_count / 2 + 1; i++) {
         must(damage_text(&machines[i], "log", MARK), "the log of n%u lacks an entry", i);
-        machines[i].disk_trouble = false; /* it has no reason to exit */
+        machines[i].disk_trouble = false; /* this damage does not excuse an exit */
     }
     scenario_start_at[1] = 0;
     expect_writes();

@@ -73,7 +73,8 @@ void scenario_check(void) {
 
 /* ---- which members are well ---- */
 
-/* Some damage is harmless, or is overwritten. Two passes of the scrub show that. */
+/* Whether the machine is healthy again. Some damage is harmless or gets overwritten, so it is
+ * enough that two passes of the scrub have found none. */
 static bool has_recovered(const struct machine *machine) {
     const struct server *self = scenario_own_server(machine);
     struct patient *patient = &patients[machine->number];
@@ -86,7 +87,7 @@ static bool has_recovered(const struct machine *machine) {
         patient->life = machine->life;
         patient->passes = scrub->passes;
     }
-    /* The damage has had its time to stay unnoticed, so the rest is only waiting. */
+    /* Speed up the scrub once the damage has had three seconds in which to stay unnoticed. */
     if (!node_is_in_repair(machine->node) && scrub->passes < patient->passes + 2 &&
         world_now() >= patient->struck_at + 3 * SECOND)
         machine->node->storage->scrubbing.interval = 1;
@@ -189,7 +190,7 @@ static void damage_with_faults(bool strikes_most) {
 
     if (strikes_most)
         strike_most();
-    /* No time is spent on a cluster without damage. */
+    /* To save time, cause new damage or stop as soon as no member is damaged. */
     while (world_now() < end && (!strikes_most || count_damaged() > 0)) {
         scenario_start_those_due();
         if (chance_one_in(rarity))

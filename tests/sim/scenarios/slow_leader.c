@@ -72,7 +72,7 @@ static void wait_for_answers(void) {
         must(world_step(), "nothing is left to happen");
 }
 
-/* Requests are most frequent while leadership moves. */
+/* Sends puts for this time. They are sent most often while leadership is being transferred. */
 static void write_for(unsigned seconds) {
     uint64_t end = world_now() + seconds * (uint64_t)SECOND, due = 0;
 

@@ -331,7 +331,8 @@ static void who_does_not_read_gets_no_more_changes_until_it_has(void **state) {
 
     started = start_watch(f, make_watch(f, &made), revision, NULL);
     f->client = connect_client(f);
-    /* A Ping follows the node's query through the bus, so the second one follows its reply. */
+    /* Use Pings to wait for the node's query to the bus. The first Ping passes through the bus
+     * after the query, so the second arrives after the query's reply. */
     for (int round = 0; round < 3; round++) {
         sent += tell_large_changes(fake.last->id, 2 * UNREAD_CHANGES_MAX, &revision);
         assert_in_range(sent, 1, UNREAD_CHANGES_MAX);

@@ -129,7 +129,8 @@ static void a_path_may_hold_what_looks_like_a_comment(void **state) {
     }
 }
 
-/* A node that already has its data in a directory with such a name must keep using it. */
+/* The " #" in this path looks like the start of a comment. But a node that already has its data in
+ * such a directory must keep using it. */
 static void a_directory_that_is_there_is_taken_as_it_is_written(void **state) {
     struct fixture *f = *state;
     _cleanup_free_ char *path = xasprintf("%s/disk #1", f->directory);

@@ -7,7 +7,8 @@
 #include "kv/mvcc/gaps.h"
 #include "proto/bytes.h"
 
-/* More keys than the summary of deletes has ranges, and some longer than its bounds. */
+/* There are more keys than the summary of deletes has ranges. Some keys are too long to be stored
+ * whole as the bound of a range. */
 enum { KEYS = 300, KEY_MAX = 128, ROUNDS = 20, WRITES = 60 };
 
 static struct {

@@ -282,8 +282,8 @@ static void what_is_answered_is_forgotten(void **data) {
     assert_int_equal(after, 1);
 }
 
-/* A duplicate of the write may arrive when it could succeed, after the client has already learned
- * that it failed. */
+/* The error is stored, because a duplicate of the write may arrive later, when it could succeed. By
+ * then the client has been told that the write failed. */
 static void an_error_is_the_answer_for_good(void **data) {
     struct kv_fixture *fixture = *data;
     uint64_t session = new_lease(fixture);
@@ -322,7 +322,8 @@ static void the_answer_of_another_write_is_not_given(void **data) {
     assert_int_equal(count_keys(fixture), 2);
 }
 
-/* The caller's permission to read those keys may have been revoked since. */
+/* A stored answer must not reveal other keys, because the caller's permission to read them may have
+ * been revoked since. */
 static void nobody_gets_an_answer_about_other_keys_than_he_asks_for(void **data) {
     struct kv_fixture *fixture = *data;
     uint64_t session = new_lease(fixture);

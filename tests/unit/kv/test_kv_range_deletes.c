@@ -260,7 +260,8 @@ static void there_are_not_too_many_at_once(void **state) {
     go_on_to_the_end(fixture);
 }
 
-/* A new leader may propose a step although an entry of the former one finishes the delete. */
+/* A new leader may propose a step of a delete, although an entry of the previous leader already
+ * finishes that delete. */
 static void a_step_of_a_finished_delete_removes_nothing(void **state) {
     struct kv_fixture *fixture = *state;
     uint64_t lease = new_lease(fixture), revision;

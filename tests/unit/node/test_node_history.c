@@ -474,7 +474,8 @@ static void a_large_delete_stays_for_the_default_time_if_nothing_expires(void **
     delete_more_than_the_default_size(UINT64_C(36500) * DAY, HISTORY_MS_DEFAULT);
 }
 
-/* Otherwise the history would be discarded before its time. Each revision equals its time here. */
+/* A change that seemed older than it is would leave the history too early. In this test, each
+ * revision equals its time. */
 static void a_full_timeline_makes_no_change_older_than_it_is(void **state) {
     enum { COUNT = TIMELINE_MARKS_MAX + 100 };
     static struct timeline timeline;

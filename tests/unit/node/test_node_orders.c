@@ -148,7 +148,8 @@ struct play {
     void (*finish)(void);
 };
 
-/* What the events change, apart from the witnesses and the member, on which no check depends. */
+/* The state that the events change. It omits the witnesses and the raft member, because no check
+ * depends on them. */
 struct moment {
     struct story story;
     char observer_address[ADDRESS_MAX + 1];

@@ -385,7 +385,7 @@ static void watches_that_are_far_apart_in_the_past_both_go_on(void **state) {
         name_key(i % KEYS, key);
         world_put(1, key, VALUE_SIZE);
     }
-    /* The values are then read from files. */
+    /* Restart the node, so that it has to read the values from files. */
     world_kill(1);
     world_boot(1);
     while (!world_leader())
@@ -453,7 +453,8 @@ static bool have_caught_up(void) {
     return result;
 }
 
-/* The slices that it takes until so many copies have caught up. Each starts one slice later. */
+/* Returns how many slices of the history are read until `count` copies have caught up. Each copy
+ * starts one slice after the previous one. */
 static uint64_t count_reads(struct copy start, size_t count) {
     uint64_t before = watches_of_node()->history.reads;
 

@@ -15,7 +15,7 @@
 #include "tests/support/net/links_world.h"
 
 enum {
-    CUT_MS = 4000, /* TCP repeats after about 3.3 s, and then only after 6 s */
+    CUT_MS = 4000, /* TCP retransmits after about 3.3 s, and then only after 6 s */
     LIMIT_MS = 60000,
 };
 

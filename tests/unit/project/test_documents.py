@@ -55,7 +55,8 @@ def check_names(page, words, files):
 
 
 def check_printed_pages(repository, paths):
-    """Messages, alerts and comments name pages, and released programs go on printing those that they know."""
+    """Checks that the pages named in messages, alerts and comments exist. That includes the pages that
+    released programs name, because those programs go on printing them."""
     named = set(PRINTED_BY_RELEASES)
     for path in paths:
         text = path.read_text(errors="replace")

@@ -74,8 +74,9 @@ static void one_late_writer_does_not_end_the_sharing(void **state) {
     }
 }
 
-/* A leader for one second. `writers` write again soon after each response, and other clients write
- * once each, at this interval. Returns how many puts each of the former gets done. */
+/* Simulates a leader for one second. `writers` clients write again soon after each response. Other
+ * clients write once each, one every `interval_us`. Returns how many puts each of the `writers`
+ * completes. */
 static size_t puts_of(size_t writers, uint64_t interval_us) {
     struct {
         size_t all, returning;

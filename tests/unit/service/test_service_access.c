@@ -164,7 +164,8 @@ static void a_change_that_could_not_be_stored_is_not_reported_as_done(void **sta
         }
 }
 
-/* Otherwise, writes that were authorized without users could follow it in the log. */
+/* If access control were enabled earlier, writes that were authorized without users could follow
+ * that entry in the log. */
 static void enabling_is_not_proposed_before_the_first_user_is_known(void **state) {
     _cleanup_(caller_clear) struct caller caller = {0};
 

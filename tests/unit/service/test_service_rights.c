@@ -590,7 +590,7 @@ static void unknown_keys_and_unknown_users_are_refused(void **state) {
     kv_access_unref(access);
 }
 
-/* The limit protects a buffer, and applies to callers who have not logged in. */
+/* The limit on a password's length protects a buffer that callers can reach without logging in. */
 static void a_password_that_is_too_long_is_not_hashed(void **state) {
     static const char *const starts[] = {"authenticate user=u", "set_user user.name=u"};
     struct caller caller = {0};
@@ -850,7 +850,7 @@ static void no_user_can_take_all_leases(void **state) {
         begin_to_serve();
         while (run_jobs() > 0)
             continue;
-        /* Storing all of them would take too long. */
+        /* Only report the remaining grants to the service. Storing them would take too long. */
         for (uint64_t id = ROLELESS_LEASES_MAX + 1; id <= cases[i].limit; id++)
             apply_result(&(struct kv_result){
                 .revision = id, .granted_ttl_ms = LEASE_TTL, .granted_to = cases[i].owner});
@@ -950,7 +950,7 @@ static const Raftkv__V1__PeerMessage *last_sent(void) {
     return world.sent[world.sent_count - 1].message;
 }
 
-/* The links between nodes may be unencrypted. */
+/* The password itself is not forwarded, because the links between nodes may be unencrypted. */
 static void a_new_password_is_forwarded_as_its_hash(void **state) {
     const struct asker root = {.machine = true};
     Raftkv__V1__ForwardRequest *forwarded;

@@ -236,7 +236,7 @@ static void a_continuation_fits_one_list_of_one_cluster(void **state) {
     buffer_deinit(&token);
 }
 
-/* The client is not at fault: it may request the next page from any member. */
+/* The error must not blame the client, which may request the next page from any member. */
 static void a_node_without_a_cluster_does_not_judge_continuations(void **state) {
     struct caller caller = {0};
     Raftkv__V1__Request *request = list_request("k");
@@ -265,7 +265,8 @@ static void a_continuation_that_an_older_leader_gave_is_taken(void **state) {
     buffer_deinit(&token);
 }
 
-/* With only the first key of the next page, the list would restart at the end. */
+/* If the continuation held only the first key of the next page, a reverse list would restart at the
+ * end of its range. */
 static void a_reverse_list_goes_on_while_older_members_are_there(void **state) {
     struct kv_list_options list = {.reverse = true};
     struct bytes last = {(const uint8_t *)"abc", 3}, next = {(const uint8_t *)"abb", 3};

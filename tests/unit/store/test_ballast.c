@@ -29,7 +29,7 @@ struct test {
     int file;
 };
 
-/* Bytes that the disk has left; it gets more when a file is cut. */
+/* The free bytes of the fake disk. Truncating a file adds to them. */
 static uint64_t free_space;
 
 static int fill_disk(const struct system_call *call) {

@@ -273,7 +273,8 @@ static bool take_number(void *number, const uint8_t *key, size_t size,
     return false;
 }
 
-/* The number of the first key of a scan. Then does what the scan has asked for, as a node would. */
+/* Scans, and returns the number of the first key. Like a node, it then runs any flush or merge that
+ * the scan has asked for. */
 static unsigned first_key(struct state_scan scan) {
     unsigned number = UINT_MAX;
 
