@@ -60,7 +60,8 @@ int main(int argc, char **argv) {
     target.value = argv[3];
     over_bus(&target, "org.raftkv1.KV", "Put", "ss");
     for (long rounds = strtol(argv[4], NULL, 10); rounds > 0; rounds--) {
-        /* Not counted: the first call after a put shares the processors with the last follower. */
+        /* This get is not timed. The first call after a put competes for the processors with the
+         * follower that is still storing the put. */
         over_tcp(&target, raftkv_get(raftkv_text(KEY)));
         printf("%f ", over_bus(&target, "org.freedesktop.DBus.Peer", "Ping", ""));
         printf("%f ", over_tcp(&target, raftkv_get(raftkv_text(KEY))));

@@ -153,7 +153,8 @@ def count_on_each_member(cluster: Cluster) -> None:
 
 
 def with_lists(delete: Row, title: str) -> list[Row]:
-    """The first lists step over tombstones until a merge drops them, so they count for the delete."""
+    """Returns two rows: the delete together with the first lists after it, and later lists. The first lists
+    count as a cost of the delete, because they step over its tombstones until a merge drops those."""
     lists = request("list", title=title, prefix=PREFIX)
     first = f"{delete.title}, with the first lists"
     return [delete._replace(title=first, run=lambda c: (delete.run(c), lists.run(c))), lists]

@@ -15,7 +15,7 @@
 
 enum { COPY_SIZE_MIN = 1024 };
 
-/* dlsym() may allocate, so these are reached by glibc's other names for them. */
+/* Reach the real allocator through glibc's internal names, because dlsym() may itself allocate. */
 void *libc_malloc(size_t size) __asm__("__libc_malloc");
 void *libc_calloc(size_t count, size_t size) __asm__("__libc_calloc");
 void *libc_realloc(void *memory, size_t size) __asm__("__libc_realloc");

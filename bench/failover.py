@@ -22,8 +22,8 @@ from sides import WITH_ETCD_PORT, Side, wait_until
 PUT_INTERVAL = 0.01
 OUTAGE_LIMIT = 30
 
-# A fault takes the number of the leader, and leaves the node before the leader alone. It yields the seconds
-# that it needs to take effect.
+# A fault takes the index of the leader, and must not affect the node with the previous index. It yields the
+# seconds that it needs to take effect.
 Fault = Callable[[Side, int], AbstractContextManager[float]]
 
 

@@ -34,7 +34,7 @@ struct member {
 static struct member fleet[CLIENTS_MAX], *running;
 static long starting; /* watches and locks */
 
-/* Replaces the C library's, to count every handshake that is begun. */
+/* Replaces the C library's send(), to count every TLS handshake that is begun. */
 ssize_t send(int fd, const void *buf, size_t n, int flags) {
     const uint8_t *bytes = buf;
 
@@ -43,7 +43,7 @@ ssize_t send(int fd, const void *buf, size_t n, int flags) {
     return sendto(fd, buf, n, flags, NULL, 0);
 }
 
-/* The counter is the size of the value. It may be written twice. */
+/* The size of the watched value serves as the counter. The same count may be written twice. */
 static void on_changes(void *data, const struct raftkv_answer *answer) {
     struct member *member = data;
     const struct raftkv_event *event;

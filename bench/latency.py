@@ -12,12 +12,14 @@ from sides import BenchSide, Load
 
 CLIENTS, CONNECTIONS = 1024, 64  # so many that requests are still sent during a stall
 WARMUP_SHARE = 0.005
-# A virtual disk can stall many seconds after large files were deleted, as those of the previous side are.
+# Rest for this share of a run's length, because a virtual disk can stall for many seconds after the previous
+# side's large files were deleted.
 REST_SHARE = 0.2
 
 
 def half_of_peak_rate(options: Namespace) -> int:
-    """Half of the first side's peak rate of puts. Of several etcds the slowest counts, to overload none."""
+    """Half of the first side's peak rate of puts. If that side has several versions of etcd, the slowest one
+    counts, so that none is overloaded."""
     with running(options, options.keys, options.value_size, only=(options.sides[0],)) as sides:
         peaks = medians(rounds(sides, Load("put", 64), options), throughput)
     return int(min(peaks.values()) / 2) or 1

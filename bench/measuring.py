@@ -145,5 +145,6 @@ def print_head(*cells: str) -> None:
 
 
 def preloading(library: pathlib.Path) -> list[str]:
-    """A command prefix. LD_PRELOAD cannot hold a path with spaces."""
+    """A command prefix that preloads the library. It passes the directory in LD_LIBRARY_PATH, because
+    LD_PRELOAD cannot hold a path with spaces."""
     return ["env", f"LD_LIBRARY_PATH={library.parent}", f"LD_PRELOAD={library.name}"]

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 CLONE_NEWNET = 0x40000000
-# nftables can match the group that owns a socket, but not the process. This makes the two IDs equal.
+# Runs a command with its process ID as its group ID, because nftables can match the group that owns a socket,
+# but not the process.
 LAUNCHER = ["sh", "-c", 'exec setpriv --regid=$$ --keep-groups "$@"', "sh"]
 RULES = """
 table ip bench {
@@ -20,7 +21,8 @@ is_private = False
 
 
 def make_private() -> None:
-    """Does nothing without the privilege. Threads that already run stay in the old namespace."""
+    """Moves this thread into a new network namespace, or does nothing if that is not permitted. Other threads
+    that already run stay in the old namespace."""
     global is_private
     is_private = ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0
     if is_private:

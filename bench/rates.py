@@ -25,12 +25,14 @@ BESIDE = {f"puts/s, 1 client beside {others:,} a second": others for others in (
 PATTERNS = {title: Load("put", 1) for title in BESIDE} | {
     f"{kind}s/s, 256 pipelined on 4 connections": Load(kind, 256, pipeline=64) for kind in ("put", "get")
 }
-# ZooKeeper's reads are not linearizable, and Redis has no replica to wait for.
+# These sides are measured with only one load each: ZooKeeper's reads are not linearizable, and Redis has no
+# replica to wait for.
 ONLY = {"zookeeper": Load("put", 1), "redis": Load("put", 64)}
 
 
 def rate(side: Side, load: Load) -> float:
-    """A single client spends the same time with each node, because the leader responds sooner."""
+    """Measures the rate of a load. A single client spends an equal time with each node, because the leader
+    responds sooner than a follower."""
     if load.clients == 1:
         share = load._replace(seconds=max(0.1, side.options.seconds / len(side.endpoints)))
         results = [side.run(share, [endpoint]) for endpoint in side.endpoints]

@@ -23,7 +23,8 @@ from typing import Any, NamedTuple, Self, TypeVar
 
 START_LIMIT = 120  # seconds for a cluster to be ready
 IDLE_SHARE = 0.04  # of a processor; a node that uses less, as for its heartbeats, counts as idle
-# A compiler thread that ends would take its CPU time out of compiler_seconds().
+# Keep the JVM's compiler threads alive, because compiler_seconds() misses the CPU time of those that have
+# ended.
 JAVA = ["java", "-XX:-UseDynamicNumberOfCompilerThreads", "-cp", "/usr/share/java/zookeeper.jar"]
 JVM_WARMUP_ROUNDS_MAX = 18
 JVM_WARM_SHARE = 0.05  # a JVM is warm when compiling takes less than this share of its CPU time
@@ -113,7 +114,8 @@ class Side:
         raise NotImplementedError
 
     def settle(self) -> None:
-        """Does the work that writes have left for later: it counts for this side, and disturbs no other."""
+        """Does the work that writes have left for later, so that it counts for this side and does not disturb
+        the next one."""
 
     def wait_until_idle(self) -> float:
         """Waits until the processes write nothing and hardly run for --idle seconds.

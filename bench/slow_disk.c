@@ -3,7 +3,7 @@
  * page cache in front of it. It affects the positioned reads of raftkvd and Berkeley DB, but not
  * files that are mapped into memory.
  */
-#undef _FILE_OFFSET_BITS /* or pread() is another name for pread64() */
+#undef _FILE_OFFSET_BITS /* otherwise pread() is another name for pread64() */
 #undef _TIME_BITS
 
 #include <errno.h>

@@ -40,7 +40,7 @@ def set_delays(delays: Path, side: BenchSide, leader_ms: int, others_ms: int) ->
 
 
 def put_ms(side: BenchSide, clients: int = 1, seconds: float = 0) -> float:
-    """A single client spends the same time with each node."""
+    """The median latency of a put. A single client uses each node in turn, and the medians are averaged."""
     routes = [[endpoint] for endpoint in side.endpoints] if clients == 1 else [side.endpoints]
     load = Load("put", clients, seconds=max(0.1, (seconds or side.options.seconds) / len(routes)))
     results = [side.run(load, route) for route in routes]
