@@ -50,7 +50,8 @@ EXIT_STATUS_NO_SOURCE = 77
 
 
 def cores() -> int:
-    """A container sees all of its machine's processors, also if it may use only some."""
+    """The number of usable processors. It respects the cgroup's CPU quota, because a container sees all
+    processors of its machine even if it may use only some."""
     count = len(os.sched_getaffinity(0))
     with suppress(OSError, ValueError):
         quota, period = map(int, Path("/sys/fs/cgroup/cpu.max").read_text().split())
@@ -61,7 +62,7 @@ def cores() -> int:
 def test_flags() -> str:
     """The compiler flags of build-test, with _FORTIFY_SOURCE as in the shipped programs. A whole run builds
     the packages with the same flags, so that ccache has their objects."""
-    # Ubuntu's compiler sets a higher level by itself.
+    # Set _FORTIFY_SOURCE only if the compiler does not. Ubuntu's sets a higher level by itself.
     macros = subprocess.check_output(f"{os.environ.get('CC', 'cc')} -O2 -dM -E - < /dev/null", shell=True)
     fortify = "" if b"_FORTIFY_SOURCE" in macros else " -D_FORTIFY_SOURCE=2"
     return "-O2 -g" + fortify + ("" if "RAFTKV_WARNINGS_PASS" in os.environ else " -Werror")
@@ -131,7 +132,7 @@ def build(name: str, *targets: str) -> Path:
             command = ["meson", "setup", str(directory), str(REPOSITORY), *options]
             subprocess.run(command, env={**os.environ, **settings}, check=True)
             record.write_text(wanted)
-        # ccache tells locales apart, and the packages are built in this one.
+        # Use the locale in which the packages are built, because ccache shares no results between locales.
         command = ["env", "LC_ALL=C.UTF-8", "ninja", "-C", str(directory), f"-j{cores()}", *targets]
         status = subprocess.run(command).returncode
     if status:

@@ -70,7 +70,7 @@ def sources_to_analyze(sources: list[str]) -> list[str]:
 
 
 def run(command: list[str]) -> str:
-    """What the tool complains of; empty when it is content."""
+    """Runs a linter. Returns its output if it fails, and otherwise an empty string."""
     result = subprocess.run(command, cwd=REPOSITORY, capture_output=True, text=True)
     if result.returncode == 0:
         return ""

@@ -41,8 +41,8 @@ SYSTEM_GUIDES = [
     f"tests/system/test_{name}.py"
     for name in ("dependents", "emergencies", "front_page", "install", "month", "recipes", "rollouts")
 ]
-# meson starts each test in a new session. With autogroups, that gets a full share of the processors whatever
-# its niceness; see sched(7).
+# A wrapper that applies a test's niceness to its autogroup. meson starts each test in a new session, which
+# would otherwise get a full share of the processors; see sched(7).
 KEEP_NICENESS = ["sh", "-c", 'nice 2> /dev/null > /proc/self/autogroup; exec "$@"', "sh"]
 PYTEST_NOTHING_SELECTED = 5  # pytest's exit status
 

@@ -6,11 +6,11 @@ import re
 from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parent.parent
-# A test may be skipped by every suite only for what the machine lacks, with a reason that starts so.
+# All suites may skip a test only if the machine lacks something. The reason then has one of these prefixes.
 MACHINE_LACKS = ("needs ",)
 # CI installs all that it can, so it may lack only these features of a kernel.
 CI_MAY_LACK: tuple[str, ...] = ("needs btrfs", "needs IPv6", "needs a network namespace with IPv6")
-# A test that belongs only to the set for a release is skipped with a reason that starts so.
+# The prefix of the reason for skipping a test that runs only before a release.
 LEFT_OUT = "left out: "
 
 
