@@ -18,7 +18,7 @@ int job_exit_status(int wait_status) {
     return WIFSIGNALED(wait_status) ? 128 + WTERMSIG(wait_status) : WEXITSTATUS(wait_status);
 }
 
-/* ---- the front ---- */
+/* ---- the supervisor's parent: the process that the user started, called the front ---- */
 
 void job_become_supervisor(struct command_job *job) {
     sigset_t all;
@@ -229,8 +229,8 @@ void job_kill(struct command_job *job) {
 /* ---- after the command has exited ---- */
 
 bool job_was_interrupted(const struct command_job *job) {
-    /* Test the wait status too, because Ctrl-C can end the command before the front has relayed the
-     * signal. */
+    /* Test the wait status too, because Ctrl-C can end the command before the supervisor's parent
+     * has relayed the signal to the supervisor. */
     return job_signal_is_ending(job->received) ||
            (WIFSIGNALED(job->wait_status) && WTERMSIG(job->wait_status) != SIGTERM);
 }

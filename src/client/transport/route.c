@@ -68,8 +68,8 @@ static void export_config(char **record, const char *config) {
 }
 
 static void export_tls(char **record, const struct tls_choice *tls) {
-    /* Prefer the earlier name TLS_VARIABLE_KEY for the key. A child can then override the key with
-     * either variable. */
+    /* Export the private key's path as $RAFTKV_KEY, unless $RAFTKV_KEY_FILE is already set.
+     * $RAFTKV_KEY_FILE takes precedence, so a child can override $RAFTKV_KEY by setting either. */
     const char *key_variable =
         environment_value(TLS_VARIABLE_KEY_FILE) ? TLS_VARIABLE_KEY_FILE : TLS_VARIABLE_KEY;
 
