@@ -528,13 +528,14 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		Skip this many keys at the start of the input, to resume an import. With *--prefix*=, only the selected keys count.
 
 *history* _KEY_
-	Lists the retained puts and deletes of the key, newest first. On a terminal, it also shows when they were made; a version
-	that is older than the history has no time. The JSON output has _events_ (as for *watch*, and with _time_), _revision_,
-	_compacted\_revision_, _more_ and, if there are more, _next_: the value for *--revision*=.
+	Lists the retained puts and deletes of the key, newest first. On a terminal, it also shows the time of each change, except for a
+	version that was written before the history starts.
 
-	On a terminal, it also shows the lease of each put, and the lease whose end caused a delete. The last line says where the
-	history starts: a key that was deleted before then has no rows. To learn who made a change, see _LogWrites_= in
-	*raftkv.conf*(5).
+	On a terminal, *history* also shows the lease of each put, and the lease whose end caused a delete. The last line says where the
+	history starts: a key that was deleted before then has no rows. To learn who made a change, see _LogWrites_= in *raftkv.conf*(5).
+
+	The JSON output has the fields _events_, _revision_, _compacted\_revision_ and _more_. Each event is as for *watch*, with an added
+	_time_. If _more_ is true, pass the field _next_ to *--revision*= to get the older events.
 
 	```
 	raftkvctl history greeting --limit=10
