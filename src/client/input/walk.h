@@ -47,8 +47,8 @@ int directory_walk(int fd, const struct directory_walk *walk, struct failure *fa
  * from the callback `visit`. Returns 0 or a negative errno, which is -ELOOP if the link leads to a
  * directory that contains it. */
 int walk_entry_follow(struct walk_entry *entry);
-/* Opens a file or directory for reading, without following another link or waiting for a FIFO.
- * Returns the descriptor or a negative errno. */
+/* Opens the entry for reading. It follows a symbolic link only after walk_entry_follow(), and never
+ * blocks on a FIFO. Returns the descriptor or a negative errno. */
 int walk_entry_open(const struct walk_entry *entry);
 
 /* Creates the missing directories above a path. Returns 0 or a negative errno. */

@@ -18,7 +18,7 @@ struct execution {
     const struct job_command *command;
     struct job_outcome *outcome; /* shared with the front */
     int pipe;                    /* with the command's output, or -1 */
-    int echo;                    /* where that is copied to, or -1 */
+    int echo;                    /* where the command's output is copied to, or -1 */
     struct shared_output shared;
 };
 

@@ -127,7 +127,8 @@ size_t descendants_signal(struct descendants which, int number) {
 void descendants_kill(struct descendants which) {
     int pause_ms = 1;
 
-    /* One pass can miss a process whose parent exits meanwhile. */
+    /* Stop only after two passes in a row have found no process. A single pass can miss a process
+     * whose parent exits meanwhile. */
     for (int empty = 0; empty < 2;) {
         empty = descendants_signal(which, SIGKILL) > 0 ? 0 : empty + 1;
         poll(NULL, 0, pause_ms);

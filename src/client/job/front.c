@@ -39,8 +39,8 @@ static void suspend(const struct command_job *job, int number) {
 }
 
 static void relay(struct command_job *job, pid_t supervisor, int number, bool from_terminal) {
-    /* A terminal signals the whole process group, but reports a hangup only to the session leader.
-     */
+    /* A signal from the terminal has reached the whole process group. The exception is SIGHUP to a
+     * session leader, which the terminal sends to that process alone. */
     bool to_group = from_terminal && (number != SIGHUP || getsid(0) != getpid());
     struct sigaction action;
 

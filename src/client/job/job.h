@@ -103,8 +103,8 @@ void job_become_supervisor(struct command_job *job);
  * -1 for that of the caller. Returns 0 or a negative errno. */
 int job_start(struct command_job *job, char **words, int input);
 
-/* If a command cannot be started because of is_shortage(r), its caller warns once, and tries again
- * after each such pause. */
+/* The pause between attempts to start a command while descriptors, processes or memory are lacking
+ * (is_shortage()). The caller warns of that once, with job_warn_of_shortage(). */
 enum { JOB_SHORTAGE_PAUSE_MS = 500 };
 void job_warn_of_shortage(char *const *words, int r);
 /* Waits for the job's next event: `fd` is readable, the time `until` has come, a signal arrives, or

@@ -148,7 +148,8 @@ static void deliver(const struct command_job *job, struct descendants which, int
 static void pass_on(const struct command_job *job, int number, bool sent_to_group) {
     const struct descendants which = {.except_group = sent_to_group ? job->group : 0};
 
-    /* SIGUSR1 and SIGUSR2 would kill helpers that do not expect them. */
+    /* Send SIGUSR1 and SIGUSR2 only to the command's process group. They would kill other
+     * descendants that do not expect them. */
     if (!job_signal_is_ending(number)) {
         deliver(job, (struct descendants){.only_group = job->command_group}, number);
         return;
@@ -239,7 +240,8 @@ bool job_was_interrupted(const struct command_job *job) {
  * usually calls setsid() only after its parent has exited. */
 static void wait_until_idle(struct descendants which, uint64_t until) {
     which.only_busy = true;
-    /* One pass can miss the moment at which a process wakes another. */
+    /* Require two idle passes in a row, because one can miss the moment at which a process wakes
+     * another. */
     for (int idle = 0; idle < 2 && loop_now() < until;) {
         idle = descendants_signal(which, 0) > 0 ? 0 : idle + 1;
         poll(NULL, 0, SETTLE_PAUSE_MS);

@@ -18,9 +18,9 @@ enum { STATUS_CANNOT_RUN = 126, STATUS_NOT_FOUND = 127 }; /* as in a shell */
 enum {
     OUTAGE_MS = 20000,       /* the longest outage that a waiter survives; see raftkvctl(1) */
     RECONNECT_MS = 1500,     /* how long the library may take to notice that a node is back */
-    CHECK_MS = 500,          /* for conditions that raise no event */
-    DETACH_MS = 1000,        /* for a daemon to leave the command's process group */
-    HOLDER_ANSWER_MS = 2000, /* for the list that names the holder in a refusal */
+    CHECK_MS = 500,          /* how often to check conditions that raise no event */
+    DETACH_MS = 1000,        /* how long a daemon gets to leave the command's process group */
+    HOLDER_ANSWER_MS = 2000, /* how long give_up() waits to learn who holds the lock */
 };
 
 struct holder {
@@ -158,7 +158,8 @@ static bool outage_is_too_long(struct holder *holder, uint64_t now) {
     return earlier(now - holder->connected_at, now - client.answered_at) > OUTAGE_MS + RECONNECT_MS;
 }
 
-/* Names the holder, unless the cluster is out of reach: asking would then only delay the exit. */
+/* Reports that the lock was not acquired, and who holds it. If the cluster is out of reach, it does
+ * not ask for the holder, because that would only delay the exit. */
 static int give_up(struct holder *holder, struct queue_display *display, const char *why) {
     const struct contender *contender = &holder->contender;
     uint64_t until = loop_now() + HOLDER_ANSWER_MS;
@@ -378,7 +379,8 @@ int holder_run(struct invocation *invocation, struct claim claim) {
     status = job_run(&job, supervise, &holder);
     if (status < 0)
         return fail_local(invocation, "cannot start a process: %s", strerror(-status));
-    /* After Ctrl-C, a shell aborts its script only if the child died of the signal. */
+    /* After Ctrl-C, die of SIGINT instead of exiting. Otherwise the calling shell would continue
+     * its script. */
     if (job.received == SIGINT && status == 128 + SIGINT)
         raise(SIGINT);
     return status;

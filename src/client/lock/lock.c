@@ -29,7 +29,7 @@ static void print_item(const struct output *output, const struct raftkv_item *it
     output_get(output, &response, false);
 }
 
-/* ---- --show: a list, which also works over D-Bus ---- */
+/* ---- --show: uses list requests, so that it also works over D-Bus ---- */
 
 static void keep_oldest(struct raftkv_item *oldest, const Raftkv__V1__ListResponse *page,
                         const char *folder) {
@@ -106,7 +106,8 @@ static bool is_shown(const struct raftkv_item *shown, const struct raftkv_item *
                          (struct bytes){shown->value.data, shown->value.size}) == 0;
 }
 
-/* The first line is always a candidate: scripts use "| head -n 1" to wait for one. */
+/* Prints a line when the elected candidate changes. The first line always names a candidate,
+ * because scripts use "| head -n 1" to wait for one. */
 static void on_exact(void *data, uint64_t revision) {
     struct follower *follower = data;
     const struct output *output = &follower->invocation->output;
@@ -124,7 +125,7 @@ static void on_exact(void *data, uint64_t revision) {
     follower->shown = item ? item_duplicate(item) : (struct raftkv_item){0};
 }
 
-/* Until a signal arrives, the output is closed or the mirror fails. */
+/* Runs the mirror until a signal arrives, the output is closed or the mirror fails. */
 static void run_mirror(struct follower *follower, struct raftkv_client *client) {
     _cleanup_close_ int signals = follow_catch_signals(NULL);
     struct pollfd entries[] = {{.fd = raftkv_client_descriptor(client), .events = POLLIN},

@@ -98,7 +98,8 @@ struct json_object *json_item(const Raftkv__V1__KeyValue *item, bool with_value)
     return object;
 }
 
-/* json-c escapes only C0. Other control characters and invalid UTF-8 can occur only in strings. */
+/* Prints JSON text, and escapes what json-c leaves alone: control characters from 0x7f on, and
+ * invalid UTF-8. Both can occur only in strings, so the text need not be parsed. */
 static void print_escaped(FILE *file, const char *json) {
     const uint8_t *start = (const uint8_t *)json, *at = start, *end = start + strlen(json);
 

@@ -83,7 +83,7 @@ static long after_edit(const struct search *search, long d, long k) {
                               : *furthest(search, d - 1, k - 1) + 1;
 }
 
-/* Returns the number of edits, or -1 at a limit. */
+/* Returns the number of edits, or -1 if the search takes too many edits or comparisons. */
 static long count_edits(struct search *search) {
     long comparisons = 0;
 

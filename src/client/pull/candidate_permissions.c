@@ -2,7 +2,8 @@
  * Keys have no permissions, so pull has to choose them for the files that it writes. The owner,
  * group, mode and ACL of a path each come from the first of these sources that applies:
  *
- * 1. --prepare=, if it has changed that attribute. The pulled directory's mode limits such a mode.
+ * 1. --prepare=, if it has changed that attribute. It can add only those access rights that the
+ *    pulled directory's own mode grants.
  * 2. The record of private paths (private_paths.h).
  * 3. The path's parent directory.
  */

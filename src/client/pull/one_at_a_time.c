@@ -13,8 +13,8 @@
  * 5. It deletes its trial key, on condition that it still holds the lock.
  *
  * After a failure, the machine puts its previous files back. If it has written a trial key, it adds
- * the reason to that key, which stops the rollout whatever the cause. Otherwise it reports the
- * reason and tries again later.
+ * the reason to that key. The rollout then stops, whatever has caused the failure. A machine
+ * without a trial key reports the reason and tries again later.
  */
 #include "client/pull/one_at_a_time.h"
 
@@ -105,8 +105,9 @@ static bool wait_for_others(struct pull *pull) {
                       earlier->place == PLACE_FIRST ? "its rollback" : "this machine's last turn");
     pull_report_problem(&pull->report, PULL_TURN, problem);
     pull_set_state(pull, MACHINE_WAITING);
-    /* If this machine waits for another one to go first, poll as well as watch. The wait may end
-     * through a change in that machine's report, and the watch below notices only deleted keys. */
+    /* If this machine waits for another one to go first, schedule a retry besides starting the
+     * watch. The wait may end through a change in that machine's report, but the watch notices only
+     * deleted keys. */
     pull_schedule(pull, PULL_TURN, !stop);
     turn_leave(&pull->turn);
     turn_watch_records(&pull->turn);

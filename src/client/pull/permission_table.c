@@ -39,7 +39,8 @@ struct permission_row *permission_table_set(struct permission_table *table, cons
     struct permission_row *row;
 
     if (!row_is(table, i, path)) {
-        /* The capacity grows as 1, 3, 7, 15, ..., so the array may be full at those counts. */
+        /* The capacity is not stored. It grows as 1, 3, 7, 15, ..., so the array can be full only
+         * at those counts. */
         if ((table->count & (table->count + 1)) == 0)
             table->rows = xrealloc(table->rows, (2 * table->count + 1) * sizeof *row);
         memmove(&table->rows[i + 1], &table->rows[i], (table->count++ - i) * sizeof *row);

@@ -268,8 +268,8 @@ static int refuse_any_file(void *target, struct walk_entry *entry, struct failur
 }
 
 /* Fails if pull has never used the target directory, and the directory already contains a file. The
- * user may have named a directory such as /usr by mistake. So the check stops at the first file,
- * and runs before pull creates its work directory. */
+ * user may have named a directory such as /usr by mistake. So the check reads no further than the
+ * first file, and runs before pull creates anything beside that directory. */
 static int check_first_use(struct pull_target *target, struct failure *failure) {
     const struct directory_walk walk = {
         .visit = refuse_any_file, .data = target, .top = target->path};

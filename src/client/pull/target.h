@@ -16,7 +16,7 @@ struct pull_target {
 
     uint64_t revision; /* the revision that the directory holds; 0: none */
     bool command_due;  /* the files have changed, and no command has succeeded since */
-    /* The digest of the files that pull had installed last, as of pull_target_examine(). */
+    /* The digest of the most recently installed version. pull_target_examine() sets it. */
     uint8_t installed_digest[FILE_DIGEST_SIZE];
 };
 

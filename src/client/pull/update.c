@@ -100,9 +100,9 @@ static int prepare_candidate(struct pull_candidate *candidate, struct pull_updat
                                      failure);
 }
 
-/* Whether pull has installed the candidate's files last, and the directory still holds them. It is
- * not enough that someone has edited the directory to match the candidate, because the user's
- * command has not run for such files. */
+/* Whether the candidate equals the most recently installed version, and the directory still holds
+ * that version. It is not enough that someone has edited the directory to match the candidate,
+ * because the user's command has not run for such files. */
 static bool is_installed(const struct pull_candidate *candidate) {
     const struct pull_target *target = candidate->target;
     const uint8_t *digest = candidate->files.digest;

@@ -58,16 +58,19 @@ static bool takes_turns(const struct rollout_entry *machine) {
  * too before the version's rollout counts as completed.
  *
  * The answer is always yes while `holder` is not in the state MACHINE_CURRENT, or while a bad
- * version has left `other` broken. Otherwise a machine that fails for a local reason is skipped. */
+ * version has left `other` broken. In all other cases it is yes unless `other` has a local problem
+ * or may not read the keys. */
 static bool is_awaited(const struct rollout_entry *other, const struct rollout_entry *holder) {
     if (holder->report.state != MACHINE_CURRENT || other->report.place == PLACE_FIRST)
         return true;
     return other->report.place != PLACE_LAST && other->report.state != MACHINE_DENIED;
 }
 
-/* Whether the rollout of `version` may have stopped. There is only one trial key, so the trial of a
- * fix hides the stop of an earlier version. A pull records a completed version before it writes
- * that key, unless it runs release 0.8.0, whose reports have no ID. */
+/* Whether the rollout of `version` may have stopped. There is only one trial key, so a later trial
+ * overwrites the record of a stop. While that key exists, any version may therefore have stopped.
+ * No completed version is lost by this, because a pull records it before writing the key. Release
+ * 0.8.0, whose reports have no ID, does not do so. Its key counts only against the version that it
+ * names. */
 static bool may_have_stopped(const struct rollout *rollout, struct version_id version) {
     const struct rollout_report *trial = &rollout->trials[TRIAL_VERSION].report;
 

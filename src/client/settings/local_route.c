@@ -242,7 +242,8 @@ static const struct local_node *find_running(const struct local_node *nodes, siz
     return running;
 }
 
-/* The node of the default endpoint, or else the only one. NULL if there is no such node. */
+/* Returns the node that listens at the default endpoint, or else the machine's only node. Returns
+ * NULL if there is no such node. */
 static const struct local_node *choose_node(const struct local_node *nodes, size_t count) {
     const struct local_node *chosen = NULL;
     int best = -1;
@@ -412,7 +413,8 @@ static char *describe_lost_file(void) {
                 : NULL;
 }
 
-/* A rehearsal would grant the locks of the real cluster a second time, and serve its old files. */
+/* Lists the nodes that the command may use. Long-running and deploying commands skip a test restore
+ * (a rehearsal). It would grant the real cluster's locks a second time, and serve old files. */
 static size_t list_candidates(const struct arguments *arguments, struct local_node **ret) {
     size_t count = list_nodes(ret), kept = 0;
 

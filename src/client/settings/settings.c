@@ -40,7 +40,8 @@ static void choose_tls(struct route *route, bool writes_tls) {
         route->login.tls.directory = settings->tls;
 }
 
-/* Returns as client_options_load(). After an error, the route is as without any files. */
+/* Reads the configuration files into the route, and returns the result of client_options_load().
+ * After an error, the route is set up as if no file existed. */
 static int apply_files(struct arguments *arguments, struct route *route, option_report reporter) {
     int r = 0;
 

@@ -85,7 +85,8 @@ static int load_credentials(const struct new_node *node, const struct authority 
         files.certificate = certificate;
         files.key = key;
     }
-    /* A revoked member must not get the key of a new CA. */
+    /* For a rotation, check the member's certificate against the CRL. A revoked member must not get
+     * the key of a new CA. */
     if (node->task->command == SETUP_ROTATE && path_exists(crl))
         files.found_crls[0] = crl;
     r = tls_contents_read(&contents, &files, failure);

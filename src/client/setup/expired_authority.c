@@ -24,7 +24,8 @@ static int renew_root(struct new_node *node, const char *directory,
                                    node->options.lifetime_ms, failure);
 }
 
-/* A node renews its own certificate when it loads the files. */
+/* Updates the CA's certificate in the directory of each local node. The nodes' own certificates are
+ * left alone, because each node renews its own when it loads the files. */
 static int update_nodes(X509 *authority, struct failure *failure) {
     _cleanup_free_ struct local_node *nodes = NULL;
     size_t count = local_nodes_list(&nodes);

@@ -18,7 +18,7 @@
 
 enum {
     BLOCK_SIZE = 512,               /* of st_blocks */
-    SPARE_BYTES = 64 * 1024 * 1024, /* for the recovery itself */
+    SPARE_BYTES = 64 * 1024 * 1024, /* must stay free after the copy, for the recovery */
 };
 
 /* A move or copy of files. In a data directory, root acts as its `owner`, because the node's user

@@ -22,7 +22,8 @@ enum setup_command {
     SETUP_COMMAND_COUNT,
 };
 
-/* The first hazard of a refusal decides the exit status, so this order is part of the interface. */
+/* If several hazards stop a command, the first in this list decides the exit status. The order is
+ * therefore part of the interface. */
 enum hazard {
     /* on this machine */
     HAZARD_UNFINISHED,

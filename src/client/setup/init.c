@@ -224,7 +224,7 @@ static int set_up_cluster(struct new_node *node, const char *own_directory) {
     return r;
 }
 
-/* ---- a cluster that may be left open ---- */
+/* ---- warning if init ends before access control is on ---- */
 
 static volatile sig_atomic_t may_be_open;
 

@@ -204,7 +204,7 @@ static int run_as_owner(directory_step *step, struct task *task,
         return step(task, token, marker);
     groups = xcalloc((size_t)count + 1, sizeof *groups);
     check(count >= 0 && getgroups(count, groups) == count);
-    /* A process that cannot change its groups cannot restore them either. */
+    /* Set the groups to their current value, to test that they can be restored afterwards. */
     if (setgroups((size_t)count, groups) < 0)
         return task_fail_errno(task, marker->directory);
     if (owner_take_groups(&status) < 0 || seteuid(status.st_uid) < 0)

@@ -118,7 +118,8 @@ bool new_node_is_voter(const struct new_node *node) {
     if (!response)
         response = ask_over_bus(node);
     for (size_t i = 0; response && i <= response->status->n_members; i++) {
-        /* Over D-Bus, an older node reports itself only as one of the members. */
+        /* Look at `self` and then at each member, because over D-Bus an older node reports itself
+         * only as one of the members. */
         const Raftkv__V1__MemberStatus *member =
             i > 0 ? response->status->members[i - 1] : response->status->self;
 

@@ -62,9 +62,9 @@ void new_node_deinit(struct new_node *node);
 /*
  * Sets node->plan from node->survey, and checks the plan's risks with task_check().
  *
- * `examined` is the result of collecting the survey: 0 or an error. After an error, this function
- * fails too, and returns `examined`. Only in place of ERROR_ALREADY_EXISTS does it report a risk
- * that forbids the command, because that may be the cause of the error.
+ * `examined` is the result of collecting the survey: 0 or an error. An error is returned unchanged,
+ * with one exception. If it is ERROR_ALREADY_EXISTS and a risk forbids the command, that risk is
+ * reported instead, because it may be the cause.
  */
 int new_node_decide(struct new_node *node, int examined);
 

@@ -184,7 +184,8 @@ void old_certificate_revoke(struct old_certificate *old) {
     r = old->result ?: send_revocation(old);
     if (r == 0)
         notice("Revoked the old certificate of %s, and with it any copies.", old->id.holder);
-    /* With these errors, the cluster refuses the certificate already. */
+    /* These two errors need no warning: they mean that the cluster already refuses the
+     * certificate. */
     if (r == 0 || r == ERROR_UNAUTHENTICATED || r == ERROR_NOT_FOUND)
         return;
     subject = old->id.invitation > 0 ? xasprintf("invitation %" PRIu64, old->id.invitation)

@@ -157,7 +157,8 @@ static hazard_set of_leaving_data(const struct survey *survey) {
            HAZARD_IF(MAJORITY, survey->cluster >= CLUSTER_ALONE);
 }
 
-/* A node that joins again keeps its configuration. Its cluster may have replaced the CA since. */
+/* Plans the join of a node. A node that joins its own cluster again keeps its configuration. It may
+ * replace the machine's CA, because the cluster may have a new one by now. */
 static struct plan plan_join(const struct survey *survey) {
     bool is_new = survey->unfinished != SETUP_JOIN;
     bool replaces = survey->is_of_token || survey->was_replacing;
@@ -238,7 +239,8 @@ static struct plan plan_leave(const struct survey *survey) {
             plan.steps & STEP_REMOVE_MEMBER ? HAZARD(LAST_CA_KEY) : HAZARD(UNCONFIRMED_CA_KEY);
     plan.hazards |=
         HAZARD_IF(LAST_CA_KEY, survey->owns_authority && survey->key_copy == EVIDENCE_AGAINST);
-    /* A rehearsal has only copies of the data and the CA. */
+    /* For a test restore, replace these hazards with a single one. Such a node has only copies of
+     * the data and the CA. */
     if (survey->was_rehearsal && (plan.hazards & (HAZARD(ONLY_VOTER) | HAZARDS_STILL_LISTED)))
         plan.hazards = HAZARD(REHEARSAL);
     plan.hazards |= HAZARD_IF(FORMER_DATA, survey->has_former_data);

@@ -67,8 +67,8 @@ struct rotation_survey {
     enum rotation_origin origin;
     bool is_stolen;
     bool has_expired_member, has_unable_member, has_other_rotation, has_unconfirmed_key;
-    /* Both mean that a member has timed out, either in answering or in completing a stage of the
-     * rotation. The member is "stuck" if this machine's node can still reach it, and "down" if
+    /* Both flags mean that a member has timed out, either in answering or in completing a stage of
+     * the rotation. The member is "stuck" if this machine's node can still reach it, and "down" if
      * not. */
     bool has_down_member, has_stuck_member;
     bool crls_differ, hides_machines;

@@ -274,7 +274,7 @@ static int recover(struct recovery *recovery) {
         r = former_forget_members(node, recovery->own_directory, node->options.client_address);
     if (r == 0 && (node->plan.steps & STEP_START))
         r = start_node(recovery);
-    /* The cluster has come back since the marker was written. */
+    /* If the cluster has a leader again, abandon the recovery by removing its marker. */
     if ((task->refused & HAZARD(LEADER)) && node->marker.key)
         marker_remove(task, &node->marker, CERTIFICATE_NODE);
     if (r != 0 || task->awaits)

@@ -110,8 +110,9 @@ int lock_data(struct task *task, const char *directory, bool waits, int *lock) {
     return 0;
 }
 
-/* A store may be a mount point, which stays. It may also be a link, but the node's user controls
- * that, so root must not delete what it points to. */
+/* Deletes one entry for nftw(). A top directory that is a mount point is left in place. The target
+ * of a symbolic link is kept too: the node's user controls the link, and could make root delete
+ * anything. */
 static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *place) {
     _cleanup_free_ char *target = type == FTW_SL ? realpath(path, NULL) : NULL;
 
@@ -195,7 +196,7 @@ int remove_data(const struct new_node *node) {
     int r;
 
     remove_source_record(task->name);
-    /* A damaged member may have values but no identity. */
+    /* Look at all data files, because a damaged member may have data but no file "identity". */
     r = data_files_survey(directory, &survey);
     if (r < 0) {
         errno = -r;

@@ -231,7 +231,8 @@ static bool is_recorded(const struct backup_settings *settings, const X509 *auth
     return memcmp(fingerprint, settings->authority, sizeof fingerprint) == 0;
 }
 
-/* Whether the CA in this directory has replaced that of the backup, or is being replaced by it. */
+/* Whether the CA in this directory has replaced the backup's CA, or is being replaced by the
+ * backup's CA. */
 static bool is_linked_by_rotation(const struct backup_settings *settings, const char *directory) {
     _cleanup_(rotation_deinit) struct rotation rotation = {0};
     _cleanup_(trust_deinit) struct trust replaced = {0};

@@ -151,7 +151,8 @@ static bool are_equal(const ProtobufCMessage *a, const ProtobufCMessage *b) {
     return a_size == b_size && memcmp(a_data, b_data, a_size) == 0;
 }
 
-/* Returns false if the end cannot be read, which may be why an earlier point is restored. */
+/* Compares the restored users and roles with those at the end of the archive. Returns false if that
+ * end cannot be read. Such damage may be the reason why the user restores an earlier point. */
 static bool compare_with_end(const struct restored_access *access, const char *path) {
     _cleanup_(restored_access_deinit) struct restored_access end = {0};
     _cleanup_(backup_source_close) struct backup_source source = {0};

@@ -339,7 +339,8 @@ void rotate_compare_revocations(struct rotate *rotate) {
     }
     FOR_EACH_MEMBER(member, rotate) {
         const Answer *answer = member->answer->rotate_authority;
-        /* 0.5.0 does not report its CRL, so nothing shows that it knows of any revocation. */
+        /* Release 0.5.0 does not report its CRL, so treat such a member as having no
+         * revocations. */
         const char *summary = answer->stored_revocations[0] ? answer->stored_revocations : "none";
 
         /* Skip a member with an obstacle. It may not have read its files, and it stops the command

@@ -77,7 +77,8 @@ static bool hides_log(const MemberStatus *member) {
            health_repair_reason(member) != REPAIR_REASON(EMPTY_DIRECTORY);
 }
 
-/* As in an election (dissertation, section 3.6.1). Older members report no term. */
+/* Whether the member's log is more up to date than `than`, as in an election (Raft dissertation,
+ * section 3.6.1). Older releases report no term, so only the index counts for them. */
 static bool is_newer(const MemberStatus *member, const struct log_end *than) {
     if (member->last_term != 0 && than->term != 0 && member->last_term != than->term)
         return member->last_term > than->term;

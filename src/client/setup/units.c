@@ -38,7 +38,8 @@ bool unit_is_enabled(const char *unit) {
     return units_open_manager(&bus) >= 0 && unit_has_state(bus, unit, "UnitFileState", "enabled");
 }
 
-/* The job's object exists until it has finished, which the unit's own timeouts guarantee. */
+/* Starts a systemd job, and polls until its D-Bus object is gone, which means that the job has
+ * finished. The unit's own timeouts limit the wait. */
 static int run_job(sd_bus *bus, const char *method, const char *unit, sd_bus_error *error) {
     _cleanup_(sd_bus_message_unrefp) sd_bus_message *reply = NULL;
     const char *job;

@@ -8,7 +8,7 @@
 
 enum { ACTIVATION_FILE_MAX = 1 << 16 };
 
-/* Copies the next name of a list of struct unit_state. Returns false at the end. */
+/* Copies the next name from a list of units, such as unit_state.parts. Returns false at the end. */
 static bool next_name(const char **list, char name[UNIT_NAME_SIZE]) {
     int size = **list ? (int)strcspn(*list + 1, " ") : 0;
 

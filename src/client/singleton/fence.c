@@ -45,8 +45,8 @@ static void request_stop(struct fence *fence, struct manager *manager, bool is_u
     fence->is_urgent = is_urgent;
     fence->losses = manager->losses;
     for (size_t i = 0; i < manager->count; i++) {
-        /* The first call also stops the units that require this one. The second joins that job,
-         * and makes it run without waiting for them. */
+        /* The first call also stops the units that require this one. The second call makes systemd
+         * stop this unit without waiting until those have stopped. */
         manager_call(manager, "StopUnit", "ss", manager->units[i].name, "replace");
         if (is_urgent)
             manager_call(manager, "StopUnit", "ss", manager->units[i].name, "ignore-dependencies");

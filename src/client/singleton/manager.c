@@ -165,7 +165,8 @@ static struct pollfd entry_of(sd_bus *bus) {
     return (struct pollfd){.fd = sd_bus_get_fd(bus), .events = (short)events};
 }
 
-/* Sends the queries, waits for one of the three descriptors or an answer, and reads the answers. */
+/* Sends the queries to systemd, waits, and reads the answers. The wait also ends if one of the
+ * caller's three descriptors in `entries` is ready. The fourth entry is filled in here. */
 static void exchange(struct manager *manager, struct pollfd entries[4], uint64_t until) {
     int r = 0;
 

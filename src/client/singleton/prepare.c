@@ -197,7 +197,8 @@ int prepare_unit(struct invocation *invocation, struct manager *manager) {
         status = write_files(invocation, manager);
     if (status == 0)
         status = refresh(invocation, manager);
-    /* systemd loads an unused unit afresh, and then finds the drop-in without a reload. */
+    /* Reload systemd only if it has not seen the drop-ins yet. It reads the files of an unused unit
+     * at each query, so a reload is often unnecessary. */
     if (status != 0 ||
         (has_current_drop_in(&manager->units[0]) && has_current_drop_in(manager_service(manager))))
         return status;

@@ -89,8 +89,9 @@ static bool is_being_set_up(pid_t pid) {
 }
 
 /*
- * Only ExecStop= and ExecStopPost= get $SERVICE_RESULT; see systemd.exec(5). Asking systemd for the
- * unit's state instead would be a race: the kill itself makes it start ExecStopPost=.
+ * Whether the process runs ExecStop= or ExecStopPost=. Only those get $SERVICE_RESULT; see
+ * systemd.exec(5). Asking systemd for the unit's state instead would be a race, because killing the
+ * service makes systemd start ExecStopPost=.
  */
 static bool is_stop_command(pid_t pid, uint64_t since) {
     struct environment environment;
@@ -119,7 +120,7 @@ static void add_cgroup(struct pids *pids, const char *cgroup) {
          line = strtok_r(NULL, "\n", &rest)) {
         pid_t pid = (pid_t)strtol(line, NULL, 10);
 
-        if (pid > 1) /* those of another PID namespace are listed as 0 */
+        if (pid > 1) /* processes of another PID namespace are listed as 0 */
             pids->of[pids->count++] = pid;
     }
     while ((entry = readdir(directory))) {
@@ -269,7 +270,8 @@ struct kill_result processes_kill(const struct manager *manager, const struct me
     if (pids.count == 0)
         return result;
     qsort(pids.of, pids.count, sizeof *pids.of, compare_pids);
-    /* All are examined first, because a kill changes the parents of others. */
+    /* Choose all victims before killing any, because killing a process gives its children a new
+     * parent. */
     victims.of = xcalloc(pids.count, sizeof *victims.of);
     for (size_t i = 0; i < pids.count; i++) {
         pid_t root = root_of(&pids, pids.of[i]);

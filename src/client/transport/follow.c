@@ -1,4 +1,5 @@
-/* Following over TCP, where libraftkv handles failover, and the code shared with D-Bus. */
+/* Follows changes over TCP, where libraftkv handles failover. Also has the helpers that following
+ * over D-Bus uses too. */
 #include <poll.h>
 #include <stdio_ext.h>
 #include <sys/signalfd.h>

@@ -82,7 +82,7 @@ static void export_tls(char **record, const struct tls_choice *tls) {
         export_path(record, key_variable, tls->key, "");
 }
 
-/* Replaces the file at once, so that no child reads half of it. */
+/* Replaces the in-memory file of members atomically, so that no child reads half of it. */
 static void write_members(const char *members) {
     _cleanup_close_ int fd = memfd_create("members", MFD_CLOEXEC);
 

@@ -82,7 +82,8 @@ int tcp_stream_open(struct tcp_stream *stream, const char *address, uint64_t loo
     return stream->is_open ? 0 : fail(stream, stream->fd, NULL);
 }
 
-/* Returns whether output remains for the socket. An error shows when reading. */
+/* Sends what the socket accepts, and returns whether output remains. Errors are ignored here,
+ * because the next read reports them. */
 static bool send_some(struct tcp_stream *stream) {
     struct buffer *unsent = stream->tls ? tls_output(stream->tls) : &stream->output;
     ssize_t n;

@@ -41,8 +41,8 @@ static void print(const char *text) {
     (void)ignored;
 }
 
-/* Prints how far the command got, and then lets the signal end the process. After a normal exit, a
- * calling shell script would continue with its next command. */
+/* Prints how far the command got, and then lets the signal end the process. If the process exited
+ * normally instead, a calling shell script would continue with its next command. */
 static void on_signal(int number) {
     if (on_terminal)
         print("\n"); /* after the progress line or "^C" */
