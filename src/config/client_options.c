@@ -140,7 +140,8 @@ char *client_options_file_of_user(char *const *environment) {
     return home ? xasprintf("%s/.config/raftkv/" CONFIG_CLIENT_FILE, home) : NULL;
 }
 
-/* A later file overrides an earlier one. For a service, the machine's overrides the account's. */
+/* Reads the client.conf of the machine, the user and the unit. A later file overrides an earlier
+ * one. For a service, the user's file is read first, so that the machine's file overrides it. */
 static void read_default_files(struct loading *loading, char *const *environment) {
     const char *credentials = tls_directory_of_unit(environment);
     bool is_service = !environment_value_in(environment, "HOME") &&
@@ -224,7 +225,8 @@ int client_options_password_file(const struct client_options *options, const cha
     const char *path = applies ? options->password_file : NULL;
     struct stat status;
 
-    /* Root may share a password with a group. A missing file is reported when it is read. */
+    /* Refuse a password file to which others have access. If root owns the file, its group may read
+     * it. A missing file is reported later, when it is read. */
     if (path && stat(path, &status) == 0 && S_ISREG(status.st_mode) &&
         (status.st_mode & (status.st_uid == 0 ? S_IWGRP | S_IRWXO : S_IRWXG | S_IRWXO)))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,

@@ -7,7 +7,7 @@
 /* All strings are malloc'd, or NULL if they are not set. */
 struct client_options {
     char *endpoints;
-    char *endpoints_file; /* where they are set */
+    char *endpoints_file; /* the file that sets `endpoints` */
     unsigned endpoints_line;
     char *user;
     char *password_file;
@@ -17,9 +17,9 @@ struct client_options {
 };
 
 /*
- * Reads `file`, or with NULL those of the machine, the user and the unit that exist, each with its
- * drop-ins. Returns 0, or ERROR_INVALID_ARGUMENT after reporting all errors; ERROR_UNAVAILABLE if
- * one of them was a lack of descriptors or memory.
+ * Reads `file` with its drop-ins. If `file` is NULL, reads the files of the machine, the user and
+ * the unit, as far as they exist. Returns 0, or ERROR_INVALID_ARGUMENT after reporting all errors.
+ * If one error was a lack of descriptors or memory, returns ERROR_UNAVAILABLE instead.
  */
 int client_options_load(struct client_options *ret, char *const *environment, const char *file,
                         option_report report, void *data);
@@ -29,7 +29,8 @@ void client_options_deinit(struct client_options *options);
  * client_options_load(). */
 const char *client_options_tls(const struct client_options *options, char *const *environment,
                                const char *file);
-/* *ret is PasswordFile= if it is for this user, or else NULL. Fails if others have access to it. */
+/* Sets *ret to the path in PasswordFile= if that setting applies to `user`, and otherwise to NULL.
+ * Fails if other users have access to the file. */
 int client_options_password_file(const struct client_options *options, const char *user,
                                  const char **ret, struct failure *failure);
 

@@ -18,8 +18,8 @@
 struct local_node {
     char name[MEMBER_NAME_MAX + 1];
     bool is_rehearsal;
-    /* The first error in its files, or ERROR_OK. A running node is not affected by such an error,
-     * so the other fields are set from the valid lines. */
+    /* The first error in the node's files, or ERROR_OK. A running node is not affected by such an
+     * error, so the other fields are set from the valid lines. */
     struct failure error;
     char listen_clients[LISTEN_ADDRESSES_MAX * (ADDRESS_MAX + 1)];
     char advertise_clients[ADDRESS_MAX + 1];
@@ -29,9 +29,9 @@ struct local_node {
     char data_directory[PATH_MAX];
 };
 
-/* Returns the number of configured nodes, running or not, and a malloc'd array sorted by name.
- * Beside a node that is in use, a file does not count if its node has neither data, a certificate
- * nor a client port of its own. Such a file is a copy, a misplaced drop-in or unrelated. */
+/* Returns the number of configured nodes, running or not, and a malloc'd array sorted by name. If
+ * the machine has a node that is in use, a file is skipped if its node has no data, no certificate
+ * and no client port of its own. Such a file is a copy, a misplaced drop-in or unrelated. */
 size_t local_nodes_list(struct local_node **ret);
 /* As local_nodes_list(), but every file counts. */
 size_t local_nodes_list_all(struct local_node **ret);
@@ -40,14 +40,16 @@ size_t local_nodes_list_all(struct local_node **ret);
 size_t local_nodes_list_with(const char *without_file, struct local_node **ret);
 /* Where a client on this machine connects to the node (malloc'd). */
 char *local_node_endpoint(const struct local_node *node);
-/* Whether it listens for clients at the port of one of these addresses. */
+/* Whether the node listens for clients at the port of one of these addresses. */
 bool local_node_has_port_of(const struct local_node *node, const char *addresses);
 /* The endpoint of the machine's only node. NULL if there is no such node, if it is a rehearsal, or
  * if the default endpoint is known to belong to something else. */
 char *local_nodes_sole_endpoint(void);
-/* Reads its data directory. 0: it is in no cluster, or the caller may not know. */
+/* Reads the cluster's ID from the node's data directory. Returns 0 if the node is in no cluster, or
+ * if the caller may not read that directory. */
 uint64_t local_node_cluster_id(const struct local_node *node);
-/* Whether its data directory, if the caller may read that, records its removal. */
+/* Whether the node's data directory says that it was removed from its cluster. False if the caller
+ * may not read that directory. */
 bool local_node_is_removed(const struct local_node *node);
 /* The name (malloc'd) of a member that has data in the default place but no NAME.conf, or NULL. */
 char *local_node_without_file(void);

@@ -29,7 +29,7 @@ enum { CONFIG_ALLOWED_SIZE = 256 };
 /* Reports an error (LOG_ERR) or a warning (LOG_WARNING) in a file. Line 0 is the whole file. */
 typedef void (*option_report)(void *data, int priority, const char *file, unsigned line,
                               const char *message);
-/* For callers that leave the reporting to the file's owner. */
+/* Discards all reports, for callers that read a file without reporting its errors. */
 void config_ignore_report(void *data, int priority, const char *file, unsigned line,
                           const char *message);
 /* Stores the first error as "FILE:LINE: MESSAGE" in `data`, which is a zeroed struct failure.

@@ -18,8 +18,8 @@ enum node_port {
 struct setup_options {
     char data_directory[PATH_MAX];
     char endpoint[ADDRESS_MAX + 1];       /* at which its own machine reaches the node */
-    char peer_address[ADDRESS_MAX + 1];   /* the advertised one */
-    char client_address[ADDRESS_MAX + 1]; /* likewise */
+    char peer_address[ADDRESS_MAX + 1];   /* the advertised peer address */
+    char client_address[ADDRESS_MAX + 1]; /* the advertised client address */
     char listeners[NODE_PORT_COUNT][LISTEN_ADDRESSES_MAX * (ADDRESS_MAX + 1)];
     uint64_t lifetime_ms;    /* of certificates */
     bool renews_certificate; /* it has SigningDirectory= */

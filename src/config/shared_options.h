@@ -14,7 +14,7 @@ void shared_options_format(const struct options *options, char ret[static SETTIN
 
 /* What a cluster passes on to a new node. */
 struct inheritance {
-    const char *settings; /* of shared_options_format(), but untrusted; may be NULL */
+    const char *settings; /* from shared_options_format(), but untrusted; may be NULL */
     uint64_t lifetime_ms; /* of certificates; unless 0, it overrides `settings` */
     bool omits_tls;       /* `settings` must not change the section [TLS] */
     bool only_compares;   /* nothing is copied */
@@ -24,10 +24,11 @@ struct inheritance {
 struct inherited_options {
     char *lines;     /* to append to the node's file, with their sections */
     char *copied;    /* the same settings, for a message */
-    char *differing; /* the cluster's settings that the node will not have, likewise */
+    char *differing; /* for a message: the cluster's settings that the node will not have */
 };
 
-/* Chooses the settings that the node's files do not mention, and that are valid beside them. */
+/* Chooses the cluster's settings to copy to a new node: those that the node's files do not mention,
+ * and that are valid together with those files. */
 void shared_options_inherit(const char *name, const char *file,
                             const struct inheritance *inheritance, struct inherited_options *ret);
 void inherited_options_deinit(struct inherited_options *inherited);
