@@ -1,7 +1,7 @@
 /*
- * source_record: keeps a node from starting with the defaults when its configuration is gone, which
- * would serve its data without TLS and move it to 127.0.0.1. A node needs no file, so the data
- * directory records whether it had one.
+ * source_record: keeps a node from starting with the defaults when its configuration is gone. The
+ * node would then serve its data without TLS, and move to 127.0.0.1. A configuration file is
+ * optional, so the data directory records whether the node had one.
  */
 #pragma once
 
@@ -10,9 +10,10 @@
 #include "config/options.h"
 
 /*
- * Compares the source of the options with the record. Returns 0, or source_record_refuse().
- * *ret_in_doubt: there is no file and no record, as in a new directory or one of an earlier
- * release. Only the node's addresses can then show that it had a file.
+ * Checks that the node has not lost the configuration that it had at its last start. Returns 0, or
+ * the error of source_record_refuse(). Sets *ret_in_doubt if there is neither a file nor a record,
+ * as in a new data directory or one from an earlier release. Only the node's addresses can then
+ * show that it had a file.
  */
 int source_record_check(const struct options *options, const char *file, bool *ret_in_doubt,
                         struct failure *failure);

@@ -1,6 +1,7 @@
 /*
- * stray: keeps a start under a wrong name from creating a second node. With the defaults, it would
- * take the ports of the real node, and receive the commands that are meant for that one.
+ * stray: prevents a second node from being created when raftkvd is started with a wrong name. That
+ * node would have the default settings. It would take the real node's ports, and receive the
+ * commands meant for the real node.
  */
 #pragma once
 

@@ -18,8 +18,9 @@
 
 enum {
     DAY = 24 * 3600,
-    /* The limit on how early the expiry alarm starts. The last tenth of a CA's lifetime can be a
-     * year, during which the alarm would hide a missed renewal. */
+    /* The alarm starts at most this long before a certificate expires. The last tenth of a CA's
+     * lifetime can be a year. An alarm that lasted so long would hide one about a missed
+     * renewal. */
     ALARM_MAX = 90 * DAY,
 };
 
@@ -134,7 +135,8 @@ static int validate(const struct tls_credentials *credentials,
                     enum tls_verdict tolerated, struct failure *failure) {
     enum tls_verdict limit = current ? judge(current, name, NULL) : tolerated;
     enum tls_verdict verdict = judge(credentials, name, failure);
-    /* A CRL must take effect even if it lists the certificate that is already in use. */
+    /* Accept the new files if their CRL revokes the certificate that is already in use. Refusing
+     * them would keep that CRL from taking effect. */
     bool just_revoked =
         verdict == TLS_REVOKED && current && tls_credentials_same_chain(credentials, current);
 

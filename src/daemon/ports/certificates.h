@@ -28,8 +28,9 @@ struct certificates {
 };
 
 /*
- * The next four load and validate all sides (tls_sides.h). A certificate that is due is renewed,
- * but not saved. They log warnings, and return 0 or ERROR_INVALID_ARGUMENT with a failure.
+ * The next four functions load and validate the TLS files of all sides (tls_sides.h). They renew a
+ * certificate that is due, but do not save it. They log warnings, and return 0 or
+ * ERROR_INVALID_ARGUMENT with a failure.
  */
 
 /* Validates the files for --check-config. */
@@ -60,7 +61,7 @@ struct secure_rules certificates_client_rules(const struct certificates *certifi
                                               const struct options *options);
 struct secure_rules certificates_etcd_rules(const struct certificates *certificates,
                                             const struct options *options);
-/* Takes over the credentials of `newer`, once the ports use them. */
+/* Takes over the credentials of `newer`. Call it after the ports have switched to them. */
 void certificates_replace(struct certificates *certificates, struct certificates *newer);
 /* Frees only the credentials, the signer and the renewed certificate. */
 void certificates_release(struct certificates *certificates);

@@ -66,8 +66,8 @@ struct descriptor_shares descriptors_divide(const struct options *options) {
     struct descriptor_shares shares = fixed_shares(options, limit);
     uint64_t wanted = has_etcd_port ? 2 * max_connections : max_connections;
     uint64_t kept = kept_from_clients(shares, state_open_files_max());
-    /* The other shares grow with the limit, so the advised limit has room for their largest
-     * sizes. */
+    /* Compute the limit that the warning below advises. The shares for purposes other than clients
+     * grow with the limit, so assume their largest sizes. */
     uint64_t advised =
         wanted + kept_from_clients(fixed_shares(options, UINT64_MAX), STATE_OPEN_FILES_MAX);
 

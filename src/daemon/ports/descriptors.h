@@ -7,8 +7,8 @@
 #include "config/options.h"
 
 struct descriptor_shares {
-    unsigned clients;          /* admitted to the client port and the etcd port; at least 2 */
-    unsigned clients_per_port; /* admitted to the client port, or to the etcd port */
+    unsigned clients;          /* admitted to the client and etcd ports together; at least 2 */
+    unsigned clients_per_port; /* admitted to each of those two ports */
     unsigned metrics;          /* admitted to the metrics port */
     unsigned turned_away;      /* not admitted, on each of the client, etcd and metrics ports */
     unsigned peers;            /* to the peer port; see links_limit_incoming() */

@@ -7,7 +7,7 @@
 #include "base/host.h"
 #include "daemon/ports/certificates.h"
 
-/* It needs no cleanup. While the job runs, all fields belong to the lane. */
+/* A preview needs no cleanup. While its job runs, only the background lane may use the fields. */
 struct preview {
     struct job job;
     struct options options; /* a copy, since a reload changes them */

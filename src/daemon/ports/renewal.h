@@ -1,6 +1,6 @@
 /*
  * renewal: renews the node's certificate when it is due, and keeps the result in the data
- * directory. That is the only place where the node may write, and root never writes there.
+ * directory. The node may write only in that directory, and root never writes there.
  */
 #pragma once
 
@@ -29,7 +29,7 @@ void renewal_init(struct renewal *renewal, uv_loop_t *loop, struct certificates 
                   const struct options *options);
 /* Call it once the data directory is open, and after each reload. */
 void renewal_start(struct renewal *renewal, struct host *host);
-/* Submits no more jobs. One that is running still ends. */
+/* Submits no more jobs. A running job continues to its end. */
 void renewal_stop(struct renewal *renewal);
 /* The lanes must be idle. */
 void renewal_close(struct renewal *renewal);

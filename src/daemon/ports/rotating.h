@@ -6,7 +6,8 @@
 #include "daemon/ports/renewal.h"
 #include "service/invite/rotator.h"
 
-/* It runs as long as `renewal` does, and needs no cleanup once the lanes are idle. */
+/* The node's part in a rotation. It is active as long as `renewal` is, and needs no cleanup once
+ * the lanes are idle. */
 struct rotating {
     struct rotator rotator;
     struct ports *ports;
@@ -19,7 +20,7 @@ struct rotating {
 
     bool job_runs;
     struct job job;
-    struct buffer packed; /* the rotation that the job installs; empty: it deletes one */
+    struct buffer packed; /* the rotation to install; empty: the job deletes an obsolete one */
     int result;           /* of the last job, until it has been reported */
     struct failure failure;
 

@@ -1,7 +1,7 @@
 /*
  * rotation_files: changes a node's files in /etc/raftkv for a stage of a rotation. A node that may
- * not write there asks raftkv-rotate@.service. It sends its name, a NUL and the packed rotation,
- * and gets "OK" or the message of an error.
+ * not write there asks raftkv-rotate@.service. The node sends its name, a NUL and the packed
+ * rotation. The service answers "OK" or an error message.
  */
 #pragma once
 
@@ -10,7 +10,8 @@
 
 #define RESTART_SOCKET "Run \"systemctl restart raftkv-rotate.socket\" on its machine"
 
-/* A change needs writable files or the socket. Only the check of the files uses the disk. */
+/* The node can change its files if they are writable, or if the socket of raftkv-rotate@.service
+ * exists. Only the first of these two checks accesses the disk. */
 bool rotation_files_are_writable(const char *node);
 bool rotation_socket_exists(void);
 /* As rotation_is_obsolete(). */

@@ -87,7 +87,8 @@ static const char *join(struct arena *paths, const char *directory, const char *
     return path;
 }
 
-/* Sets *path unless it is configured. A configured file counts as present. */
+/* Looks for the file `name` in systemd's credentials and then in the node's directory, and sets
+ * *path. If *path is already configured, the file counts as present without a check. */
 static enum presence find(struct search *search, const char *name, const char **path) {
     if (*path)
         return AS_FILE;
@@ -137,7 +138,8 @@ static int find_files(const struct options *options, const char *file, bool of_n
         find(&search, of_node ? "tls.crt" : "etcd.crt", &files->certificate);
     enum presence key = find(&search, of_node ? "tls.key" : "etcd.key", &files->key);
     enum presence authority = find(&search, of_node ? "ca.crt" : "etcd-ca.crt", &files->authority);
-    /* The drop-in credentials.conf gives a key to a node that has no certificate yet. */
+    /* A key in systemd's credentials does not by itself turn TLS on. The drop-in credentials.conf
+     * passes one even to a node that has no certificate yet. */
     bool ignores_key = of_node && key == AS_CREDENTIAL;
 
     find_crls(&search, options, files);

@@ -6,15 +6,15 @@
 
 enum tls_side {
     SIDE_NODE,     /* for peers and, under raftkv's rules, for clients */
-    SIDE_OUTGOING, /* for the links that it dials, only with OutgoingCertificate= */
+    SIDE_OUTGOING, /* for the node's outgoing links, only with OutgoingCertificate= */
     SIDE_ETCD,     /* for the etcd port and, with EtcdRules=yes, for all clients */
     SIDES
 };
 
 /*
- * Loads the files that the options name. Under raftkv's rules, the others are taken from
- * $CREDENTIALS_DIRECTORY, or else from the directory with the node's name next to its configuration
- * `file`. With EtcdRules=yes, `file` is unused, and `previous` is that of struct tls_files.
+ * Loads the TLS files of one side. Files that the options do not name are taken from
+ * $CREDENTIALS_DIRECTORY, or else from the directory NAME next to the configuration `file`. With
+ * EtcdRules=yes there is no such search, and `previous` is used as in struct tls_files.
  *
  * *ret is NULL if the side has no certificate. Returns 0, or ERROR_INVALID_ARGUMENT with a failure.
  */

@@ -1,9 +1,9 @@
 /*
  * original: decides which clusters --restore and --recover replace, unless --replaces= says so.
  *
- * If most of the old members answer, the new cluster is probably a copy, whose clients must not
- * refuse the original. That choice is reported on standard error. Each silent member takes up to
- * four seconds.
+ * If most of the old members answer, the new cluster is probably a copy. It then replaces nothing,
+ * so that clients do not refuse the original. That choice is reported on standard error. Waiting
+ * for a member that does not answer takes up to four seconds.
  */
 #pragma once
 
