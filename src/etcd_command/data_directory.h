@@ -9,7 +9,8 @@
 int data_directory_check(const struct settings *settings, struct failure *failure);
 /* Returns whether the node already belongs to a cluster or was restored, and fills *ret if so. */
 bool data_directory_read(const struct settings *settings, struct stored_member *ret);
-/* Creates DataDirectory= and its parents unless they exist, and a file on which etcd fails. */
+/* Creates DataDirectory= and its parents unless they exist. Also creates a file that keeps etcd
+ * from starting on --data-dir. */
 int data_directory_create(const struct translation *translation, struct failure *failure);
 
 /* Durably records that a restore has begun, until it is unmarked. */

@@ -1,4 +1,5 @@
-/* raftkv-etcd snapshot status and restore, with the options of etcdutl and etcdctl, and export. */
+/* The subcommands of "raftkv-etcd snapshot": status, restore and export. The first two take the
+ * options of etcdutl and etcdctl. */
 #pragma once
 
 #include <stdbool.h>

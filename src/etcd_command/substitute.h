@@ -1,4 +1,5 @@
-/* Replaces values that etcd takes and raftkv does not with equivalent ones, and notes that. */
+/* Some values are valid for etcd, but not for raftkv. These functions replace them with equivalent
+ * ones, and add a note for the log. */
 #pragma once
 
 #include "etcd_command/settings.h"

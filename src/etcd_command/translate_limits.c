@@ -173,7 +173,8 @@ static int translate_token(struct settings *settings, struct translation *transl
 static void translate_log_level(const struct settings *settings, struct translation *translation) {
     const char *level = settings_text(settings, "log-level");
 
-    /* The reason for a failed start is an error, and has to be logged at all levels. */
+    /* Map etcd's levels above "error" to "err" too, so that the reason for a failed start is always
+     * logged. */
     if (settings_differs(settings, "log-level"))
         translation_set(translation, KEY_LOG_LEVEL,
                         strcasecmp(level, "debug") == 0                   ? "debug"

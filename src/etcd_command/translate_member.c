@@ -2,7 +2,8 @@
  * Who the node is, and how it finds its cluster.
  *
  * etcd reads the settings that start with "initial-" only while its data directory is empty, so on
- * a member they are often out of date. There they are no error, and serve as hints at most.
+ * an existing member they are often out of date. For such a member, they cause no error, and serve
+ * as hints at most.
  */
 #include <arpa/inet.h>
 #include <stdio.h>
