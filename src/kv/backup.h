@@ -6,14 +6,15 @@
 /*
  * Opens a snapshot for a backup, with the errors of snapshot_open(). It omits the history and the
  * records about this cluster's members, which a restored cluster cannot use. A cluster writes those
- * by itself, so they must not keep older clients from taking and checking backups.
+ * records without any action by the user, so their format must not keep older clients from taking
+ * and checking backups.
  */
 int kv_open_backup(struct snapshot **ret, struct state *state);
 /* Whether a backup omits the shared record of this name. */
 bool kv_backup_omits(struct bytes name);
 
-/* Durably makes a state of any origin the start of a new cluster, as if it had been installed from
- * a snapshot that ends with this encoded configuration. `index` is above the applied one. The
- * history starts after it. */
+/* Makes the state the start of a new cluster, and syncs it. The state then looks as if it had been
+ * installed from a snapshot that ends at `index` with this encoded configuration. `index` must be
+ * above the applied index. The history starts after `index`. */
 int kv_begin_cluster(struct state *state, struct bytes configuration, uint64_t index,
                      uint64_t term);

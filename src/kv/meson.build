@@ -45,7 +45,7 @@ lib_kv = static_library(
   include_directories: includes,
 )
 
-# Apart from the rest, which needs none of etcd's messages.
+# A separate library, because the rest of kv needs none of etcd's messages.
 lib_etcd_role = static_library(
   'etcd-role',
   'access/etcd_role.c',

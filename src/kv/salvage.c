@@ -95,13 +95,13 @@ bool kv_salvage_changes_access(const struct log_entry *entry) {
 bool kv_salvage_add_shared(struct kv_salvage *salvage, struct bytes name, struct bytes data,
                            bool current) {
     switch (name.data[0]) {
-    case SHARED_DELETE: /* even an outdated one covers only deleted versions */
+    case SHARED_DELETE: /* safe even if outdated: it covers only deleted versions */
         add_delete(salvage, data);
         return true;
-    case SHARED_LEASE: /* a lease's TTL and owner never change, and it expires */
+    case SHARED_LEASE: /* safe even if outdated: TTL and owner never change, and it expires */
         add(&salvage->leases, name, data);
         return true;
-    case SHARED_ACCESS: /* the version only has to differ after the next change */
+    case SHARED_ACCESS: /* safe even if outdated: the version only has to differ after a change */
         add(&salvage->records, name, data);
         return true;
     case SHARED_COUNT:

@@ -1,6 +1,6 @@
 /*
- * salvage: makes shared records that fit the keys rescued from a damaged state. Otherwise a lease
- * with a lost key could never end, and lost roles would turn access control off.
+ * salvage: builds shared records that are consistent with the keys rescued from a damaged state.
+ * Otherwise a lease with a lost key could never end, and lost roles would turn access control off.
  */
 #pragma once
 

@@ -43,7 +43,7 @@ struct kv_access {
     atomic_uint references;
     uint64_t version;          /* the last revision that changed it */
     size_t bytes;              /* the encoded size of all users and roles */
-    size_t duplicate_accounts; /* users whose account another one had first */
+    size_t duplicate_accounts; /* users whose Unix account already belonged to another user */
     bool disabled;
     struct persistent_tree *indexes[INDEXES];
 };
@@ -202,7 +202,7 @@ struct kv_access *kv_access_unref(struct kv_access *access) {
     return NULL;
 }
 
-/* ---- changing one that is not shared yet ---- */
+/* ---- changing a kv_access that is not shared yet ---- */
 
 void access_disable(struct kv_access *access) {
     access->disabled = true;
@@ -419,8 +419,9 @@ const struct kv_user *kv_find_account(const struct kv_access *access, uint32_t a
     return persistent_tree_find(tree_of(access, USERS_WITH_ACCOUNT), &account, compare_account);
 }
 
-/* A user from etcd can share its ID with a later one. All members must then find the same user,
- * whatever shape their trees have, so this bisects by position, as earlier releases do. */
+/* A user that was imported from etcd can have the same ID as a user created later. All members must
+ * then find the same user, whatever shape their trees have, so this bisects by position, as earlier
+ * releases do. */
 const struct kv_user *kv_find_user_id(const struct kv_access *access, uint64_t id) {
     size_t low = 0, high = count_of(access, USERS_BY_ID);
 

@@ -4,7 +4,7 @@
  *
  * A kv_access has the users, roles and permissions of one revision. It is created on the state lane
  * and is immutable, so any thread may read it. It is reference-counted. NULL means that there are
- * no users or roles. Successive ones share the users and roles that have not changed.
+ * no users or roles. Successive versions share the users and roles that have not changed.
  */
 #pragma once
 

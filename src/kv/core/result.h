@@ -47,8 +47,8 @@ struct kv_result {
     uint64_t ended_lease;       /* the ID of the lease that has ended */
     uint64_t unrenewable_lease; /* a lease that got a key which its owner may not write */
     bool unrenewable_others;    /* further leases also got such a key */
-    /* The work, counted as in struct kv_slice, so it differs between members. 0 for a plain put or
-     * delete. */
+    /* The work of applying the entry, counted as in struct kv_slice. It differs between members. 0
+     * for a plain put or delete. */
     uint64_t work;
     struct kv_access *access; /* the new users and roles; NULL: unchanged */
     uint64_t deleted;         /* the number of keys in the lease that was to end, or in a range */

@@ -19,8 +19,8 @@ struct writer {
     bool clock_step;    /* as in Command */
     /* The IDs of the leases that this command has checked: the user may write their keys. */
     struct buffer *checked_leases;
-    /* The features and limits of protocol 5 apply. An older leader copies fields that it does not
-     * know into the log, where all members must ignore them. */
+    /* Whether the features and limits of protocol 5 apply. If not, all members must ignore the
+     * newer fields, which an older leader copies into the log without knowing them. */
     bool extended;
     uint32_t protocol;       /* as in Command */
     uint32_t response_limit; /* as in Command */

@@ -72,8 +72,8 @@ static bool is_chosen(const Raftkv__V1__GrantLeaseCommand *grant) {
     return grant->lease != 0 && !grant->generated;
 }
 
-/* Finds an unused ID for a new lease. A client may already have chosen the generated ID; the IDs
- * that are tried next are above all revisions. */
+/* Finds an unused ID for a new lease. A generated ID is normally the revision. If a client has
+ * already chosen that number for another lease, IDs above all revisions are tried. */
 static int find_free_id(struct state *state, const Raftkv__V1__GrantLeaseCommand *grant,
                         uint64_t revision, uint64_t *ret) {
     Raftkv__V1__StoredLease other;

@@ -7,7 +7,7 @@ enum kv_page_outcome {
     KV_PAGE_READ,
     KV_PAGE_NOT_RECORDED, /* no command has had a time, so leases, users and roles are missing */
     KV_PAGE_TOO_EARLY,    /* the history is complete only after `oldest` */
-    KV_PAGE_ROLLED_BACK,  /* the position was reached by other changes, or not yet */
+    KV_PAGE_ROLLED_BACK,  /* the position is in the future, or belongs to another history */
     KV_PAGE_CLOCK_SET,    /* the position is before `clock_step`, so its time is void */
 };
 

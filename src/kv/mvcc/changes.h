@@ -17,7 +17,8 @@ struct kv_change {
     bool deleted;
     /* Deletes all keys from `key` to `range_end` that existed at the previous revision. */
     bool is_range;
-    /* A put of a key whose range delete, without Command.whole_ranges, was not reported yet. */
+    /* The change puts a key that an unfinished range delete had deleted, and that deletion was not
+     * reported yet. This happens only without Command.whole_ranges. */
     bool replaces_deleted;
     /* Sets or removes the shared record named `key`. Only archives see it. */
     bool is_record, removes_record;

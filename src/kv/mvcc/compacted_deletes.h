@@ -8,7 +8,7 @@
 #include "kv/mvcc/list.h"
 
 /*
- * Returns the summary for a history compaction to *floor, which must be above the present one.
+ * Returns the summary for a history compaction to *floor, which must be above the present floor.
  * Lowers *floor if that is too much work for one call. If the history cannot be read, the summary
  * covers no revision. Free it with kv_compacted_deletes_free().
  */

@@ -2,8 +2,9 @@
  * The history lists changes by revision, but the state stores their values by key. So a slice first
  * collects its changes, and then loads the values in key order, which reads each block only once.
  *
- * To know where to end, it loads a sample at once, and assumes that the following events are as
- * large. If they turn out much larger, it starts again and loads each event at once.
+ * A slice must know the sizes of its events to decide where it ends. So it loads some samples
+ * immediately, and assumes that the following events are as large. If they turn out much larger,
+ * the slice starts again, and loads each event immediately.
  */
 #include "kv/mvcc/events.h"
 
@@ -21,8 +22,8 @@ enum {
     LOOKUP_WORK = 512,
     DEFAULT_SIZE = 1024 * 1024,
     EXPANSION_WORK = 1024 * 1024, /* the limit for one scan of a deleted range */
-    /* A slice ends within a revision only after this much work, or after its size plus half this
-     * much. */
+    /* A slice ends within a revision only after this much work, and only once it has exceeded its
+     * size by half this much. */
     REVISION_WORK = 2 * 1024 * 1024,
     SMALL_REVISION_WORK = 64 * 1024, /* see kv_event_slice.splits_early */
 };
@@ -277,7 +278,8 @@ static const struct kv_event_key *sort_keys(struct slice *slice) {
 }
 
 static int load_in_key_order(struct slice *slice, const struct kv_event_key *keys) {
-    /* Only a revision that really is large may be split. */
+    /* Start again if the slice has ended within a revision on the basis of an estimate. Only a
+     * revision that really is large may be split. */
     slice->misjudged = slice->estimated_work > 0 && slice->next.revision == slice->revision;
     for (size_t i = 0; i < slice->events->count && !slice->misjudged; i++) {
         const struct kv_event_key *later =

@@ -1,7 +1,8 @@
 /*
  * gaps: decides whether a watch that starts before the history has missed anything, that is,
- * whether any of its keys was put or deleted in the gap. The state at the floor shows the puts, and
- * kv/mvcc/compacted_deletes.h the deletes. Also works on views.
+ * whether any of its keys was put or deleted in the gap between the two starts. The state at the
+ * floor, where the history starts, shows the puts, and kv/mvcc/compacted_deletes.h the deletes.
+ * Also works on views.
  */
 #pragma once
 

@@ -37,9 +37,9 @@ struct kv_history kv_get_history(const struct state *state) {
     };
 }
 
-/* The floor itself stays readable after an automatic history compaction. In an idle cluster, the
- * floor was the current revision until the compaction, and a client may be in the middle of a
- * list. */
+/* After an automatic history compaction, the floor (the revision compacted to) stays readable. In
+ * an idle cluster it was the current revision until then, so a client may be in the middle of
+ * listing keys at it. */
 int kv_check_revision(struct state *state, uint64_t revision, bool logged) {
     _cleanup_(kv_stored_history_free) Raftkv__V1__StoredHistory *stored = NULL;
     bool retained = revision >= MAX(state_floor(state), state_complete_from(state));

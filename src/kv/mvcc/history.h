@@ -35,15 +35,16 @@ int kv_last_change(struct state *state, uint64_t after, uint64_t *ret);
 typedef bool (*kv_visit_change)(void *data, const struct kv_change *change);
 int kv_walk_changes(struct state *state, uint64_t revision, kv_visit_change visit, void *data);
 
-/* The newest part of the history: this many changes, or this many bytes of them if that is less. */
+/* The newest part of the history. It reaches back until it has `changes` changes or `bytes` bytes,
+ * whichever comes first. */
 struct kv_tail {
     uint64_t changes, bytes;
 };
 /* Lowers a proposed floor until the history retains the tail, but not below the present floor. */
 int kv_keep_tail(struct state *state, struct kv_tail tail, uint64_t *floor);
 
-/* The oldest revision that all members can read, as far as this member's history shows it.
- * 0 if it does not, or cannot be read. See docs/internals/history.md. */
+/* Returns the oldest revision that all members can read. Returns 0 if this member's history does
+ * not show that revision, or cannot be read. See docs/internals/history.md. */
 uint64_t kv_find_common_revision(struct state *state);
 
 /* Raises the floor on this member only. Does nothing once a CompactCommand or a command with a time

@@ -37,8 +37,8 @@ struct kv_list_options {
     bool keys_only;
     bool count_only;
     bool with_sizes, with_total; /* as in ListRequest */
-    /* A sorted list for kv_list_take(). It omits large values, may have any limit, and max_bytes
-     * bounds its memory. */
+    /* Read a sorted list ahead, so that kv_list_take() can take pages from it. Such a list omits
+     * large values. It may have any `limit`, and `max_bytes` bounds its memory. */
     bool looks_ahead;
     bool keeps_all; /* with looks_ahead: all items are known to fit, so they share their memory */
     /* A sorted list calls this function for every item of its scan, in no particular order,

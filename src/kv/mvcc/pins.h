@@ -1,7 +1,7 @@
 /*
  * pins: the revisions that a node keeps readable although the history has been compacted past them.
  * A pin retains the keys at its revision and the events after it, and holds no memory. Only the
- * oldest pin matters to the state; see kv_retain_from(). All on the loop thread.
+ * oldest pin matters to the state; see kv_retain_from(). All functions run on the loop thread.
  */
 #pragma once
 

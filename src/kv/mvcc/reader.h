@@ -22,8 +22,9 @@ struct kv_reader {
     struct buffer last;     /* the last key so far */
     struct kv_pin pin;      /* for the owner to set; released on closing */
 
-    /* A list that is not in key order needs a scan to find its next items. After the first page, it
-     * keeps as many as fit into `ahead_bytes`, which the owner may set; 0: only those of a page. */
+    /* A list that is not in key order needs a scan to find its next items. After the first page,
+     * the reader keeps as many of them as fit into `ahead_bytes`, which the owner may set. With 0,
+     * each scan finds only one page. */
     size_t ahead_bytes;
     /* The ahead_bytes that would keep all items; UINT64_MAX if the limit may omit some. */
     uint64_t bytes_for_all;
@@ -57,7 +58,7 @@ struct kv_page {
  *
  * The total and the extent come from one pass over the remaining keys, which reads no values. A
  * list that is not in key order gets both from the pass for its first page, unless the limit may
- * omit items. It takes one more whenever it has used up the items ahead.
+ * omit items. Such a list needs another pass whenever the items in reader->ahead are used up.
  */
 int kv_reader_read(const struct kv_reader *reader, struct kv_slice *slice,
                    const struct kv_list_options *options, struct kv_page *page);

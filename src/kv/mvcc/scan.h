@@ -19,8 +19,9 @@ struct kv_slice {
     uint64_t revision;
     bool latest; /* nothing after `revision` has been written, not even in an open transaction */
     bool pinned; /* may go back to a compacted revision that a pin retains */
-    /* The remaining work: 1 for each row and each 256 bytes. It depends on the layout of the
-     * state, so commands use UINT64_MAX. Any amount above 0 ensures progress. */
+    /* The remaining work: 1 for each row and each 256 bytes. The count depends on how each member
+     * stores its state. Commands must act alike on all members, so they use UINT64_MAX. Any amount
+     * above 0 ensures progress. */
     uint64_t work;
     /* Enforce TRANSACTION_SCAN_KEYS_MAX and TRANSACTION_SCAN_BYTES_MAX on these two counts, which
      * are the same on all members. */

@@ -7,7 +7,8 @@
 #include "kv/mvcc/history.h"
 #include "kv/core/shared.h"
 
-/* Before protocol 7, a leader that is behind by less than this waits for its clock to catch up. */
+/* Before protocol 7, the stored time is set back only if the leader's clock is behind it by more
+ * than this. Otherwise the time stands still until that clock catches up. */
 enum { RESET_SEC = 3600 };
 
 static const uint8_t name_bytes[1 + sizeof(uint64_t)] = {SHARED_TIME};
@@ -17,8 +18,9 @@ static const struct bytes name = {name_bytes, sizeof name_bytes};
 struct stored_time {
     uint64_t first_revision;  /* the revision of the first command with a time */
     struct kv_moment current; /* when the time last changed */
-    struct kv_moment reset;   /* when it was last set back; earlier changes count as that old */
-    struct kv_moment step;    /* the last Command.clock_step; stored only if there was one */
+    /* When the time was last set back; no earlier change counts as newer than that. */
+    struct kv_moment reset;
+    struct kv_moment step; /* the last Command.clock_step; stored only if there was one */
 };
 
 static int read_time(struct state *state, struct stored_time *ret) {
@@ -83,8 +85,8 @@ int kv_last_clock_step(struct state *state, uint64_t *ret) {
 }
 
 /* Decides whether the stored time may be set back. A leader whose clock was far in the future must
- * not freeze the time until that date. Once the revision that set the time has left the history, no
- * retained change depends on it. */
+ * not freeze the time until that date. A reset is allowed once the revision that set the time has
+ * left the history, because no retained change then depends on that time. */
 static int may_reset(struct state *state, const struct stored_time *stored, uint64_t time,
                      bool *ret) {
     _cleanup_(kv_stored_history_free) Raftkv__V1__StoredHistory *history = NULL;
@@ -209,7 +211,8 @@ int kv_moment_until(struct state *state, uint64_t revision, struct kv_moment *re
 }
 
 /* Returns the earliest time at which the data is known to have been as it was before the first
- * retained change. This does not hold if the clock was set later. */
+ * retained change. If the leader's clock has been set since then, at the revision `step`, the
+ * result is just 1. */
 static int time_of_floor(struct state *state, uint64_t step, uint64_t *ret) {
     _cleanup_(kv_stored_history_free) Raftkv__V1__StoredHistory *stored = NULL;
     uint64_t compacted = kv_compacted_revision(state);

@@ -1,9 +1,9 @@
 /*
  * times: when revisions were written, in seconds since the epoch. The leader puts its time into the
  * first command of each second, and each change in the history has the time of its command. Changes
- * before the last step of the leader's clock have no time; among the others, it never decreases.
- * See docs/internals/history.md. Functions that
- * take a state run on the state lane, and return a negative errno if it cannot be read.
+ * before the last step of the leader's clock have no time; among the other changes, the time never
+ * decreases. See docs/internals/history.md. Functions that take a state run on the state lane, and
+ * return a negative errno if it cannot be read.
  */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* total: derives the number of keys in a range from an earlier one, and the events since then. */
+/* total: updates an earlier count of the keys in a range, using the events since then. */
 #pragma once
 
 #include "kv/mvcc/scan.h"

@@ -82,8 +82,9 @@ static bool take_first_key_change(void *data, const struct kv_change *change) {
     return change->is_record;
 }
 
-/* read_page() gives each delete the lease of the deleted key. This clears it unless the end of that
- * lease caused the delete. Such a revision changes no other keys, so its first change decides. */
+/* read_page() gives each delete the lease of the deleted key. This function clears that lease
+ * unless its end caused the delete. A revision that ends a lease changes only that lease's keys, so
+ * checking its first change is enough. */
 static int keep_ended_leases(struct state *state, struct kv_changes *changes) {
     int r = 0;
 

@@ -26,8 +26,8 @@ struct allowance {
 
 /*
  * Deletes a range in a transaction, and sets `deleted` and `at_least`. With writer->extended, one
- * range may exceed the allowance, and is left to later entries. Otherwise that returns a kv_limit,
- * and the transaction has to be undone.
+ * range may exceed the allowance, and its remaining keys are left to later entries. In any other
+ * case, exceeding the allowance returns a kv_limit, and the transaction has to be undone.
  */
 int delete_range_in_transaction(const struct writer *writer, const Raftkv__V1__KeyRange *range,
                                 struct allowance *allowance, Raftkv__V1__DeleteResponse *response);

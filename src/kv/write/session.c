@@ -14,8 +14,8 @@ static struct bytes answer_name(uint64_t session, uint64_t number, struct buffer
                        (struct bytes){(const uint8_t *)&ordered, sizeof ordered}, memory);
 }
 
-/* Deletes the answers that the client acknowledges. Stored answers are at most SESSION_WRITES_MAX
- * above its previous acknowledgement. */
+/* Deletes the answers that the client acknowledges. The loop can stop after SESSION_WRITES_MAX
+ * numbers, because no stored answer is further above the previous acknowledgement. */
 static int take_answered(struct state *state, const struct kv_session_write *write,
                          Raftkv__V1__StoredLease *lease) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;

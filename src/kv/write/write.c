@@ -99,8 +99,8 @@ static int read_usable_lease(const struct writer *writer, uint64_t lease,
     return r == ERROR_PERMISSION_DENIED ? KV_FOREIGN_LEASE : r;
 }
 
-/* Checks that the writer may use the lease. An administrator may use any, even with a key that the
- * owner may not write; the result then reports the lease. */
+/* Checks that the writer may use the lease. An administrator may use any lease, even for a key that
+ * the lease's owner may not write. That sets `unrenewable_lease` in the result. */
 static int check_lease(const struct writer *writer, struct bytes key, uint64_t lease) {
     Raftkv__V1__StoredLease stored;
     struct kv_access *access;
