@@ -124,8 +124,8 @@ static bool is_only_body(const Raftkv__V1__Request *message) {
            message->base.n_unknown_fields == 0;
 }
 
-/* Encodes only the body if possible. Otherwise protobuf-c checks every other kind of body, which
- * takes longer than the rest of the call. */
+/* Encodes only the request's body if possible. For a whole Request, protobuf-c checks every kind of
+ * body, which takes longer than the rest of the call. */
 static void encode(struct raftkv_pending *call, const Raftkv__V1__Request *message) {
     Raftkv__V1__Request whole = *message;
 

@@ -62,8 +62,9 @@ static bool is_answered(const void *data) {
     return waiter->done;
 }
 
-/* A write that is sent on a closed connection has an unknown outcome, so a call first polls for
- * the close, unless it has only just read from that connection. */
+/* Makes a blocking call first poll whether the node has closed the connection, because a write sent
+ * on a closed connection has an unknown outcome. The poll is skipped if data has only just arrived
+ * on that connection. */
 static enum loop_turn_start first_turn(const struct raftkv_client *client) {
     if (client->current && client->current->heard == loop_now())
         return TURN_TAKES_NO_EVENT;

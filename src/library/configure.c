@@ -28,7 +28,7 @@ static int choose_user(struct raftkv_client *client, const struct client_options
                            "A user is configured without a password. Set PasswordFile= in "
                            "client.conf, or $RAFTKV_PASSWORD_FILE.");
     r = file_load(path, O_NOCTTY, PASSWORD_FILE_SIZE_MAX, &text);
-    if (r < 0) /* a relative path may be the password itself */
+    if (r < 0) /* do not show a relative path, which may be the password itself */
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "%s: %s.",
                            path[0] == '/' ? path : "$RAFTKV_PASSWORD_FILE", strerror(-r));
     text.data[strcspn((const char *)text.data, "\r\n")] = 0;

@@ -9,7 +9,9 @@ enum {
      * handshake. */
     BUSY_DELAY_MAX_MS = 4000,
     LAST_CHANCE_MS = 750,
-    REFUSED_MS = 5000, /* longer than it takes to replace a certificate and its key */
+    /* How long refusals must last before calls fail; that is enough time to replace a certificate
+     * and its key. */
+    REFUSED_MS = 5000,
 };
 
 /* ---- candidates that fail ---- */

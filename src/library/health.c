@@ -2,7 +2,7 @@
  * Detects a node that has hung or is cut off from the cluster. Such a node keeps its connections
  * and accepts requests, but cannot confirm that it has a leader.
  *
- * The times leave room for search.c to have another node within 3 s.
+ * The timeouts below are short enough for search.c to find another node within 3 s of the failure.
  */
 #include <linux/sockios.h>
 #include <sys/ioctl.h>

@@ -4,8 +4,8 @@
  * 1. Without TLS, a probe comes first: a login with an empty user name and a dummy token. A node
  *    answers Unauthenticated if it accepts passwords on this connection, and PermissionDenied if
  *    not. Nodes that do not recognize a probe answer in the same way.
- * 2. The real login follows. Calls wait for it, except that public ones overtake a slow login: it
- *    needs a leader, and `status` is most useful when there is none.
+ * 2. The real login follows. Calls wait for it, but those that need no user overtake a slow login.
+ *    A login needs a leader, and `status` is most useful when there is none.
  * 3. If the node stops accepting the login, it is repeated on the same connection.
  *
  * A client without a user probes before the first call that contains a password.

@@ -1,6 +1,7 @@
 /*
- * Learns the client addresses of the members, so that a client outlives the nodes that it was
- * given. The question accompanies other traffic, so an idle client sends nothing.
+ * Learns the client addresses of the members, so that a client keeps working when the nodes that it
+ * was given are gone. The request for the members is sent only along with other traffic, so an idle
+ * client sends nothing.
  */
 #include <string.h>
 

@@ -51,7 +51,7 @@ libraftkv = shared_library(
   link_with: [lib_config, lib_tls, lib_proto, lib_proto_generated, lib_base],
   link_args: [
     '-Wl,--version-script=' + meson.current_source_dir() / 'libraftkv.map',
-    '-Wl,-z,nodelete', # a look-up may run when the program unloads it
+    '-Wl,-z,nodelete', # a name lookup may still be running when the program unloads the library
   ],
   link_depends: files('libraftkv.map'),
   dependencies: [libprotobuf_c, openssl, threads],

@@ -1,6 +1,7 @@
 /*
- * Keeps the addresses of host names. All names are looked up while the client has a node, because a
- * name server may fail together with that node. Only a successful lookup replaces what is known.
+ * Keeps the addresses of host names. All names are looked up in advance, while the client still has
+ * a node, because a name server may fail together with that node. Only a successful lookup replaces
+ * what is known.
  */
 #include <sys/epoll.h>
 

@@ -18,7 +18,7 @@ struct delay {
 
 static const struct {
     struct delay other_address;
-    struct delay same_address; /* a load balancer may choose another node each time */
+    struct delay same_address; /* worth trying, since a load balancer may choose another node */
 } paces[] = {
     [PACE_PATIENT] = {{1000, 4, 8000}, {1500, 5, 30000}},
     [PACE_NORMAL] = {{250, 2, 500}, {400, 2, 4000}},

@@ -464,8 +464,8 @@ typedef void (*raftkv_session_callback)(void *data, struct raftkv_session *sessi
 struct raftkv_session *raftkv_session_new(struct raftkv_client *client, uint64_t ttl_ms,
                                           raftkv_session_callback callback, void *data);
 /* Frees the session. It ends, and its keys are deleted, when the client's events are next processed
- * or the client is freed. During an outage, the client keeps trying until it is freed; the lease is
- * then left to expire. Takes NULL; returns NULL. */
+ * or the client is freed. During an outage, the client keeps trying to end the session until the
+ * client itself is freed; the lease is then left to expire. Takes NULL; returns NULL. */
 struct raftkv_session *raftkv_session_free(struct raftkv_session *session);
 /* Waits until the session has started. Returns as raftkv_call() does. */
 int raftkv_session_wait(struct raftkv_session *session);

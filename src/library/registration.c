@@ -96,8 +96,8 @@ static void take_deletes(void *data, Response **response, const struct failure *
         take_failure(registration, failure);
 }
 
-/* A new session would delete the key, so a key that exists keeps its old value until a later put
- * succeeds. */
+/* If the key has already been put and the error is temporary, repeats the put later in the same
+ * session. Starting a new session would delete the key. The key keeps its old value meanwhile. */
 static void take_failed_put(struct raftkv_registration *registration,
                             const struct failure *failure) {
     if (!registration->is_put || failure->code == ERROR_SESSION_ENDED ||

@@ -1,6 +1,6 @@
 /*
- * search: starts attempts while the client needs a node. They overlap, so a candidate that is
- * silent or hung does not keep the client from the others (RFC 8305, section 5).
+ * search: starts connection attempts while the client needs a node. The attempts overlap, so a
+ * candidate that is silent or hung does not keep the client from the others (RFC 8305, section 5).
  *
  * candidates.c has their order, pace.c the time between them, and trial.c picks the winner.
  */

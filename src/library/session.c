@@ -29,7 +29,7 @@ struct raftkv_session {
     uint64_t lease;
     enum raftkv_session_state state, told;
     uint64_t confirmed_at; /* when the last successful grant or renewal was sent */
-    bool needs_spare;      /* until a renewal succeeds on the client's own connection */
+    bool needs_spare;      /* set until a renewal succeeds without the spare client */
     struct raftkv_pending *spare_call;
     uint64_t renew_at, spare_at;
     struct raftkv_pending *call;     /* the grant or renewal in flight */

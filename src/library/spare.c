@@ -59,8 +59,9 @@ void spare_run(struct raftkv_client *client, uint64_t callback_started) {
     if (!client->spare)
         return;
     sessions_renew_overdue(client, now);
-    /* Connecting and logging in take several round trips. With one step per slow callback the lease
-     * would expire first, so wait for a fraction of the time that the callback took. */
+    /* Connecting and logging in take several round trips. If the spare client made only one of them
+     * after each slow callback, the lease would expire first. So run it for a fraction of the time
+     * that the callback took. */
     do {
         if (raftkv_client_wait(client->spare, (int)(until - now)) < 0)
             return;

@@ -1,16 +1,16 @@
 /*
  * trial: decides which connection becomes the current one.
  *
- * 1. A connection on trial asks for the members, and gets no password or call. The answer shows
- * that the node runs, and to which cluster it belongs. Addresses are reused, and one such as
- * 127.0.0.1 means another node on each machine.
+ * 1. A connection on trial asks for the members, and carries no password or call yet. The answer
+ *    shows that the node runs, and to which cluster it belongs. The address does not show that:
+ *    addresses are reused, and 127.0.0.1 means another node on each machine.
  * 2. If the last node was silent or had no leader, the new one must also confirm a leader. Both
- *    questions share one round trip, and the second is repeated until it does.
+ *    questions share one round trip, and the second is repeated until the node confirms one.
  * 3. The first connection to pass becomes the current one, and the other attempts are cancelled.
  *
  * A trial has no timeout, because a new connection would start at the end of a busy node's queue.
- * With only one candidate, it is just the TLS handshake, if any, until a node has been silent
- * or a cluster has been replaced.
+ * If the client has only one address, the trial is just the TLS handshake, if any. The full trial
+ * applies there too once a node has been silent or a cluster has been replaced.
  */
 #include "library/client.h"
 

@@ -104,7 +104,8 @@ int raftkv_pending_request_progress(struct raftkv_pending *pending, uint64_t min
     return 0;
 }
 
-/* Returns whether the response is the requested mark. Repeats the request on a new node. */
+/* Returns whether the response is the progress report that the program has requested. If the watch
+ * has moved to a new node, requests that report again. */
 static bool take_progress(struct raftkv_pending *call, const Raftkv__V1__WatchResponse *changes) {
     struct watch *watch = call->owner;
     bool is_first = !watch->started;
