@@ -13,7 +13,7 @@ subdir('raft')
 subdir('service')
 subdir('node')
 
-# A whole node below the doors: what the daemon and the simulator share.
+# A whole node without its client interfaces: what the daemon and the simulator share.
 node_libraries = [lib_node, lib_service, lib_upgrade, lib_kv, lib_raft, lib_store, lib_format, lib_proto, lib_proto_generated, lib_base]
 node_dependencies = [libraft, libdb, libprotobuf_c, threads]
 

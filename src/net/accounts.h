@@ -1,6 +1,6 @@
-/* Counts the input that one port holds in memory by user, and chooses what to evict when there is
- * too much. Each user is entitled to an equal share of the limit, and may use what the others
- * leave. Anonymous callers share one account, with at most an eighth of the limit. */
+/* Counts, for each user, the input that one port holds in memory, and chooses what to evict when
+ * there is too much. Each user is entitled to an equal share of the limit, and may use what the
+ * others leave. Anonymous callers share one account, with at most an eighth of the limit. */
 #pragma once
 
 #include <stdint.h>

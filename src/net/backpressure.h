@@ -5,7 +5,7 @@
  *   below 1/4   a connection may send until its own window is full
  *   below 1/2   only a connection without unsent output may send
  *   from 1/2    no connection may send, and those that have stopped reading are closed
- *   above all   the connection with the most unsent output is closed at once
+ *   over limit  the connection with the most unsent output is closed at once
  */
 #pragma once
 

@@ -12,8 +12,8 @@ bool caller_is_outsider(const struct connection *connection);
 /* The user name in the client's certificate, valid until the connection closes. Empty if there is
  * none, or if it is longer than USER_NAME_MAX: a truncated name could be another user's. */
 const char *caller_user(const struct connection *connection);
-/* Identifies the client's certificate. It works with CertificateUsers=no too, where a revoked
- * certificate must not admit a connection either. */
+/* Identifies the client's certificate. This works even with CertificateUsers=no, because a revoked
+ * certificate must be refused there too. */
 struct certificate_id caller_certificate_id(const struct connection *connection);
 /* Describes the client's certificate. The result is zeroed unless the certificate names a user. */
 struct client_certificate caller_certificate(const struct connection *connection);

@@ -248,7 +248,8 @@ static void begin(struct http_stream *stream, unsigned status, const struct http
     h->chunked = !has_length && !h->is_old;
     if (stream->failed || h->client->refusal)
         h->keep_alive = false;
-    /* Without 100 Continue it is unknown whether the next bytes are the body or a request. */
+    /* Close the connection if the client still awaits "100 Continue". It is then unknown whether
+     * its next bytes are the body or a new request. */
     if (h->awaits_continue)
         h->keep_alive = false;
     /* HTTP/1.0 has no chunks, so only the end of the connection can end this body. */

@@ -14,7 +14,7 @@ enum {
     HTTP_STREAM_OUTPUT_MAX = 512 * 1024,
     HTTP_CLIENT_OUTPUT_MAX = 32 * 1024 * 1024, /* of all streams of a connection */
 
-    HTTP_REQUEST_TIMEOUT_MS = 10 * 1000, /* each byte of the body restores 1 ms of it */
+    HTTP_REQUEST_TIMEOUT_MS = 10 * 1000, /* each byte of the body wins back 1 ms */
     HTTP_STALL_TIMEOUT_MS = 120 * 1000,  /* for a client that reads nothing of a response */
     HTTP_IDLE_TIMEOUT_MS = 15 * 60 * 1000,
 };
