@@ -21,8 +21,8 @@ def own_group() -> Path:
 
 @contextmanager
 def memory_limit(parent: Path) -> Iterator[Path]:
-    """Creates a control group, and yields the file that sets its limit. It must have no process at the
-    end."""
+    """Creates a control group, and yields the file that sets its memory limit. All processes in the group
+    must have ended when the with block ends."""
     try:
         group = Path(tempfile.mkdtemp(prefix="raftkv-bench-", dir=parent))
     except OSError as error:
@@ -37,5 +37,5 @@ def memory_limit(parent: Path) -> Iterator[Path]:
 
 
 def launcher(limit: Path) -> list[str]:
-    """The words that run the command after them in the group of this file."""
+    """Returns a prefix that runs a command in the control group to which the file `limit` belongs."""
     return ["sh", "-c", 'echo $$ > "$0" && exec "$@"', str(limit.with_name("cgroup.procs"))]

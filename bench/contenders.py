@@ -12,7 +12,7 @@ from sides import JAVA, SIDES, Side
 
 
 class Contender(NamedTuple):
-    """An entry of --sides. One of etcd yields a contender for each --etcd."""
+    """One system to measure. Each entry of --sides yields one, but an etcd entry yields one per --etcd."""
 
     kind: str  # a key of SIDES
     entry: str  # the kind, with a letter if --sides repeats it

@@ -353,7 +353,7 @@ def user(number: int) -> Fields:
 
 
 def add_first_role(cluster: Cluster) -> None:
-    """This request leaves access control off, so that the other clients need no login."""
+    """Adds the role with edit_access, which leaves access control off, so the clients need no login."""
     cluster.request("edit_access", edit="ACCESS_EDIT_ADD_ROLE", role="admin", administer=True)
 
 

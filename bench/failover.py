@@ -54,7 +54,8 @@ def syncs_hang(side: Side, leader: int) -> Iterator[float]:
         try:
             if not tracer.stderr or " attached" not in tracer.stderr.readline():
                 sys.exit(f"compare: strace cannot attach to {side.title}")
-            yield side.options.seconds  # the followers' disks suffice until the leader steps down
+            # Writes may stop late: the followers' syncs commit them until the leader steps down.
+            yield side.options.seconds
         finally:
             tracer.kill()
 

@@ -31,7 +31,8 @@ def make_private() -> None:
 
 @contextmanager
 def cut_off(pid: int) -> Iterator[None]:
-    """Drops all that a process started by LAUNCHER sends, and from then on all that those ports receive."""
+    """Drops the TCP packets of a process that LAUNCHER has started. Once the process has sent from a port,
+    all packets from and to that port are dropped."""
     if not is_private:
         raise PermissionError("cutting off a node needs a private network namespace")
     subprocess.run(["nft", "-f", "-"], input=RULES % pid, text=True, check=True)

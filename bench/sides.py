@@ -455,7 +455,7 @@ class ZooKeeper(BenchSide):
         return nanoseconds / 1e9
 
     def load(self) -> None:
-        """Goes on with puts until the JVMs have compiled their path."""
+        """Writes all keys, and then keeps putting until the JVMs have compiled the code that serves puts."""
         super().load()
         for _ in range(JVM_WARMUP_ROUNDS_MAX):
             compiling, cpu = self.compiler_seconds(), sum(self.cpu_seconds())
