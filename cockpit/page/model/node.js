@@ -157,7 +157,8 @@ export class Node {
     // Writes fail with CompareFailed unless the key is still `base`: an item, or null for a missing key.
     put(key, value, base) {
         const { modified, lease } = base || { modified: 0, lease: 0 };
-        // ignore_lease needs protocol 5 on all members, and so does creating a lease with a large ID.
+        // Keep the key's lease. ignore_lease needs protocol 5 on all members, so it is used only for a large lease ID,
+        // which can exist only in such a cluster.
         const keep = typeof lease === "bigint" ? { ignore_lease: true } : { lease };
 
         return this.request("KV.PutWithOptions", { only_if: { modify_revision: modified }, ...keep }, key, value);

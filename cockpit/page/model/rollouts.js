@@ -14,7 +14,7 @@ export async function listRollouts(node, prefix, previous) {
         await cockpit.spawn(prefix ? [...command, prefix] : command, { superuser: "try", err: "message" })
             .stream(data => { output += data; });
     } catch (error) {
-        // An incomplete rollout has an exit status as well as a result.
+        // If a rollout is incomplete, raftkvctl exits with an error, but still prints its result.
         if (!output)
             throw Object.assign(new Error(error.message), { denied: error.exit_status === EXIT_STATUS_DENIED });
     }

@@ -1,4 +1,5 @@
-// Dialogs that change the cluster. `index` is the configuration that the user saw; the node refuses to change another.
+// Dialogs that change the cluster. `index` identifies the configuration that the user saw. The node refuses the change
+// if the configuration has changed since.
 
 import { Poller } from "../model/poller.js";
 import { Dialog } from "../ui/dialog.js";
