@@ -35,7 +35,7 @@ attempt() {
         response=$(jq -r '(.error | objects) // . | "\(.message) (code \(.code))"' <<< "$response")
         [[ $response =~ '(code 14)'|'request timed out' ]] || fail "$response"
     elif [[ $response =~ certificate|alert|'key file'|'wrong version' ]]; then
-        # One node may have a bad certificate of its own.
+        # Give up only if TLS fails with most nodes. A single node may have a bad certificate of its own.
         tls_failures[node]=1
         ((${#tls_failures[@]} * 2 <= ${#endpoints[@]})) || fail "$response"
     fi

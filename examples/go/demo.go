@@ -72,7 +72,7 @@ func connect(directory, endpoints string) (s store, err error) {
 		// Without pings, the client would stay with a node that hangs.
 		DialKeepAliveTime:    10 * time.Second,
 		DialKeepAliveTimeout: attemptTimeout,
-		// By default, it may reconnect two minutes after an outage, when its leases have expired.
+		// Reconnect quickly. The default pause grows to two minutes, in which leases would expire.
 		DialOptions: []grpc.DialOption{grpc.WithBackoffMaxDelay(2 * time.Second)},
 	})
 	return s, err
@@ -153,8 +153,8 @@ func (s store) put(key, value string) error {
 func (s store) follow(prefix string, next *int64) error {
 	ctx, cancel := context.WithCancel(withLeader)
 	defer cancel()
-	// The client would reconnect forever, also with a refused certificate. So request responses,
-	// and end the watch when none arrive.
+	// The client would reconnect forever, even with a refused certificate. So ask for progress reports
+	// while the watch is silent, and end it if no response arrives.
 	silence := time.AfterFunc(2*attemptTimeout, cancel)
 	defer silence.Stop()
 	responses := s.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(*next))

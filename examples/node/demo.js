@@ -117,7 +117,8 @@ class Client {
     async call(path, body, { repeatable = false } = {}) {
         const deadline = now() + CALL_MS;
         const writes = !repeatable || /put|txn|delete|grant|revoke/.test(path);
-        let doubt; // the error of an attempt that may have taken effect; a refused retry does not end it
+        // The error of an attempt that may have taken effect. If the retries fail too, this error is the one to throw.
+        let doubt;
         for (;; await sleep(PAUSE_MS)) {
             if (!repeatable) // send it only to a node that serves
                 await this.call("cluster/member/list", { linearizable: true }, { repeatable: true });

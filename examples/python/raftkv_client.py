@@ -19,7 +19,7 @@ import raftkv_pb2 as raftkv
 # In seconds.
 ATTEMPT_TIMEOUT = 5
 PAUSE = 0.2
-WATCH_SILENCE = 5  # a watch then checks that its node still responds
+WATCH_SILENCE = 5  # seconds without a response, after which a watch checks that its node is alive
 
 TEMPORARY_ERRORS = {
     raftkv.ERROR_CODE_BUSY,
@@ -45,7 +45,7 @@ class Error(Exception):
 
 def _error_of(response: Any) -> Error:
     error = response.error
-    # With ID 0, the node ends the connection, perhaps after it has accepted the request.
+    # A response with ID 0 ends the connection. The node may already have accepted the request.
     is_refusal = error.code in (raftkv.ERROR_CODE_UNAVAILABLE, raftkv.ERROR_CODE_BUSY)
     if response.id == 0 and not is_refusal and not error.nothing_happened:
         return Error(error.message, outcome_unknown=True)
@@ -284,7 +284,8 @@ class _Lease(threading.Thread):
                     client._leave_node(node, error)
 
     def guard(self, on_lost: Callable[[], None]) -> bool:
-        """Waits for a recent renewal, or returns False. Later, calls `on_lost` before the lease expires."""
+        """Waits until the lease is freshly renewed, and starts a thread that calls `on_lost` before the lease
+        can expire. Returns False if the lease ends first."""
         while self.is_alive():
             if time.monotonic() < self.renewed_at + self.ttl / 3:
                 threading.Thread(target=self._report_loss, args=[on_lost], daemon=True).start()
