@@ -33,7 +33,7 @@ add_project_arguments(
   language: 'c',
 )
 
-# What libFuzzer learns from, in every folder. tests/fuzz says the rest.
+# Instrument all folders with the coverage counters that guide libFuzzer. The other options are in tests/fuzz.
 if get_option('fuzz')
   add_project_arguments('-fsanitize=fuzzer-no-link', '-fno-sanitize-recover=all', language: 'c')
   # The depth of the stack depends on its random alignment, which would make runs with the same seed differ.
@@ -88,7 +88,7 @@ subdir('systemd')
 subdir('prometheus')
 subdir('cockpit')
 subdir('man')
-if portable # raftkv-bench needs glibc 2.35, and the tests need it
+if portable # leave out raftkv-bench, which needs glibc 2.35, and the tests, which need raftkv-bench
   subdir_done()
 endif
 subdir('src/bench')
