@@ -11,9 +11,9 @@
 #include "proto/unpack.h"
 
 /*
- * Takes a response to a status request with `cluster`. A member is behind if it has not applied
- * `min_index`, or the due_index of a member that follows the leader. Free the result with
- * raftkv__v1__health__free_unpacked().
+ * Takes a response to a status request with `cluster`. A member counts as behind if it has not
+ * applied `min_index`, or the highest due_index among the members that follow the leader. Free the
+ * result with raftkv__v1__health__free_unpacked().
  */
 Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint64_t min_index);
 /* In how many shared settings the members differ. Their CRLs count as one. */

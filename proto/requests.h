@@ -103,7 +103,7 @@ bool request_is_deferrable(const Raftkv__V1__Request *request);
 /* Whether a successful response has the right body for the request, with all required parts. */
 bool response_fits(Raftkv__V1__Request__BodyCase request, bool awaits,
                    const Raftkv__V1__Response *response);
-/* Whether a lease was not renewed. The failure then names one, and the cause. */
+/* Whether any lease was not renewed. If so, *ret names one such lease and the cause. */
 bool renewal_has_failed(const Raftkv__V1__RenewLeasesResponse *renewal, struct failure *ret);
 /* Whether every event has an item. */
 bool changes_fit(const Raftkv__V1__WatchResponse *watch);

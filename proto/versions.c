@@ -9,10 +9,10 @@
 
 /*
  * The protocol version that a node must speak to be sent a request field. A field that no row
- * covers needs PROTOCOL_MAX, which keeps it from older nodes only if no release speaks that
- * version. So a new field needs either a higher PROTOCOL_MAX or, if older nodes may ignore it, a
- * row at the end. test_releases.py checks that, and compares the rows with the released schemas.
- * The bodies of Request are not options: requests.c has their versions.
+ * covers needs PROTOCOL_MAX. That keeps it from older nodes only if no release speaks PROTOCOL_MAX
+ * yet. So when you add a field, either raise PROTOCOL_MAX or, if older nodes may ignore the field,
+ * add a row at the end. test_releases.py checks that, and compares the rows with the released
+ * schemas. The kinds of request are not listed here: requests.c has their versions.
  */
 static const struct {
     const ProtobufCMessageDescriptor *message;

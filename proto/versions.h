@@ -20,8 +20,8 @@ struct request_option {
 /* The first protocol version that has this field of a request, or of a message inside one. */
 uint32_t field_protocol(const ProtobufCMessageDescriptor *message, uint32_t number);
 
-/* The newest field that is set, at any depth. Its `protocol` is 0 if every node that knows this
- * kind of request also knows all of them. */
+/* Returns the newest field that is set in the request, at any depth. Its `protocol` is 0 if every
+ * node that knows this kind of request also knows all fields that are set. */
 struct request_option request_newest_option(const Raftkv__V1__Request *request);
 
 /* Explains that a node is too old for the option. Returns ERROR_UNSUPPORTED. */

@@ -14,7 +14,8 @@ static inline bool wire_take_bytes(struct bytes *rest, uint64_t size, struct byt
     return true;
 }
 
-/* These two write a field below 16, and return the position after it. The number 0 is omitted. */
+/* These two take a field number below 16, and return the position after what they have written.
+ * wire_put_number() writes nothing for the value 0. */
 static inline uint8_t *wire_put_number(uint8_t *to, unsigned field, uint64_t number) {
     if (number == 0)
         return to;

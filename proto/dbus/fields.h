@@ -22,7 +22,8 @@ extern const struct awaited_result {
     const char *const *fields;
 } awaited_results[];
 
-/* The form of a message that is a D-Bus struct. It can never grow: clients read it by its type. */
+/* Describes a message that is sent as a D-Bus struct. No field can be added to such a struct,
+ * because clients read it by its exact signature. */
 struct tuple {
     const ProtobufCMessageDescriptor *message;
     const char *members, *type; /* the signature without and with parentheses */

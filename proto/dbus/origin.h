@@ -11,7 +11,7 @@
 #define BUS_DRIVER "org.freedesktop.DBus"
 
 /* The bus sets the sender of every message, so no client can forge it. `name` is a unique name, or
- * BUS_DRIVER for the bus itself and for the timeouts of sd-bus. No message is from NULL. */
+ * BUS_DRIVER for the bus itself and for the timeouts of sd-bus. Returns false if `name` is NULL. */
 static inline bool message_is_from(sd_bus_message *message, const char *name) {
     const char *sender = sd_bus_message_get_sender(message);
 
