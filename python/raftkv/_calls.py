@@ -131,8 +131,8 @@ def allows_waiting(exception: BaseException | None) -> bool:
 
 
 async def release(handle: Handle, get_lease: Callable[[], int], wait: bool = True) -> None:
-    """Closes a lock or registration. The library revokes its lease in the background; a second request
-    shows when the key is gone, so that the program can exit."""
+    """Closes a lock or registration. The library then revokes its lease in the background. With `wait`, this
+    also sends a revocation and waits for the answer, so that the key is gone before the program exits."""
     with suppress(Error):
         try:
             lease = handle.driver.query(lambda: get_lease() if handle.pointer else 0) if wait else 0

@@ -38,7 +38,8 @@ class Client:
         self._getter = Getter(self._drivers)
         weakref.finalize(self, self._drivers.finalize)
         if (3, 12) <= sys.version_info < (3, 12, 3):
-            self._drivers.current()  # these versions start no thread after the main thread has finished
+            # Start the driver's thread now. These versions cannot do so once the main thread has finished.
+            self._drivers.current()
 
     @property
     def _driver(self) -> ThreadDriver:
@@ -129,7 +130,8 @@ class Client:
         return Mirror(self, finish(MirrorHandle(self._driver, prefix).load()))
 
     def register(self, key: Data, value: Data, *, ttl: float = TTL) -> Registration:
-        """Puts a key that expires `ttl` after the program dies or is cut off. It returns after an outage."""
+        """Puts a key that expires `ttl` after the program dies or is cut off. If the key expires during an
+        outage, the client puts it again afterwards."""
         handle = RegistrationHandle(self._driver, key, value, ttl)
         finish(handle.start())
         return Registration(self, handle)

@@ -1,7 +1,8 @@
-"""A get in the calling thread, which saves two switches between threads and about half of the time.
+"""Runs a get in the calling thread. That avoids two switches between threads, and is about twice as fast.
 
-That thread borrows the library's client while it has no handles, and so no callbacks. Ctrl-C cannot interrupt
-raftkv_call(), so the attempt is short. If it fails, the get is repeated in the driver's thread.
+The calling thread borrows the library's client, but only while the driver has no handles, so that no callback
+can run. Ctrl-C cannot interrupt raftkv_call(), so the attempt has a short timeout. If it fails, the get is
+repeated in the driver's thread.
 """
 
 import ctypes

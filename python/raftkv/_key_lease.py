@@ -30,7 +30,8 @@ def derive_id(key: bytes, ttl_ms: int) -> int:
 
 
 def single_use_mark(key: bytes) -> int:
-    """The upper bits of the IDs of the key's single-use leases. These IDs are below the generated ones."""
+    """The upper bits that the IDs of the key's single-use leases share. These IDs are lower than those that
+    the cluster generates."""
     return derive_id(key, 0) >> (RANDOM_BITS + 1)
 
 
@@ -134,7 +135,8 @@ def is_single_use(lease: int, key: bytes) -> bool:
 
 
 async def revoke_if_unused(driver: Driver, lease: int, key: bytes) -> None:
-    """A program may have attached further keys. Reports no error, because the lease expires anyway."""
+    """Revokes a single-use lease, unless a program has attached further keys to it. Reports no error, because
+    the lease expires anyway."""
     if not is_single_use(lease, key):
         return
     call = Call(driver, ShowLease(lease))

@@ -175,8 +175,8 @@ FUNCTIONS: dict[str, list[Any]] = {
 
 
 def load() -> ctypes.PyDLL:
-    """Prefers the library that a wheel carries. The functions keep the GIL, which is faster than taking it
-    again."""
+    """Loads libraftkv: the copy in this package if a wheel has installed one, or else the system's. With
+    PyDLL, calls keep the GIL, which is faster than releasing and reacquiring it."""
     carried = os.path.join(os.path.dirname(__file__), SONAME)
     is_wheel = os.path.exists(carried)
     try:

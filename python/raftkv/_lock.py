@@ -205,7 +205,8 @@ class LockHandle(Handle):
         self.launch()
         if await self.wait_to_enter(on_loss, end, queues):
             return True
-        if self.driver.query(self.has_key):  # what the library knows may be from before an outage
+        # Confirm the key with the cluster, because the library's view may date from before an outage.
+        if self.driver.query(self.has_key):
             last_end = time.monotonic() + CONFIRM_SECONDS
             try:
                 if not await self.confirm_key(CONFIRM_SECONDS):

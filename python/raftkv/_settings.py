@@ -1,6 +1,7 @@
 """The settings of a client.
 
-They are read once. A forked worker may have another user, directory or environment than its parent had then.
+They are read once, when the client is created, because a forked worker may later have another user, working
+directory or environment.
 """
 
 import ctypes
