@@ -57,8 +57,8 @@ def has_other_code(name: str, release: str) -> bool:
 
 
 def sources_to_analyze(sources: list[str]) -> list[str]:
-    """clang-tidy is slow, so it gets only the sources whose code differs from the latest release. It gets
-    all of them in the set for a release, and in a copy that lacks the Git history."""
+    """Selects the sources for clang-tidy, which is slow: only those whose code differs from the latest
+    release. Selects all in the test run for a release, and if the Git history is missing."""
     release = re.findall(r"Released at commit (\w+)", (REPOSITORY / "debian/changelog").read_text())[0]
     git = "git --git-dir=.git"
     command = f"{git} diff --name-only {release} -- && {git} ls-files --others --exclude-standard"

@@ -36,7 +36,8 @@ THREAD_TESTS = [
 THREAD_TARGETS = ["src/daemon/raftkvd", "tests/lib/programs/failing-disk.so", "tests/unit/test_lanes"]
 THREAD_CLIENTS = ["src/client/raftkvctl", "bench/raftkv-bench"]  # these come from build-test
 VM_PROGRAMS = ["src/daemon/raftkvd", "src/client/raftkvctl", "bench/raftkv-bench"]
-# These system tests boot their own hosts, so a whole run has them beside the others.
+# These system tests boot their own hosts, so they form a separate suite that can run beside the other system
+# tests.
 SYSTEM_GUIDES = [
     f"tests/system/test_{name}.py"
     for name in ("dependents", "emergencies", "front_page", "install", "month", "recipes", "rollouts")
@@ -145,7 +146,8 @@ def run_pytest(
 
 
 def own_network() -> list[str]:
-    """The command prefix for tests that start other projects' servers. Empty if it is not permitted."""
+    """A command prefix that gives tests a private network, because they start other projects' servers. Empty
+    if network namespaces are not permitted."""
     wrapper = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
     return [] if refusal_of(*wrapper) else wrapper
 
