@@ -11,8 +11,8 @@ enum {
     TRIGGER_SIZE = 128 * 1024,     /* freeing this much makes malloc check the end of the arena */
 };
 
-/* Setting one threshold stops malloc from adapting the other. So neither is set if the first is
- * refused, as it is on 32-bit systems. */
+/* Sets malloc's mmap threshold, and then its trim threshold. If the first is refused, as on 32-bit
+ * systems, the second is not set either: setting it would stop malloc from adapting the first. */
 static bool keep_at_most(int bytes) {
     return mallopt(M_MMAP_THRESHOLD, MAPPED_MIN) == 1 && mallopt(M_TRIM_THRESHOLD, bytes) == 1;
 }

@@ -183,7 +183,8 @@ static bool take_day(struct calendar *calendar) {
         return false;
     if (calendar->has_clock)
         skip_fraction(calendar);
-    /* A hyphen could start an offset too, so it is not skipped. */
+    /* Skip the separator between the date and the time of day. A hyphen is not accepted as one,
+     * because it could also start the offset of a time zone. */
     if (*calendar->text && strchr("Tt_:", *calendar->text) && count_digits(calendar->text + 1) > 0)
         calendar->text++;
     else if (*calendar->text == '-' && !calendar->has_clock)

@@ -28,7 +28,7 @@ enum {
 struct data_file {
     const char *name;
     unsigned flags;
-    /* The least damage whose repair moves the file aside. DAMAGE_NONE: it always stays. */
+    /* A repair of this or worse damage moves the file aside. DAMAGE_NONE: no repair moves it. */
     enum damage lost_with;
     /* Only for the stores, which may be mount points or links: the distinctive file that describes
      * the store, and an extended fnmatch(3) pattern for all names in it. */

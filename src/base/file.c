@@ -12,8 +12,9 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 
-/* The prefix of file_save()'s temporary names. Backups and archives must use another prefix,
- * because they do not lock their temporary files, and remove all files with their own prefix. */
+/* The prefix of file_save()'s temporary names. Backups and archives must use another prefix. They
+ * do not lock their temporary files, so file_remove_incomplete() would remove those. And they
+ * remove all files with their own prefix, even locked ones. */
 #define SAVING_PREFIX ".raftkv-saving"
 
 enum { READ_SIZE_MIN = 4096 };
@@ -132,7 +133,9 @@ static int open_locked(struct new_file *file, const char *directory) {
 
         if (r < 0)
             return r;
-        (void)flock(file->fd, LOCK_EX); /* without locks, no other process removes the file */
+        /* An error is harmless: where locks do not work, file_remove_incomplete() removes
+         * nothing. */
+        (void)flock(file->fd, LOCK_EX);
         if (fstat(file->fd, &status) < 0)
             return -errno;
         if (status.st_nlink > 0)

@@ -39,9 +39,11 @@ char *saved_endpoints_find(const char *directory);
 
 /*
  * These return the text (malloc'd) that the file should have for these members, or NULL if it
- * should stay as it is. In client.conf, only the addresses of former members are removed, and a
- * list without any member's address is not changed. With `changes_cluster`, the address of a former
- * member counts too. An order that the user has chosen is kept.
+ * should stay as it is.
+ *
+ * In client.conf, the addresses of former members are removed, but addresses that the user has
+ * added stay, and so does an order that the user has chosen. The list is changed only if it has the
+ * address of a current member or, with `changes_cluster`, of a former member.
  */
 char *saved_endpoints_revise(const char *path, const char *members, bool changes_cluster);
 char *saved_members_revise(const char *path, const char *members);

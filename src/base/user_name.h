@@ -6,7 +6,7 @@
 
 #include "base/limits.h"
 
-/* The user that raftkvctl init creates. A node without roles trusts its certificate. */
+/* The user that raftkvctl init creates. A node without roles trusts a certificate for this user. */
 #define ADMINISTRATOR "admin"
 
 #define USER_NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@+"

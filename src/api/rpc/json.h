@@ -20,8 +20,8 @@ struct json_scanner {
 
 /*
  * Finds the end of the object at the front of `input`, and enforces the limits before any memory is
- * spent on it. Consumes white space and a complete object. If *ret is empty, call again with the
- * remaining input and more.
+ * spent on it. Consumes white space and a complete object. If *ret is empty, the object is
+ * incomplete: append further bytes to the remaining input, and call again.
  */
 int json_scan(struct json_scanner *scanner, struct bytes *input, struct bytes *ret,
               struct failure *failure);

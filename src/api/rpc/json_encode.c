@@ -160,7 +160,9 @@ void json_put_piece(struct buffer *to, struct json_writer *writer, const Protobu
     if (first && last) {
         for (unsigned i = 0; i < piece->descriptor->n_fields; i++)
             put_field(to, writer, piece, &piece->descriptor->fields[i]);
-    } else { /* the array ends the first piece and starts the others */
+    } else {
+        /* The array that spans the pieces is written last in the first piece, and first in the
+         * others, so that its elements are adjacent. */
         put_fields(to, writer, piece, !first);
         put_fields(to, writer, piece, first);
     }

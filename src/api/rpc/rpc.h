@@ -75,8 +75,8 @@ struct rpc_method {
 struct rpc_gate {
     /* Runs before any callback of the method. Returns a name for http_set_account(). */
     const char *(*identify)(struct rpc_call *call);
-    /* Runs after identify(), on a port with a reserve. Returns who asks for a slot of the
-     * reserve. */
+    /* Runs after identify(), on a port that keeps some connection slots in reserve (net/port.h).
+     * Returns the caller who claims such a slot. */
     struct port_claimant (*claimant)(struct rpc_call *call);
     /* Sets the error if the caller may send no request above RPC_SMALL_SIZE_MAX. */
     void (*check_upload)(struct rpc_call *call, struct rpc_error *error);

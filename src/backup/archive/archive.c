@@ -188,8 +188,8 @@ void archive_deinit(struct archive *archive) {
 
 /* ---- timelines and spans ---- */
 
-/* A new timeline's number is at least the current time. Counting from 1 would repeat the numbers in
- * a copy of the archive, after the original was emptied. */
+/* A new timeline's number is at least the current time. If numbers started at 1, an archive that
+ * was emptied would reuse numbers that still exist in its copies. */
 uint64_t archive_next_timeline(const struct archive *archive, uint64_t time) {
     uint64_t last = archive->count > 0 ? archive->files[archive->count - 1].timeline : 0;
 

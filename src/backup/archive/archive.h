@@ -31,7 +31,7 @@ enum archive_kind {
 enum archive_health {
     ARCHIVE_UNREAD,
     ARCHIVE_SOUND,
-    ARCHIVE_DAMAGED, /* or gone; it is part of no span */
+    ARCHIVE_DAMAGED, /* the file is damaged or gone, and is part of no span */
 };
 
 /* A file, as its name describes it. */

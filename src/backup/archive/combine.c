@@ -63,8 +63,8 @@ static int copy_record(void *output, struct bytes record, struct failure *failur
     return file_output_add(output, record, failure);
 }
 
-/* Clears the damage of a file that `written` has replaced under the same name. Such a file is
- * listed shortly before the run. */
+/* If `written` has replaced a file of the same name, resets that file's health, which may have been
+ * ARCHIVE_DAMAGED. In the archive's list, that file comes shortly before the combined files. */
 static void forget_damage(const struct combining *combining, const struct archive_file *written) {
     for (struct archive_file *file = run_file(combining, 0); file > combining->archive->files;) {
         if (archive_position_compare((--file)->after, written->after) != 0)

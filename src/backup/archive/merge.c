@@ -141,8 +141,9 @@ struct range {
     struct buffer end; /* exclusive; empty: none */
 };
 
-/* The range deletes that cover the current key. A delete that ends no later than a newer delete has
- * no effect, so in this stack revisions ascend and ends descend. */
+/* The range deletes that cover the current key. A delete is dropped if a newer one reaches at least
+ * as far, because it then has no effect. So towards the top of the stack, the revisions ascend and
+ * the end keys descend. */
 struct ranges {
     struct latest source; /* only its look-ahead is used */
     struct range *stack;

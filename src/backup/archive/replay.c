@@ -124,8 +124,9 @@ static bool is_clock_step(const struct archive *archive, struct archive_file *fi
            starts_with(reason.text, CLOCK_WAS_SET);
 }
 
-/* If the clock was set after the base, returns the time at which the archive continued after the
- * last step, or UINT64_MAX if no file follows that step. Otherwise returns 0. */
+/* Finds the last time that the cluster's clock was set after the base. Returns the time at which
+ * the archive continued afterwards, or UINT64_MAX if no file follows. Returns 0 if the clock was
+ * not set. */
 static uint64_t time_after_steps(const struct archive *archive, const struct archive_file *base) {
     for (size_t i = archive->count; i-- > 0 && archive->files[i].timeline >= base->timeline;) {
         size_t next;

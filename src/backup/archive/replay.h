@@ -20,11 +20,13 @@ struct archive_point {
 };
 
 /*
- * Writes the state at the point to `fd` as a backup, in bounded memory. Without a point, that is
- * the end of the last timeline, with a warning if there are others. ERROR_NOT_FOUND: it cannot be
- * restored, and the failure names the nearest points that can. ERROR_INVALID_ARGUMENT: it is
- * ambiguous, or a time that a later step of the clock or the archiver's clock contradicts. Other
- * errors are as in backup/archive/archive.h and backup/format/backup_builder.h.
+ * Writes the state at the point to `fd` as a backup, in bounded memory. Without a point, it writes
+ * the end of the last timeline, and warns if there are other timelines.
+ *
+ * ERROR_NOT_FOUND: the point cannot be restored, and the failure names the nearest points that can.
+ * ERROR_INVALID_ARGUMENT: the point is ambiguous, or it is a time that cannot be trusted, because
+ * the cluster's clock was later set back or disagreed with the archiver's. Other errors are as in
+ * backup/archive/archive.h and backup/format/backup_builder.h.
  */
 int archive_replay(const char *path, struct point point, int fd,
                    const struct backup_context *context, struct archive_point *ret,

@@ -15,7 +15,8 @@
 #define ROOT "root"
 #define NAME_RULE "raftkv's names have 1 to 64 letters, digits and the characters . _ - @ +"
 
-/* Later users get their revision as their ID. A restore starts above these IDs. */
+/* Imported users get IDs from FIRST_USER_ID on. A user who is created later gets the revision as
+ * its ID. The IDs cannot collide, because a restored cluster starts at a higher revision. */
 enum { FIRST_USER_ID = 1, PASSWORD_REVISION = 1 };
 
 struct accounts {

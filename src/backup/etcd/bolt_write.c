@@ -156,8 +156,8 @@ int bolt_writer_add(struct bolt_writer *writer, struct bytes key, struct bytes v
     return r;
 }
 
-/* Replaces a level of the tree with the one above it. The children are spread evenly, because bbolt
- * panics when it rebalances below a branch that has only one. */
+/* Replaces a level of the tree with the one above it. The children are spread evenly among the
+ * parents, because bbolt panics when it rebalances below a branch that has a single child. */
 static int write_parents(struct bolt_writer *writer, struct bolt_elements *level,
                          struct failure *failure) {
     _cleanup_(elements_deinit) struct bolt_elements children = *level;

@@ -47,8 +47,8 @@ static inline void repair_set_text(char ret[static REPAIR_TEXT_SIZE], const char
 
 /*
  * A successor is a member that has replaced a damaged one. Its id has the first 16 bits of its
- * predecessor's, 32 random bits, and a fixed ending. So every leader recognizes it, and the
- * configuration stays readable for earlier releases.
+ * predecessor's, 32 random bits, and a fixed ending. Every leader can thus recognize a successor by
+ * its id alone. The configuration needs no new field, and stays readable for earlier releases.
  */
 enum { SUCCESSOR_ENDING = 0x5ecc };
 

@@ -15,9 +15,9 @@
 /* ---- the age of a point ---- */
 
 /*
- * The age of the points in an archive, without trusting any wall clock. Within a timeline the
- * archiver has checked the cluster's time against its monotonic clock, except while it was not
- * running. It records each such pause as an empty file. Only the rest counts as time that passed.
+ * The age of the points in an archive is computed without trusting any wall clock. While the
+ * archiver runs, it checks the cluster's time against its own monotonic clock. It records each
+ * period in which it was not running as an empty file, a pause. Pauses do not count toward the age.
  */
 
 /* The point before which files are expired. It covers all earlier timelines, and `timeline` itself

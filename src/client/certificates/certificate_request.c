@@ -4,7 +4,8 @@
 #include "client/certificates/certificate.h"
 #include "client/certificates/issuer.h"
 
-/* An existing key is kept, so that a new request renews its certificate. */
+/* Creates a certificate request. An existing key is reused, so the request renews that key's
+ * certificate. */
 int certificate_request(struct certificate_task *task) {
     _cleanup_(subject_deinit) struct subject identity = {0};
     _cleanup_(certificate_request_free) X509_REQ *request = NULL;

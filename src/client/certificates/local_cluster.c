@@ -64,7 +64,8 @@ static void disconnect(struct local_cluster *cluster) {
     cluster->route = (struct route){0};
 }
 
-/* Root's own certificate is not used, because it may be the one to revoke. */
+/* Connects over D-Bus if the local node is ready, and otherwise over TCP. Root's own certificate is
+ * not used, because it may be the one to revoke. */
 static void connect_through(struct local_cluster *cluster, const struct local_node *node) {
     struct route *route = &cluster->route;
 

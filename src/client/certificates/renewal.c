@@ -70,7 +70,8 @@ static int ask_cluster(const struct route *route, uint64_t deadline, X509 *certi
 
     if (route->bus)
         return ask(transport_bus_new(route->bus, route->node, deadline), certificate, ret, failure);
-    /* An expired certificate cannot connect, but root on a node's machine needs none. */
+    /* An expired certificate is refused over TCP. Root on a node's machine can use D-Bus instead,
+     * which needs no certificate. */
     if (certificate_seconds(X509_get0_notAfter(certificate)) <= time(NULL) && geteuid() == 0 &&
         local_nodes_list(&nodes) == 1)
         return ask(transport_bus_new("system", nodes->name, deadline), certificate, ret, failure);

@@ -186,7 +186,8 @@ static int report_unanswered(struct invocation *invocation, int r, bool has_lead
         health = judge_unconfirmed(invocation->transport, r);
     output_unhealthy(&invocation->output, r < 0 ? NULL : error_name(failure->code),
                      failure->message, health);
-    /* Over D-Bus, the node waits for a leader longer than this command does. */
+    /* Over D-Bus, a missing leader shows as a timeout, because the node waits for a leader longer
+     * than this command does. */
     if (!has_leader && r == ERROR_TIMEOUT)
         invocation->failure.advice =
             xstrdup("raftkvctl: hint: See \"raftkvctl status\". " SEE_RECOVERY "\n");

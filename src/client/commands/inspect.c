@@ -5,7 +5,8 @@
 #include "base/memory.h"
 #include "client/commands/commands.h"
 
-/* The default timeout only applies to reaching a node and its leader. */
+/* Sends a request that may take long. Without --timeout=, the default timeout covers only a first,
+ * cheap request that reaches a node and its leader. The real one gets the maximum. */
 static int call_patiently(struct invocation *invocation, Request *request, Response **ret) {
     Raftkv__V1__MembersRequest members = RAFTKV__V1__MEMBERS_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;

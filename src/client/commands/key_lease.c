@@ -1,6 +1,7 @@
-/* A reusable lease has an ID that follows from the key and the TTL. Each put renews it, and none
- * revokes it. A single-use lease serves one put, and the put that replaces it revokes it. Repeated
- * puts thus leave no unused leases behind, and never touch the lease of another program. */
+/* put --ttl= uses two kinds of lease. A reusable lease has an ID that is derived from the key and
+ * the TTL. Each put renews it, and no put revokes it. A single-use lease serves one put, and is
+ * revoked by the next put of the key. Repeated puts thus leave no unused leases behind, and never
+ * touch the lease of another program. */
 #include "client/commands/key_lease.h"
 
 #include <inttypes.h>
@@ -25,8 +26,8 @@ static uint64_t derive_lease_id(const char *key, uint64_t ttl_ms) {
     return id >> 11; /* readers of JSON keep 53 bits */
 }
 
-/* The upper bits of the IDs of the key's single-use leases. These IDs are below the generated ones.
- */
+/* The upper bits that the IDs of the key's single-use leases share. These IDs are lower than those
+ * that the cluster generates. */
 static uint64_t single_use_mark(const char *key) {
     return derive_lease_id(key, 0) >> (RANDOM_BITS + 1);
 }
@@ -147,9 +148,10 @@ static bool is_own_lease(struct invocation *invocation, uint64_t id) {
     return shown->leases->leases[0]->owner == 0 || !is_administrator(invocation);
 }
 
-/* Leaves lease->id at 0 if the key has another lease of this user. The key's TTL may then vary, and
- * each TTL would leave a lease behind. Users who take turns need reusable leases, because they
- * cannot revoke each other's. */
+/* Renews or grants a reusable lease. Leaves lease->id at 0 if the key has another lease of this
+ * user, because the key's TTL may then vary, and each TTL would leave a reusable lease behind. That
+ * does not apply to another user's lease: users cannot revoke each other's single-use leases, so
+ * users who write a key in turn need reusable ones. */
 static int obtain_reusable(struct invocation *invocation, const char *key,
                            struct key_lease *lease) {
     const uint64_t first = derive_lease_id(key, invocation->arguments->key_ttl_ms);

@@ -10,7 +10,8 @@
 #include "library/internal.h"
 #include "tls/certificates/files.h"
 
-/* Returns the new text of the file (malloc'd), or NULL if there is none. */
+/* Asks for the members, and returns the new text of the route's file of endpoints (malloc'd).
+ * Returns NULL if the file needs no change, or if the request fails. */
 static char *ask_for_change(const struct route *route, struct transport *transport, bool stale) {
     Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;

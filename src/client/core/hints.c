@@ -1,7 +1,7 @@
 /*
- * Hints name raftkvctl's commands and options, so they are not part of the messages, which all
- * clients share. They are selected by a part of the message, which works with older nodes too.
- * tests/cluster/cli/test_hints.py provokes the errors.
+ * Hints name raftkvctl's commands and options, so they are not part of the nodes' error messages,
+ * which all clients get. A hint is selected by a substring of the error message, which works with
+ * older nodes too. tests/cluster/cli/test_hints.py provokes the errors.
  */
 #include "client/core/hints.h"
 

@@ -77,7 +77,8 @@ static int fail(struct bus_follow *f, const char *name, const char *message) {
     return -EHOSTUNREACH;
 }
 
-/* Ends the attempt because the bus has dropped a signal. The next attempt asks for it again. */
+/* Ends this attempt to watch, because the bus has dropped a signal. The next attempt requests the
+ * lost changes again. */
 static int fail_after_loss(struct bus_follow *f) {
     if (f->lost_revision != f->position.next) {
         f->lost_revision = f->position.next;

@@ -19,9 +19,10 @@ struct loader *loader_free(struct loader *loader);
 const char *loader_path(const struct loader *loader);
 
 /*
- * Optional, before the first item: announces the state's protocol, and that old versions end at
- * revisions from `first` to `last`. They are then grouped by their end, so that their files expire
- * one after the other, although they are added in key order.
+ * Optional; call it before adding the first item. Sets the state's protocol version, and says that
+ * the old versions of keys were replaced or deleted at revisions from `first` to `last`. Old
+ * versions are added in key order. With this range, the loader can group them into files by that
+ * revision, so that the files expire one after the other.
  */
 void loader_announce(struct loader *loader, uint32_t protocol, uint64_t first, uint64_t last);
 

@@ -12,7 +12,7 @@
  * 3. While data remains queued, the query is repeated at growing intervals of up to a second.
  *
  * If the bus refuses the query about one caller, the node surveys all callers with one query. If it
- * refuses that too, the counts are reset, and the node starts again with the first kind.
+ * refuses that too, the counts are reset, and the node goes back to asking about single callers.
  */
 #pragma once
 
@@ -68,9 +68,10 @@ void unread_deinit(struct unread *unread);
 
 /*
  * Tracks the node's messages that any client of the bus has not read: callers, subscribers to
- * signals, and monitors. Not all of these can be held back, so the node must reconnect before the
- * bus stops reading from it. The queued messages stay charged to the old connection. dbus-broker
- * disconnects such subscribers and monitors instead.
+ * signals, and monitors. The node cannot hold all of these back, and dbus-daemon stops reading from
+ * a connection that has too many queued. So the node reconnects before that happens, which leaves
+ * the queued messages charged to the old connection. dbus-broker needs no reconnection, because it
+ * disconnects slow subscribers and monitors.
  */
 struct backlog {
     sd_bus *connection;

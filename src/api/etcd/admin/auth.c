@@ -98,9 +98,10 @@ struct own_access {
     etcd_done done;
 };
 
-/* Under etcd's rules, users may read their own record and roles. The native request is only for
- * administrators, so once it has identified such a user, the node repeats it with its own rights.
- * `done` must then reveal only what is_denied() allows. */
+/* Handles the response to a native access request, which only administrators may send. Under etcd's
+ * rules, other users may read their own record and roles. So if a logged-in user was denied, the
+ * node repeats the request with the node's rights. `done` must then check with is_denied() that it
+ * reveals only the user's own data. */
 static void on_access_tried(struct etcd_call *call, const Raftkv__V1__Response *response) {
     struct own_access *own = call->data;
 

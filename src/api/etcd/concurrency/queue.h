@@ -1,7 +1,7 @@
 /*
  * Locks and elections are queues of keys NAME/LEASE, with the lease ID in hexadecimal. The key with
  * the lowest create revision holds the lock or leads. etcd's client libraries use the same layout,
- * so they and these services exclude each other.
+ * so a lock is the same whether it is taken through such a library or through the Lock service.
  */
 #pragma once
 

@@ -11,10 +11,10 @@
 
 /* ---- a member that has had no leader since its start ---- */
 
-/* An etcd member that has never had a leader accepts no connection, so clients use the other
- * members. This node answers, so that it can be inspected. Instead, it makes etcd's Go client
- * repeat calls that need a leader on the next endpoint. A snapshot keeps waiting, because it would
- * otherwise be out of date. */
+/* Whether to make etcd's Go client repeat a call that needs a leader on its next endpoint. An etcd
+ * member that has never had a leader accepts no connection, so clients use the other members. This
+ * node accepts connections, so that it can be inspected, and must therefore send clients away. A
+ * snapshot keeps waiting for a leader, because it would otherwise be out of date. */
 static bool should_go_elsewhere(const struct etcd_call *call) {
     return !call->etcd->has_had_leader && rpc_method(call->rpc)->kind != RPC_SERVER_STREAM &&
            rpc_metadata(call->rpc, "client-api-version");
@@ -93,7 +93,8 @@ void etcd_fail(struct etcd_call *call, enum rpc_code code, const char *text) {
         code = etcd_outcome_unknown.code;
         message = xasprintf("The write took effect, but its response is not available: %s", text);
     } else if (call->is_queued && code != RPC_UNKNOWN && code != RPC_UNAUTHENTICATED) {
-        /* Clients need the code Unauthenticated to log in again, and then repeat the call. */
+        /* The code Unauthenticated is exempt from this, because it makes clients log in again and
+         * repeat the call. */
         code = etcd_outcome_unknown.code;
         message = xasprintf("The key may still be in the queue: %s", text);
     } else {

@@ -109,8 +109,8 @@ Raftkv__V1__KeyRange *etcd_range(struct arena *arena, ProtobufCBinaryData key,
     if (range->from.len > 0 &&
         (range->to.len == 0 || etcd_compare_keys(range->from, range->to) < 0))
         return range;
-    /* Reversed bounds are invalid, so an empty range is expressed as a range that starts after its
-     * prefix. The start is kept, because the user needs the permission for it. */
+    /* The range is empty. A native range cannot have reversed bounds, so give it a prefix whose
+     * keys all come before `from`. `from` is kept, because the user needs the permission for it. */
     range->to = bytes_field(NULL, 0);
     range->prefix = prefix_before(arena, range->from);
     if (range->prefix.len == 0) {

@@ -12,7 +12,8 @@ struct transfer {
     bool has_begun;
 };
 
-/* `more` and the count go into the last piece, where JSON has them too. */
+/* Converts a page to a piece of the response. A Range has `more` and the count in its last piece,
+ * because they follow the items in JSON too. */
 static ProtobufCMessage *make_piece(struct arena *arena, struct etcd_call *call,
                                     const Raftkv__V1__ListResponse *page, bool is_last) {
     const struct transfer *transfer = call->data;

@@ -128,7 +128,8 @@ static bool collect_keys(struct etcd_call *call, const Raftkv__V1__Lease *lease)
 
 static void read_lease(struct etcd_call *call, ProtobufCBinaryData keys_from);
 
-/* The response omits keys that the caller may not read. Only a complete list reveals that. */
+/* Whether the native response has omitted keys that the caller may not read. This can be detected
+ * only if the lease's keys fit into one page, by comparing their number with key_count. */
 static bool hides_keys(const struct etcd_call *call, const Raftkv__V1__LeasesResponse *response) {
     const struct buffer *collected = call->data;
 

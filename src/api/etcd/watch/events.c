@@ -10,7 +10,9 @@
 
 enum {
     COLLECTED_MAX = 16 * 1024 * 1024,
-    SHARED_MAX = 256 * 1024, /* bytes of events; copying more costs far more than encoding them */
+    /* The most bytes of events that are encoded once for several watches. For larger ones, copying
+     * costs far more than encoding, so sharing would save little. */
+    SHARED_MAX = 256 * 1024,
 };
 
 Etcd__WatchResponse etcd_watch_response(struct etcd_stream *stream, int64_t id, uint64_t revision) {

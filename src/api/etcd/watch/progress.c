@@ -2,8 +2,8 @@
 #include "api/etcd/watch/stream.h"
 
 enum {
-    REQUESTS_MAX = 1024,        /* further unanswered requests share the answers to these */
-    POLLS = 100,                /* polls a millisecond apart; later polls happen at each tick */
+    REQUESTS_MAX = 1024,        /* unanswered progress requests; further ones are not counted */
+    POLLS = 100,                /* attempts to answer, 1 ms apart; after that, one per tick */
     REPEAT_MS = 10 * 60 * 1000, /* until an unchanged revision is notified again */
 };
 

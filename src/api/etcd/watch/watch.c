@@ -289,9 +289,10 @@ static void on_message(struct rpc_call *rpc, const ProtobufCMessage *message) {
         etcd_progress_request(call->data);
 }
 
-/* The stream ends once it has no watch. Some clients never reset a stream that they have closed, so
- * it would count against their limit forever. Others, such as all JSON clients, close their side
- * right after they have created a watch. */
+/* After the client has closed its side, the stream ends as soon as it has no watch. It cannot end
+ * earlier, because many clients, such as all JSON clients, close their side right after creating a
+ * watch. It must end then, because some clients never reset a closed stream, which would count
+ * against their limit of streams forever. */
 static void on_half_closed(struct rpc_call *rpc) {
     const struct etcd_call *call = rpc_data(rpc);
     struct etcd_stream *stream = call->data;
