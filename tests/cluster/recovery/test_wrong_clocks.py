@@ -1,4 +1,5 @@
-"""With a wrong clock on a node, the archiver or a client, a time is right or is refused."""
+"""Tests commands that name a point in the history by its time, while the clock of a node, the archiver or a
+client is wrong. Each must select the right revision, or refuse the time."""
 
 import time
 

@@ -81,7 +81,9 @@ static void a_change_affects_no_other_version(void **state) {
 }
 
 static void a_change_copies_only_one_short_path(void **state) {
-    enum { DEPTH_MAX = 28 }; /* each level has at most three quarters of the weight above it */
+    /* In a balanced tree, a subtree has at most three quarters of its parent's weight (the number
+     * of items plus one). That limits the depth of a tree with ITEMS items. */
+    enum { DEPTH_MAX = 28 };
     enum { ASCENDING, DESCENDING, INWARDS, ORDERS };
 
     (void)state;
