@@ -9,8 +9,8 @@
 
 enum {
     /* A query that no name server answers blocks its thread for a minute. A host that already has a
-     * thread gets another only while fewer than half are in use, which leaves threads for other
-     * hosts. */
+     * thread gets another only while fewer than half of THREADS_MAX are in use, which leaves
+     * threads for other hosts. */
     THREADS_MAX = 40,
     KEPT_MS = 10000, /* how long a result that no lookup waited for is kept */
 };

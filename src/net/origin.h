@@ -1,7 +1,8 @@
 /*
  * origin: whether an accepted connection comes from a host that its certificate names, by etcd's
- * rule. The address may be in the certificate, resolve to one of its host names, or be an address
- * of one of them. Names are looked up in the background.
+ * rule. The connection passes if the certificate lists its address, if its address resolves to a
+ * listed host name, or if a listed host name resolves to its address. Names are looked up in the
+ * background.
  */
 #pragma once
 

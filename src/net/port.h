@@ -7,7 +7,7 @@
  *
  * 1. port_admit() makes the connection a candidate, which is served but takes no slot.
  * 2. The owner calls port_claim() when it learns the user. No user gets more than half of what the
- *    others have left of the reserve, and its end is for administrators.
+ *    others have left of the reserve. The very last slots are for administrators.
  * 3. A candidate without a user is turned away after a while, or when there are too many.
  */
 #pragma once
@@ -19,7 +19,7 @@ enum port_admission {
     PORT_ADMITTED,
     PORT_CANDIDATE, /* serve it, and call port_claim() */
     PORT_FULL,      /* notify the client, and finish the connection */
-    PORT_OVERRUN,   /* too many are being notified already: close it at once */
+    PORT_OVERRUN,   /* too many connections are being refused already: close this one at once */
 };
 
 struct port;
@@ -81,8 +81,8 @@ struct port {
     struct list candidates, refused; /* the oldest first */
     struct deadline candidate_deadline;
     bool closing;
-    struct turn_task last_look; /* for connections that the kernel has queued */
-    unsigned last_looks;        /* the looks since a connection last came in */
+    struct turn_task last_look; /* closes the listener once the kernel's queue is empty */
+    unsigned last_looks;        /* runs of last_look since a connection last came in */
     unsigned last_accepted;     /* while closing */
 };
 

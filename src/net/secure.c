@@ -12,8 +12,8 @@ enum {
     READ_SIZE = 4096,           /* per read, until the handshake is complete */
     SLICE_NS = 5 * 1000 * 1000, /* time for handshakes in one turn of the loop */
     SLOW_MS = 1000,             /* a younger handshake is never evicted */
-    QUIET_TURNS = 2,            /* the responses to one turn's input are written in the next */
-    PATIENT_SLICES = 8,         /* every eighth slice has a step for a client that can wait */
+    QUIET_TURNS = 2,            /* turns without input after which the loop counts as idle */
+    PATIENT_SLICES = 8,         /* under load, the queue `patient` runs once in this many slices */
 };
 
 #define NEEDS_TLS "the connection is plain, and this port requires TLS"

@@ -1,7 +1,7 @@
 /*
  * The optional TLS layer of a connection, between the socket and the frames. An accepted connection
- * uses TLS if its first byte starts a handshake; otherwise the dialler decides. Only connection.c
- * calls this.
+ * uses TLS if its first byte starts a handshake. For an outgoing connection, this node decides when
+ * it dials. Only connection.c calls these functions.
  *
  * Any client can start a handshake, so their number and their duration are limited. Their input is
  * queued, and processed in slices after that of established connections (docs/internals/tls.md).
@@ -61,15 +61,15 @@ struct secure_rules {
     enum tls_demand demand;                 /* what clients must present */
     const struct tls_credentials *outgoing; /* NULL: it dials with `credentials` */
     bool ignores_names;                     /* a common name identifies no node or user */
-    bool checks_origin;                     /* of links and HTTP; see origin.h */
+    bool checks_origin;                     /* apply origin.h to links and HTTP clients */
 };
 
 /* Sets up an accepted connection. */
 void secure_accept(struct connection *connection);
 /* Sets up a dialled connection, and starts the handshake. */
 void secure_dial(struct connection *connection);
-/* Moves the session of an accepted connection to a new one. Its owner is notified if the
- * connection has been refused, or is no longer trusted. */
+/* Moves the TLS session of the accepted connection `from` to `connection`. The new owner is
+ * notified if the connection has been refused, or is no longer trusted. */
 void secure_take_over(struct connection *connection, struct connection *from);
 void secure_close(struct connection *connection);
 

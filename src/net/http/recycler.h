@@ -3,7 +3,8 @@
  * request. malloc() caches only a few of each size, too few for a connection's concurrent requests.
  *
  * libnghttp2 also keeps a buffer of 16 KiB for each connection. Only headers and control frames are
- * written to it, so in a mapping of its own, all but its first page need no memory.
+ * written to it. The recycler gives that buffer its own mapping, so that its unused pages take no
+ * memory.
  */
 #pragma once
 

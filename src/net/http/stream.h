@@ -69,7 +69,8 @@ void http_await_body(struct http_stream *stream, bool awaited);
 #define HTTP_OUT_OF_MEMORY \
     "This client's requests exceed their share of the node's memory; try again later."
 
-/* Reports how much the handler holds for the stream, until it gives the stream up. */
+/* Reports how much memory the handler holds for the stream. It counts until the handler gives the
+ * stream up. */
 void http_set_held(struct http_stream *stream, size_t size);
 /* Counts the stream for this name (see account_get()). The account lasts as long as the stream. */
 struct account *http_set_account(struct http_stream *stream, const char *name);
@@ -108,10 +109,11 @@ struct http_client *http_stream_client(const struct http_stream *stream);
 struct connection *http_client_connection(struct http_client *client);
 /* Whether the connection is a candidate (net/port.h). */
 bool http_needs_slot(const struct http_stream *stream);
-/* Claims a slot for a connection that is a candidate. Call it before http_stream_attach(). Returns
- * false if it has refused the request. */
+/* Claims a slot for a connection that is a candidate (net/port.h). Call it before
+ * http_stream_attach(). Returns false if it has refused the request. */
 bool http_claim_slot(struct http_stream *stream, const struct port_claimant *claimant);
-/* Whether the client reads its complete responses. Open-ended ones do not count. */
+/* Whether the client has little enough unread output to get another response. What open-ended
+ * responses have queued does not count. */
 bool http_client_has_capacity(struct http_client *client);
 /* `release` is called when the connection ends, after all its streams. */
 void http_client_set_data(struct http_client *client, void *data, void (*release)(void *data));
