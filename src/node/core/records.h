@@ -25,7 +25,7 @@ struct node_record {
 };
 
 /* Queue a write of the record at once, with a copy of the content. A caller whose record can change
- * while the disk hangs must limit that queue with records_is_writing(). */
+ * while the disk hangs must check records_is_writing() first, so that writes do not pile up. */
 void records_write(struct node *node, const struct node_record *record, const void *content,
                    size_t size);
 void records_write_text(struct node *node, const struct node_record *record, const char *text);

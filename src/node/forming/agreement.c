@@ -223,8 +223,8 @@ static void propose(const struct agreement *agreement, uint64_t new_id, struct f
 }
 
 void agreement_vote(const struct agreement *agreement, uint64_t new_id, struct formation *next) {
-    /* If another node has promised or accepted a ballot, the ballot's owner has sent that request
-     * to all nodes, so this node can act on it too. */
+    /* In Paxos, a ballot's owner asks all nodes to promise or to accept. So if another node shows
+     * that it has done either, this node treats that as the owner's request. */
     for (size_t i = 0; i < agreement->list.count; i++)
         if (takes_part(agreement, i))
             next->promised = MAX(next->promised, state_at(agreement, i)->promised);

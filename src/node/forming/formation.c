@@ -2,8 +2,8 @@
  * formation: what an empty node with InitialCluster= does until it belongs to a cluster.
  *
  * 1. It keeps asking each listed node for its identity.
- * 2. If any of them knows of a cluster, it records that for good, and forms no other. For a
- *    cluster with another token, it only waits while one of them is a member.
+ * 2. If any of them knows of a cluster, this node records that for good, and forms no other. If
+ *    that cluster has another token, it only waits until no listed node is a member of it.
  * 3. Otherwise it takes part in the agreement (agreement.h), with one disk write for each step.
  * 4. If the chosen configuration has its member id, it writes that as entry 1 (creation.c).
  * 5. If not, it asks to join. The leader admits it if its place is vacant (src/raft/adding.c).
@@ -213,9 +213,9 @@ static const struct node_record formation_record = {
     .is_awaited = true,
 };
 
-/* The other nodes get time to answer first: one of them may know of a cluster, and an initial
- * member can vote at once. Nodes start their ballots one after the other, and more slowly after
- * each failure. */
+/* Gives the other nodes time to answer first: one of them may know of a cluster, and a node that
+ * becomes an initial member can vote at once. Nodes start their ballots one after the other, and
+ * more slowly after each failure. */
 static bool may_start_ballot(const struct initial_node *initial) {
     const struct agreement *agreement = &initial->agreement;
     uint64_t round = agreement_round(initial->node->identity.formation.promised);

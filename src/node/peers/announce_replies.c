@@ -4,9 +4,9 @@
  * request to join, and notifies a member that was removed while it was down.
  *
  * A deposed leader does not know the members that were added since, and must never report one as
- * removed. So the first such announcement makes the leader commit a barrier, which confirms its
- * leadership. It replies to the next one: the node then was no member at some time during its
- * current incarnation.
+ * removed. So before a leader reports a removal, it commits a barrier, which confirms its
+ * leadership. It reports the removal at the node's next announcement. The barrier proves that the
+ * node was not a member at some time during its current incarnation.
  */
 #include <stdio.h>
 #include <string.h>
@@ -34,7 +34,7 @@ static struct failed_move *note_failed(struct node *node, const struct change *c
         return failed;
     if (!failed)
         failed = find_failed(node, 0);
-    if (!failed) { /* the table is full, so it has members that were removed */
+    if (!failed) { /* the table is full, so some of its records are of removed members */
         failed = &node->peers->replies.failed[0];
         for (size_t i = 1; i < MEMBERS_MAX; i++)
             if (node->peers->replies.failed[i].attempts.not_before < failed->attempts.not_before)
@@ -147,8 +147,8 @@ static void confirm(struct node *node, const struct identity *from, uint64_t ter
     member_propose(node->member, &replies->barrier);
 }
 
-/* Whether a barrier has committed since an earlier announcement of this incarnation. If not, this
- * proposes one when it is that node's turn. */
+/* Whether a barrier has committed since an earlier announcement of this incarnation. If not,
+ * proposes one, unless a barrier for any node is in flight or still valid. */
 static bool confirm_for(struct node *node, const struct identity *from, uint64_t term) {
     const struct announce_replies *replies = &node->peers->replies;
     bool is_confirmed =

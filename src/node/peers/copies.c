@@ -14,8 +14,8 @@
  * The other members remember each member's latest incarnation, also across restarts
  * (incarnations.c). They admit a later one once the links to and from the previous one have closed.
  * While those are up, they probe the previous one: if it replies, the later one is a copy and stays
- * refused. An incarnation that does not descend from the previous one lacks what that has
- * acknowledged, and is refused. So is one whose log ends before an entry that an earlier
+ * refused. An incarnation that does not descend from the previous one is refused, because it lacks
+ * what the previous one has acknowledged. So is one whose log ends before an entry that an earlier
  * incarnation acknowledged to this leader. The leader notifies the copy (announce_replies.c).
  * rollback.c has the exceptions for a cluster that was restored from disk images.
  *
@@ -46,7 +46,8 @@ static enum succession compare(const struct known_member *known, const struct id
 
 /*
  * As leader: whether a member's log lacked, at its start, entries that it had acknowledged in this
- * term. The nonces do not show that a disk was rolled back within one incarnation.
+ * term. This detects a disk that was rolled back within one incarnation, which the nonces do not
+ * show.
  */
 static bool was_set_back(const struct node *node, const struct identity *from) {
     uint64_t match, contact;
@@ -250,7 +251,7 @@ static bool is_this_incarnation(const struct node *node, const struct identity *
            there->runs[0] == node->identity.runs[0];
 }
 
-/* Whether the leader has admitted this incarnation, or enough voters have that every majority
+/* Whether this incarnation was admitted by the leader, or by so many voters that every majority
  * includes one of them. */
 static bool is_admitted(const struct node *node) {
     struct configuration members;
@@ -267,8 +268,8 @@ static bool is_admitted(const struct node *node) {
 }
 
 /* Whether the members admitted this node before the other node with its identity. They refuse the
- * node that came second, and the leader will stop it. If this node stopped too, neither would be
- * left. */
+ * node that came second, and the leader will stop that node. If this node stopped too, neither
+ * would be left. */
 static bool came_first(const struct node *node, const struct identity *other) {
     return member_has_right(node->member, MAY_LINK) && other->protocol >= PROTOCOL_V8 &&
            !other->standing.accepted && is_admitted(node);

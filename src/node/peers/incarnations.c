@@ -2,7 +2,7 @@
  * incarnations: stores the latest known incarnation of each member in the file `runs`. A member
  * that starts with older data is thus refused even if all others have restarted (copies.c). The
  * file is written in the background, shortly after a member was admitted, so a crash may lose the
- * latest update. known_members.c has the hellos since this node started.
+ * latest update. The hellos that have arrived since this node started are kept by known_members.c.
  */
 #include <errno.h>
 #include <inttypes.h>

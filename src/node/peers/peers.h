@@ -47,8 +47,8 @@ struct incarnations {
     char *text; /* the content of the file, as last read or written */
 };
 
-/* How long a leader relies on the barrier that a node's announcement has caused, and how long the
- * node keeps asking the same leader. */
+/* Before a leader refuses a node's announcement, it commits a barrier (announce_replies.c). This is
+ * how long it relies on that barrier, and how long the node keeps asking the same leader. */
 enum { ANNOUNCE_REPEAT_MS = 5000 };
 
 struct announcement {
@@ -228,19 +228,20 @@ struct repair_replies {
     struct failure failure;   /* of the last replacement */
 };
 
-/* The nodes that keep dialling this empty node as a member of its name, or refuse it. */
+/* The nodes that refuse this empty node, or keep dialling it because they list a member with its
+ * name. */
 struct callers {
     char addresses[MEMBERS_MAX][ADDRESS_MAX + 1];
     size_t count;
-    uint64_t older_at; /* when an earlier release last called; it is not in `addresses`; 0: never */
+    uint64_t older_at; /* the last call by an earlier release, which `addresses` omits; 0: never */
 };
 
 struct peers {
     struct node *node;
     enum join_policy allow_join;
     bool adapts_name; /* as in struct node_options */
-    /* Since this node last had a leader, a cluster has expected another node at its address, or has
-     * refused or removed it. */
+    /* Set if a cluster has refused or removed this node, or has expected another node at its
+     * address. Cleared when this node has a leader. */
     bool turned_away;
     bool cluster_unwritten; /* the cluster id waits for disk space; belongs to the log lane */
     uint64_t version;       /* the member_peers_version() last passed to the host */
@@ -288,7 +289,7 @@ void known_remember(struct node *node, const struct identity *from);
 
 /* incarnations.c */
 void incarnations_load(struct node *node);
-/* Whether the file in this directory lists other members. Returns `otherwise` if there is none. */
+/* Whether the directory's file `runs` lists other members; `otherwise` if the file is missing. */
 bool incarnations_name_others(const char *directory, bool otherwise);
 /* Returns NULL if the file had no entry for the member. */
 const struct past_incarnation *incarnations_past(const struct node *node, uint64_t id);
@@ -305,7 +306,8 @@ void announce_init(struct node *node, const char *join, uint64_t election_timeou
 void announce_add_join(struct node *node, const char *address);
 /* `peers` is the newest configuration. */
 void announce_update_peers(struct node *node, const struct configuration *peers);
-/* Whether this member has had no leader for long enough to learn of a removal. */
+/* Whether this member has had no leader for so long that it should have learned by now if it had
+ * been removed. */
 bool announce_is_unanswered(const struct node *node);
 void announce_tick(struct node *node);
 uint64_t announce_deadline(const struct node *node);

@@ -10,8 +10,9 @@
  * nor connected, and opens no link to them. The file `addresses` keeps this across restarts.
  *
  * Either decision can turn out wrong, so the member keeps asking who is at the configured address.
- * That has no effect on the node there. If it is the member, and lists this node at its present
- * address, it is not the original of a clone, and the link returns to it.
+ * Asking has no effect on the node there. If that node is the expected member, and lists this node
+ * at its present address, it is not the original of a clone. The link then returns to the
+ * configured address.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -27,7 +28,7 @@ enum {
     ANSWER_MS = 1500,
     PAUSE_MS = 250,
     REVIEW_MS = 3000,
-    PATIENCE_ELECTIONS = 3, /* timeouts without a leader; all links that can be up are by then */
+    PATIENCE_ELECTIONS = 3, /* election timeouts without a leader; enough for links to come up */
 };
 
 /* ---- redirections ---- */

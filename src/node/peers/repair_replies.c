@@ -3,8 +3,9 @@
  * (docs/internals/repair.md).
  *
  * A member that still runs only gets permission to stop. Its stand-in may set files aside once an
- * entry has committed without the member: a barrier if its state is lost, and otherwise the
- * configuration that replaces it. The other voters then have all that it has ever acknowledged.
+ * entry has committed without the member. That entry is a barrier if only the member's state is
+ * lost, and otherwise the configuration that replaces the member. The other voters then have all
+ * that the member has ever acknowledged.
  */
 #include <stdio.h>
 #include <string.h>
@@ -184,7 +185,8 @@ static int check_count(struct node *node, const struct server *server, const str
                        struct failure *failure) {
     const struct server *older = find_possibly_older(node);
 
-    /* An empty directory does not record how often its member was repaired. */
+    /* An empty directory does not record how often its member was repaired, so the count has to
+     * come from the other members. */
     if (older && from->repair.cluster_id == 0)
         return failure_set(failure, ERROR_UNSUPPORTED,
                            "Member %s is down, and may be older than 0.4.0. Upgrade and start it, "
@@ -423,8 +425,8 @@ bool repair_replies_answer(struct node *node, const struct identity *from,
         (from->cluster_id != 0 && !is_settled(node, server, from)))
         return false;
     is_member = check_claim(node, server, from, &ret->said) == 0 && server;
-    /* Record the request even if the node is not accepted as this member, because that blocks the
-     * repair too. */
+    /* Record the request even if the node is not accepted as this member, because such a refusal is
+     * an obstacle to the repair too. */
     if (server)
         note_request(node, server->id, &from->repair, is_member);
     member_get_view(node->member, &view);

@@ -112,9 +112,9 @@ static struct outdated_member *find(const struct node *node, uint64_t id) {
 
 /* An outdated member is admitted again only if it is a machine that was restored in its place. A
  * node at another address may be a clone beside its original, and both could vote. So the address
- * must match the configuration and the last hello, as far as this node has them. An empty successor
- * has neither, and refuses members only because it has inherited the file `runs`. It has no vote,
- * so it may admit any of them. */
+ * must match the configuration and the last hello, as far as this node has them. If this node is an
+ * empty successor, it has neither, and refuses members only because it has inherited the file
+ * `runs`. It has no vote, so it may admit any outdated member. */
 static bool is_at_own_address(struct node *node, const struct identity *from) {
     const struct known_member *known = known_find(node, from->member_id);
     struct configuration members;
@@ -187,8 +187,8 @@ static void allow(struct node *node, const struct surveyed_voter *voter, const c
 
     if (!other || other->nonce != voter->nonce || other->state != OUTDATED_REFUSED)
         return;
-    /* If there is a leader, it repairs the member instead. One end of the new link has the newest
-     * log, so the link carries no vote for a log that lacks a committed entry. */
+    /* A leader never gets here, because it repairs the member instead. One end of the new link has
+     * the newest log, so the link carries no vote for a log that lacks a committed entry. */
     check(!member_is_leader(node->member));
     check(has_newest_log(survey, &node->identity.standing) ||
           has_newest_log(survey, &voter->standing));
@@ -210,7 +210,8 @@ static bool awaits_outdated_voter(const struct node *node) {
     return node->peers->witnesses.awaited != 0 && find(node, node->peers->witnesses.awaited);
 }
 
-/* Whether the voters of a newest log are exactly those in the survey, which includes this node. */
+/* Whether a surveyed node with the newest log lists exactly the surveyed nodes as voters. Those
+ * include this node, which is a non-voter by its own list. */
 static bool has_missed_promotion(const struct survey *survey, const struct configuration *members) {
     for (size_t i = 0; i < survey->count; i++) {
         const struct standing *standing = &survey->voters[i].standing;

@@ -1,6 +1,7 @@
 /* witnesses: draws conclusions from the standings of the other nodes of this cluster
- * (docs/internals/rollbacks.md#witnesses). This member helps to elect no log that lacks the writes
- * of a reachable voter, and it stops serving if it has continued an earlier membership. */
+ * (docs/internals/rollbacks.md#witnesses). This member does not help to elect a candidate that
+ * lacks the writes of a reachable voter. It stops serving if a witness with another history has a
+ * later member list. */
 #include <string.h>
 
 #include "base/released_phrases.h"
@@ -103,9 +104,9 @@ static bool is_disputed(const struct witnesses *witnesses, const struct witness 
     return false;
 }
 
-/* Returns the log position that a candidate must have, according to this witness. If the others
- * refuse this member, it has lost entries, and may have acknowledged any entry in the witness's
- * log. */
+/* Returns the log position that a candidate must have, according to this witness. That is normally
+ * the witness's last committed entry. But a member that the others refuse has lost entries, and may
+ * have acknowledged any entry in the witness's log, so it requires that whole log. */
 static struct log_position required_by(struct node *node, const struct witness *witness) {
     const struct log_relation relation = member_compare_log(node->member, &witness->standing);
 
@@ -235,8 +236,9 @@ static void supersede(struct node *node, const struct witness *witness) {
 }
 
 /* Whether the witness's log belongs to another history. Lineages that do not overlap cannot be
- * compared, so a witness that is many terms ahead counts too: within one history, a sole voter is
- * never behind, and this node's leader would not last long after so many later terms. */
+ * compared, so a witness that is many terms ahead counts too. That cannot happen within one
+ * history: a sole voter is never behind, and this node's leader would not last long after so many
+ * later terms. */
 static bool is_other_history(const struct node *node, const struct witness *witness,
                              const struct log_relation *relation) {
     if (relation->contradicts)

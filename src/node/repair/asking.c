@@ -15,7 +15,8 @@ static void refresh_request(struct node *node) {
 
     request->by_name = node->repair_policy == REPAIR_EMPTY;
     request->clock = node->host->wall_clock(node->host);
-    /* An attempt that a crash has interrupted may have been counted already. */
+    /* After a grant, the stored count already includes this repair, which a crash may have
+     * interrupted. */
     request->count = wanted->granted_at != 0 ? wanted->request.count - 1 : repair_count(node);
 }
 
@@ -146,7 +147,8 @@ void repair_ask(struct node *node) {
 }
 
 /* Whether the cluster has no majority without this node. One member without a leader may merely be
- * cut off, so all members that have dialled this node are asked, and one of them twice. */
+ * cut off, so it takes more such answers in a row than there are members that have dialled this
+ * node. */
 bool repair_is_missed(const struct node *node) {
     return node->repair->answer.code == ERROR_WOULD_LOSE_QUORUM ||
            node->repair->leaderless > node->peers->callers.count;

@@ -39,7 +39,7 @@ enum repair_wait {
     REPAIR_AWAITS_ANSWER,    /* to its request */
     REPAIR_AWAITS_ALARM_END, /* the end of the alarm data-differs */
     REPAIR_AWAITS_DISK,
-    REPAIR_AWAITS_REOPENING, /* the phase is that of the node that will be opened */
+    REPAIR_AWAITS_REOPENING, /* `phase` is already the one in which the node will be reopened */
 };
 
 /* What the closed files of a member hold, as far as they can be read. */
@@ -124,7 +124,8 @@ enum repair_phase repair_phase_at_start(const struct wanted_repair *wanted,
                                         const struct last_repair *last);
 /* The only function that changes the phase after the start. */
 void repair_enter(struct repair *repair, enum repair_phase phase);
-/* The record of a repair keeps its cause only as text. */
+/* repair_suspects_hardware() looks for this text, because a repair's record stores the cause only
+ * as text. */
 #define CAUSE_OUTDATED "the data directory is out of date"
 /* Whether the cause of the last repair is a reason to check the machine. */
 bool repair_suspects_hardware(const struct repair *repair);
@@ -179,7 +180,8 @@ bool repair_recheck_is_due(const struct node *node);
 /* Reads the member's files. If less is damaged than was assumed, the member resumes. */
 void repair_start_recheck(struct node *node);
 
-/* writes.c. Each function starts one write. The damage and the id are as the leader sees them. */
+/* writes.c. Each function starts one write. `damage` and `member_id` are as the leader sees
+ * them. */
 void repair_close_member(struct node *node, enum damage damage, uint64_t member_id);
 void repair_resume_member(struct node *node);
 void repair_resume_voting(struct node *node);
@@ -187,7 +189,8 @@ void repair_move_files(struct node *node, uint64_t member_id);
 void repair_finish(struct node *node, const struct server_repairs *counted);
 void repair_make_room(struct node *node);
 
-/* holdings.c. For an examined directory; `member_id` is 0 if it is unknown. */
+/* holdings.c. Reads a directory that repair_examine() has locked. `member_id` is 0 if it is
+ * unknown. */
 void holdings_read(struct holdings *holdings, const struct directory *directory,
                    uint64_t member_id);
 

@@ -124,8 +124,8 @@ static void finish_if_well(struct node *node) {
 }
 
 /* Whether to delete the damaged files to free space. Since the grant, every leader has all that
- * those files hold. Without a leader, the files of an unfinished repair may be needed to salvage
- * the cluster. */
+ * those files hold. But while the repair is unfinished and there is no leader, they are kept,
+ * because they may be needed to salvage the cluster. */
 static bool should_make_room(const struct node *node) {
     const struct space *space = &node->storage->space;
     struct member_view view;

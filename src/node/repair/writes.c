@@ -147,7 +147,7 @@ void repair_resume_voting(struct node *node) {
     }
     check(repair->wanted.request.damage == DAMAGE_STATE);
     repair->wanted.log_only = true;
-    repair->leaderless = 0; /* if the disk is full, it asks again */
+    repair->leaderless = 0; /* if the write finds the disk full, the stand-in asks again */
     start_write(node, (struct repair_write){.run = write_wanted,
                                             .during = repair->phase,
                                             .then = REPAIR_VOTING,

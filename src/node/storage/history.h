@@ -32,7 +32,8 @@ struct floor_limits {
     struct retention retention;
     uint64_t last_change;
     uint64_t expired; /* the last revision that is too old by the monotonic clock */
-    /* Changes up to `before_start` are also too old if their recorded time is at most this. */
+    /* Changes up to the revision `before_start` are also too old if their recorded time is at most
+     * `expired_time`. */
     uint64_t expired_time, before_start;
 };
 

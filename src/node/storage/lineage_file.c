@@ -1,6 +1,6 @@
 /*
  * lineage_file: keeps the member's lineage when the log is compacted (docs/internals/rollbacks.md).
- * A node runs without the file, and then knows only the terms in its log.
+ * The file is optional: without it, a node knows only the terms in its log.
  */
 #include <errno.h>
 #include <inttypes.h>

@@ -2,8 +2,9 @@
  * merge: schedules the state's flushes and merges (store/state/maintenance.h). Each step is
  * prepared on the state lane, runs on the merge lane, and is finished on the state lane.
  *
- * What is applied meanwhile fills the next table. Its allowance grows as the step proceeds, so a
- * slow disk delays every write a little instead of stopping all of them for a whole step.
+ * What is applied meanwhile fills the next table. The allowed size of that table grows as the step
+ * proceeds, so a slow disk delays every write a little instead of stopping all of them for a whole
+ * step.
  */
 #include <errno.h>
 #include <sys/param.h>
@@ -22,8 +23,8 @@ enum {
     THROTTLE_MS = 2,           /* between checks of a step's progress while applying waits */
     SCRATCH_RETRY_MS = 2000,   /* the pause before a merge that lacked space is retried */
     STUCK_TABLES = 32,         /* tables of changes that may gather while a flush lacks space */
-    SCRATCH_TABLES = 3,        /* with less scratch space, flushes wait for merges */
-    EARLY_PERCENT_MAX = 50,    /* how early a table is flushed to get out of step with others */
+    SCRATCH_TABLES = 3,        /* with scratch space for fewer tables, merges go before flushes */
+    EARLY_PERCENT_MAX = 50,    /* how early to flush, to get out of step with other members */
     DRIFT_PERCENT = 10,        /* how early a table is flushed to stay out of step */
     TRIM_WEIGHT = 1024 * 1024, /* after a table this large, a pause returns memory to the system */
 };
@@ -136,7 +137,7 @@ static void prepare_work(struct job *job) {
     struct storage *storage = container_of(job, struct storage, merge.job);
     struct node *node = storage->node;
 
-    if (storage->merge.options.flush) /* after a failure, the ordinary step tries too */
+    if (storage->merge.options.flush) /* if this fails, the ordinary step does the flush */
         (void)state_flush_without_expired(node->state);
     state_prepare_step(node->state, &storage->merge.options);
     storage->merge.step.backlog = state_get_backlog(node->state);

@@ -11,7 +11,7 @@
 enum {
     BYTES_PER_SECOND = 8 * 1024 * 1024,
     STEP_BYTES_DEFAULT = 512 * 1024, /* limits the delay of a sync of the log */
-    /* The interval between checks, plus a millisecond for each file. */
+    /* The interval between checks for missing files. Each file adds a millisecond to it. */
     LOOK_MS = 1000,
     FAILED_READ_LOG_MS = 60 * 1000,
     RETRY_MIN_MS = 2000,
@@ -79,8 +79,7 @@ static void step_work(struct job *job) {
     struct node *node = container_of(job, struct storage, scrubbing.job)->node;
     struct scrubbing *scrubbing = &node->storage->scrubbing;
 
-    /* Persist the log's end here, because this runs about once a second and no flush waits for
-     * it. */
+    /* Persist the log's end here, because this job runs about once a second and delays no flush. */
     if (scrubbing->options.looks)
         log_store_persist_end(node->log);
     scrubbing->options.log_end = log_store_durable_end(node->log);

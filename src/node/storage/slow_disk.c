@@ -66,8 +66,8 @@ static void note_stall(struct node *node, uint64_t stall, uint64_t now) {
         disk->worst = stall;
         disk->worst_at = now;
     } else if (stall < disk->latest && now - disk->worst_at > 2 * PROBE_AFTER_MS) {
-        /* Only a stall that has ended may lower the worst value, and the current stall has just
-         * started. */
+        /* Only a stall that has ended may lower the worst value. The current stall has just
+         * started, so use the previous one. */
         disk->worst = disk->latest;
         disk->worst_at = now;
     }
@@ -119,7 +119,8 @@ void slow_disk_check(struct node *node) {
                                   });
 }
 
-/* An idle node is not woken to check the disk: heartbeats and elections trigger the first check. */
+/* Sets a deadline only once a check has seen a running job or a slow disk. The first check happens
+ * when a heartbeat or an election wakes the node. */
 uint64_t slow_disk_deadline(const struct node *node) {
     const struct slow_disk *disk = &node->storage->slow_disk;
     bool busy = disk->slow;

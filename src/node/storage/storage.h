@@ -46,7 +46,8 @@ struct space {
     enum shortage shortage;
     bool alarm, snapshot_alarm;
     uint64_t incoming_bytes; /* the announced size of the last incoming state */
-    /* Host time; set after an incoming state has filled the disk. */
+    /* Until this host time, an incoming state that does not fit is refused. Set after one has
+     * filled the disk. */
     uint64_t snapshot_checked_until;
     struct {
         uint64_t full;   /* the ballast's target size */
@@ -221,7 +222,8 @@ void storage_tick(struct node *node);
 uint64_t storage_deadline(const struct node *node);
 /* Whether a write, an apply, an install or a log compaction waits for space or for a merge. */
 bool storage_waits(const struct node *node);
-/* Schedules the retry of a flush that found no space, and logs when that begins and ends. */
+/* Schedules the retry of a flush that found no space, and logs the start and the end of the
+ * wait. */
 void storage_note_flush(struct node *node, int result);
 /* Continues applying if the merge has caught up. */
 void storage_resume_apply(struct node *node);

@@ -9,8 +9,8 @@
 enum {
     SECOND_MS = 1000,
     DISAGREEMENT_SEC = 60,
-    /* After a longer time without a write, a node that starts cannot tell an outage from a clock
-     * that is ahead, so that time does not count. */
+    /* If the last recorded time is older than this at a start, the node cannot tell an outage from
+     * a wall clock that is ahead. The gap then does not count toward the age of changes. */
     TRUSTED_OUTAGE_MS = 5 * 60 * SECOND_MS,
 };
 

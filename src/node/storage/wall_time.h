@@ -12,7 +12,7 @@ struct node;
 
 struct wall_time {
     uint64_t inherited;   /* the last revision from before this start, or of an installed state */
-    int64_t offset;       /* from host time to the recorded times, in ms; errs low */
+    int64_t offset;       /* recorded time minus host time, in ms; never overestimated */
     int64_t started;      /* the host time of this start or install */
     int64_t start_offset; /* the wall clock minus the host time, at `started` */
     bool disagrees;       /* the recorded time is far ahead of the wall clock */
