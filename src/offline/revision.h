@@ -4,8 +4,9 @@
  * and those of earlier restores of the same backup. Only the clock links these clusters: the new
  * one starts at a number that grows with the time, faster than a cluster writes on average.
  *
- * Until July 2027 that is the number of microseconds since 2025, as in releases 0.2.0 and 0.3.0.
- * It then grows by 20,000 a second, and so has 14 digits until 2061. Lua's cjson keeps no more.
+ * Until July 2027 that is the number of microseconds since 2025, as in releases 0.2.0 and 0.3.0. It
+ * then grows by 20,000 a second, and so has 14 digits until 2061. That matters because Lua's cjson
+ * keeps only 14 digits of a number.
  */
 #pragma once
 
@@ -21,7 +22,8 @@ struct revision_options {
     bool continues;
     /* How far the old cluster got after the data, as an archive shows; 0: not known. */
     uint64_t later_revision, later_time; /* in seconds since 1970 */
-    /* A new user's ID is a revision, but users from etcd are numbered from 1. */
+    /* The first revision must exceed this too, because a new user's ID is a revision. Users from
+     * etcd are numbered from 1, so their IDs may be above the data's revision. */
     uint64_t last_user_id;
 };
 

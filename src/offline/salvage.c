@@ -25,7 +25,7 @@ struct salvage {
     struct failure *failure;
 
     uint64_t shared_names; /* bytes, of the shared records that are known to exist */
-    bool has_access;       /* one of the readable ones is about users or roles */
+    bool has_access;       /* a readable shared record is about users or roles */
     struct buffer omitted; /* the text that names the doubtful users and roles */
     bool lacks_shared, ends_sessions;
     uint64_t keys, doubtful_keys, lost_values; /* `keys` includes `lost_values` */

@@ -5,7 +5,7 @@
  *    revision with only the keys that have not changed since.
  *
  * The file has no storage version, so every etcd takes it for one of its own or an earlier release.
- * It has no bucket for raftkv's other records: etcd would keep that unchanged for ever.
+ * It has no bucket for raftkv's other records: etcd would keep such a bucket unchanged for ever.
  */
 #include "offline/export/export.h"
 

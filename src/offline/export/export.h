@@ -10,7 +10,7 @@
 struct etcd_export_options {
     int output; /* an empty regular file, which is not synced */
     /* Called once the backup is verified. Sets *ret to the bcrypt hash of a new password for the
-     * user root, malloc'd. It may leave it NULL unless `is_required`. */
+     * user root, malloc'd. *ret may stay NULL unless `is_required`. */
     int (*get_root_hash)(const void *data, bool is_required, char **ret, struct failure *failure);
     const void *data;
 };

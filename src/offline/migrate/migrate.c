@@ -1,7 +1,8 @@
 /*
  * 1. Recover the old state on an overlay, and check that its contents fit on the disk.
  * 2. Load the keys, the shared records and the history into a new directory, and sync it.
- * 3. Replace the file `current`. A crash before this leaves the old state, a later one the new.
+ * 3. Replace the file `current`. A crash before this step leaves the old state, and a crash after
+ *    it leaves the new state.
  *
  * The next state_open() removes the old files.
  */

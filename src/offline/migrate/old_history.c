@@ -1,9 +1,11 @@
 /*
  * Two passes, with a temporary B-tree between them so that memory is bounded:
  *
- * 1. The changes are read in order. A put is stored under revision 0 and its key. The next change
- *    of that key ends the version, and moves it under its own revision.
- * 2. The ended versions are read by revision, and so their values sequentially from the log.
+ * 1. The changes are read in order. The version that a put writes is stored under revision 0 and
+ *    its key. When the next change of that key ends the version, it is stored under its own
+ *    revision instead.
+ * 2. The ended versions are read in the order of their revisions, so their values can be read from
+ *    the log sequentially.
  */
 #include "offline/migrate/old_history.h"
 

@@ -1,7 +1,8 @@
 /*
  * The journal has two files, which were used in turn. Each was sealed and synced before its pages
- * were written in place, and marked afterwards. So only the one with the later seal matters, and
- * only if it is complete and not marked. Numbers are little-endian; checksums are CRC-32C.
+ * were written in place, and marked as done afterwards. So only the one with the later seal
+ * matters, and only if it is complete and not marked. Numbers are little-endian; checksums are
+ * CRC-32C.
  */
 #include "offline/migrate/old_journal.h"
 

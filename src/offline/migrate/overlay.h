@@ -1,7 +1,7 @@
 /*
  * overlay: copy-on-write access to the two B-trees of an old state. Berkeley DB opens sparse files
- * of the same size, and a hook serves the pages that it has not written from the originals. Its
- * recovery thus needs space only for the pages that it changes.
+ * of the same size, and a hook reads a page from the original file unless the library has written
+ * that page. Recovery thus needs space only for the pages that it changes.
  *
  * The hooks are global, so a process has one overlay at a time.
  */
