@@ -8,8 +8,8 @@
  * 4. Once the noted index is applied here, the state can be read.
  *
  * Rounds may overlap. An answer counts for all earlier rounds too, so only the requests of the last
- * one are repeated. A round that closely follows the end of another first asks only the majority
- * that answered that one, and the others a moment later.
+ * round are repeated. If a round starts soon after the previous one has ended, it first asks only
+ * the majority that answered then, and the other voters a moment later.
  *
  * A request for a read index carries the member's term. That counts as the member's confirmation,
  * but only for its own reads, which arrived before the request. If the member and the leader form a

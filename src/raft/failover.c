@@ -9,7 +9,7 @@
 
 /* Fractions of the election timeout. */
 enum {
-    GRACE_DIVISOR = 12,  /* a live leader has this long to reconnect, or to be late */
+    GRACE_DIVISOR = 12,  /* how long a live leader may take to reconnect, or may be late */
     RETRY_DIVISOR = 50,  /* the pause between requests; others may notice the loss later */
     BACKLOG_DIVISOR = 4, /* a member with a backlog lets the others go first for this long */
     PERIOD_DIVISOR = 2,  /* after this long, ordinary elections take over */

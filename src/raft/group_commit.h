@@ -8,8 +8,9 @@
  * - More writers were active a moment ago. They usually write again right after their response.
  *
  * A single writer never waits. Writers may not return, for example because they take turns with a
- * lock, or because each write is from another client. Waiting can save them at most one commit, so
- * if it usually leaves the cluster idle for longer, the leader stops expecting them for a while.
+ * lock, or because each write is from another client. Waiting can save them at most the time of one
+ * commit. So if the waits usually leave the cluster idle for longer than that, the leader stops
+ * expecting writers for a while.
  */
 #pragma once
 

@@ -1,10 +1,10 @@
 /*
- * Notices when a follower stays behind its leader, whatever the cause. It samples the leader's
- * commit index, and its lag is the age of the oldest sample that it has not applied. The distance
- * between two indexes alone would depend on the write rate.
+ * Notices when a follower stays behind its leader, whatever the cause. The follower samples the
+ * leader's commit index. Its lag is the age of the oldest sample that it has not applied. The
+ * distance between two indexes alone would depend on the write rate.
  *
- * A new leader serves only when it has applied its whole log. So a lag that is too short to make a
- * member unready is already a reason not to lead: a backlog.
+ * A new leader serves only when it has applied its whole log. So even a lag that is too short to
+ * make a member unready is a reason not to lead. Such a lag is called a backlog.
  */
 #include <string.h>
 

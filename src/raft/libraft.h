@@ -139,9 +139,9 @@ static inline void libraft_cancel_transfer(struct raft *raft) {
 }
 
 /*
- * Makes a RAFT_TIMEOUT at `now` depose this leader; libraft has no call for that. It steps down if
- * its election timer started an election timeout ago, and no majority has answered since. A start
- * in the future satisfies both, because the elapsed time is unsigned and wraps around.
+ * Makes a RAFT_TIMEOUT at `now` depose this leader; libraft has no call for that. A leader steps
+ * down if its election timer started an election timeout ago, and no majority has answered since. A
+ * start in the future meets both conditions, because the elapsed time is unsigned and wraps around.
  */
 static inline void libraft_expire_leadership(struct raft *raft, raft_time now) {
     raft->election_timer_start = now + 1;

@@ -54,6 +54,6 @@ struct lineage_part {
 };
 /* Replaces the contents of the buffer. */
 void lineage_encode(const struct lineage *lineage, struct lineage_part part, struct buffer *to);
-/* Replaces the contents of the lineage. Empty input gives an empty lineage, and so does
+/* Replaces the contents of the lineage. The lineage is left empty if the input is empty, or after
  * -EBADMSG. */
 int lineage_decode(struct bytes bytes, struct lineage *to);

@@ -1,7 +1,7 @@
 /* Removes a member, or demotes a voter, unless the cluster would lose its quorum. A removed member
  * never receives its own removal through the log, so the leader sends it removal notices for a
- * while; both sides are in this file. A member that was down asks when it returns
- * (src/node/peers/announce.c). */
+ * while; both sides are in this file. A member that was down learns of its removal when it returns
+ * and announces itself (src/node/peers/announce.c). */
 #include <sys/param.h>
 
 #include "proto/reason.h"
@@ -24,8 +24,8 @@ struct remaining_voters {
 };
 
 /* Whether the voter has shown that it can store entries, by storing the barrier. A full disk still
- * accepts a barrier, so such a voter counts only if the cluster already refuses writes for lack of
- * space. */
+ * accepts a barrier, so a voter with a full disk counts only if the cluster already refuses writes
+ * for lack of space. */
 static bool is_proven(const struct member *member, uint64_t id) {
     uint64_t barrier = member->removing.barrier, stored = member->durable_index, contact;
 

@@ -12,7 +12,8 @@
 
 enum { VOTES = 1 };
 
-/* A successor has the name of its predecessor, and the first bits of its id. */
+/* Gives a successor the same key as its predecessor: they share the name and the first bits of the
+ * id. */
 static uint32_t key_of(uint64_t id, const char *name) {
     return crc32c((uint32_t)(id >> 48), name, strlen(name));
 }

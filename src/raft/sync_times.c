@@ -7,10 +7,11 @@
  *    previous one. The response also measures the round trip. The voters pass the request on to
  *    each other, and respond to those copies too, which tests the links between them.
  * 3. A voter wins the comparison if it could clearly commit a write before the leader's disk has
- * it.
+ *    stored the write.
  * 4. A voter that keeps winning is the successor, to which withdrawal.c transfers leadership.
- * 5. A pause follows. Requests and responses carry it, so that it binds every later leader. It
- *    grows only if that leader's disk is slow from the start.
+ * 5. A pause follows, which delays the next handover. Requests and responses carry the pause, so
+ *    that it binds every later leader. The next pause is longer only if the new leader's disk is
+ *    slow from the start.
  *
  * No write counts in two comparisons, so neither one stall nor noise can win many in a row.
  */
@@ -34,13 +35,13 @@ enum {
     PAUSE_MIN_MS = 10 * 1000,
     PAUSE_FACTOR = 5,
     PAUSE_MAX_MS = 3600 * 1000,
-    /* A handover has helped if no other follows this long after its pause. */
+    /* A handover has helped if no other follows within this time after its pause has ended. */
     HELPED_MS = 600 * 1000,
 };
 
 /* A handover has also helped if a leader's first syncs were HELPED_FACTOR times faster than its
- * disk is now. The first syncs are those within FIRST_ELECTION_TIMEOUTS, and include at least one
- * after the barrier's sync. */
+ * disk is now. The first syncs are those within FIRST_ELECTION_TIMEOUTS of its election. They
+ * always include the barrier's sync and the next one. */
 enum { FIRST_ELECTION_TIMEOUTS = 2, FIRST_SYNCS_MIN = 2, HELPED_FACTOR = 2 };
 
 /* A handover because of a stall also starts a pause. But a stall may be a hang, which needs a

@@ -78,8 +78,8 @@ void member_delay_transfers(struct member *member, bool delayed) {
     member->membership.transfers_delayed = delayed;
 }
 
-/* Whether the transfer waits because the caller wants to replicate something first. It does not
- * wait if the disk is stalled. */
+/* Whether the transfer waits because of member_delay_transfers(), whose caller wants to replicate
+ * something first. It does not wait if the disk is stalled. */
 static bool is_delayed(const struct member *member) {
     return member->membership.transfers_delayed && member->withdrawal.disk.stall_ms == 0;
 }

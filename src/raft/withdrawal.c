@@ -5,8 +5,8 @@
  * 1. Followers report their impairments, and how slow their disks are, with every AppendEntries
  *    result.
  * 2. A leader transfers leadership to a voter whose impairments are milder than its own. A slow
- *    disk counts only against one that is twice as fast. If leading is what makes disks slow, the
- *    pause of sync_times.c keeps leadership from moving in a circle.
+ *    disk is a reason only if the other voter's disk is twice as fast. If leading is what makes
+ *    disks slow, the pause of sync_times.c keeps leadership from moving in a circle.
  * 3. If its stalled disk prevents the transfer, it steps down, and the others elect a leader.
  * 4. A follower with an impairment starts elections later than the others. It does not abstain,
  *    because it may be the only voter with all entries.
@@ -14,8 +14,9 @@
  * Leadership=avoid is the mildest impairment. Such a member works well, so it is in no hurry to
  * hand over, and runs for election as soon as a candidate turns out to lack entries.
  *
- * A backlog (lag.c) is the next. It ends by itself, and a heavy load can give one to all followers,
- * so it delays only an early election, and briefly. A member that is elected with one hands over.
+ * A backlog (lag.c) is the second mildest. It ends by itself, and under a heavy load all followers
+ * may have one. So it delays only an early election, and briefly. A member that is elected with a
+ * backlog hands over.
  *
  * A disk that is only slower than the others is no impairment. sync_times.c detects it.
  *
@@ -213,7 +214,8 @@ static bool hand_over(struct member *member, uint64_t target) {
         .deadline = member_now(member) + TRANSFER_TIMEOUT * member->election_timeout,
         .done = transfer_done,
     };
-    /* A named target is not replaced by another, which might be no healthier. */
+    /* Name the target, so that the transfer does not switch to another voter, which might be no
+     * healthier. */
     strcpy(transfer->name, configuration_name_of(&member->committed, target));
     return membership_hand_over(member, transfer, target);
 }
