@@ -43,7 +43,7 @@ enum obstacle {
     OBSTACLE_WRITES_WAIT, /* see core/due.h */
     OBSTACLE_LAGGING,     /* member_view.lagging */
     OBSTACLE_WRITES_FAIL, /* see core/failed_writes.h */
-    OBSTACLE_BACKLOG,     /* it has not applied what its leader had when they first met */
+    OBSTACLE_BACKLOG,     /* it has not applied its leader's log as of their first contact */
     OBSTACLE_NOT_VOTER,
     OBSTACLE_COUNT
 };
@@ -73,13 +73,13 @@ enum use {
     USE_PROMPT_VOTE = 1 << 12, /* a majority that needs this node would commit without delay */
     USE_ALL_KEYS = 1 << 13,    /* only the requests that need a damaged file fail */
 
-    /* A probe includes the uses that it vouches for. */
+    /* Each probe is a set of uses, and fails if any of them is refused. */
     USE_PROBE_DATA = USE_AS_SOURCE | USE_ALL_KEYS,
     USE_PROBE_STALE = USE_STALE_READ | USE_PROMPT_STALE_READ,
     USE_PROBE_LINEARIZABLE = USE_PROBE_STALE | USE_WAIT_FOR_LEADER | USE_GRPC | USE_PROMPT_REQUEST,
     USE_PROBE_READY = USE_PROBE_LINEARIZABLE | USE_PROBE_DATA | USE_WATCH | USE_CURRENT_REVISION,
-    /* With EtcdLifecycle=yes: to report that the node has started. A rolling restart then stops the
-     * next member at once. */
+    /* With EtcdLifecycle=yes: to report that the node has started. This requires a prompt vote,
+     * because a rolling restart stops the next member right after the report. */
     USE_REPORT_STARTED = USE_PROBE_LINEARIZABLE | USE_PROMPT_VOTE,
 };
 

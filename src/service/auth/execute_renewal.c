@@ -1,6 +1,6 @@
 /*
- * Renews the certificates of users. It is a linearizable read, so that neither a node that has
- * missed the removal of the user nor one that was removed itself can sign.
+ * Renews the certificates of users. The request is a linearizable read, so a node cannot sign if it
+ * has missed the removal of the user, or has been removed itself.
  */
 #include <string.h>
 

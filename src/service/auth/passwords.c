@@ -34,7 +34,7 @@ struct password_job {
     struct ticket_secret secret;
     bool has_old_secret;
     uint32_t cost;
-    struct bcrypt_hash bcrypt; /* replaces scrypt if its cost is above 0 */
+    struct bcrypt_hash bcrypt; /* used instead of scrypt if bcrypt.cost is above 0 */
     uint64_t revision;         /* the stored password's revision; 0: there is none */
     bool made_it;
     void (*next)(struct call *call); /* exactly one of these two is set */
@@ -285,7 +285,7 @@ void password_check(struct call *call, const char *password, const Raftkv__V1__S
      * does not reveal which users exist. */
     if (hash && bcrypt_load(hash, &work.bcrypt)) {
         memcpy(work.expected, hash->hash.data, HASH_SIZE);
-        work.cost = COST; /* always hash slowly, even if it looks like a token */
+        work.cost = COST; /* hash slowly even if the password looks like a token */
         work.revision = user->password_revision;
     } else if (hash && (hash->cost == COST_OF_TOKEN) == is_token(password) &&
                hash->salt.len == SALT_SIZE && hash->hash.len == HASH_SIZE && hash->cost > 0 &&

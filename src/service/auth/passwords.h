@@ -1,6 +1,7 @@
 /* Passwords are stored as salted scrypt hashes (RFC 7914), which deliberately take a tenth of a
- * second and 32 MiB. They are computed one at a time on their own lane, so that a flood of attempts
- * delays only other logins. Those from a snapshot of etcd keep bcrypt until they are changed. */
+ * second and 32 MiB. The hashes are computed one at a time on their own lane, so that a flood of
+ * attempts delays only other logins. Passwords from a snapshot of etcd keep their bcrypt hashes
+ * until they are changed. */
 #pragma once
 
 #include <stdbool.h>

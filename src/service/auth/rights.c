@@ -49,8 +49,9 @@ uint64_t rights_lease_owner(const struct kv_access *access, const struct asker *
 }
 
 /* Returns the access version to store in the caller's commands. It is needed even while there are
- * no roles, because the first role may be in flight. A user must exist before that role, so in a
- * cluster without users the version is 0 and commands do not grow. */
+ * no roles, because the first role may be in flight. In a cluster without users, no role can be in
+ * flight, because a user must exist first. The version is then 0, and takes no space in
+ * commands. */
 uint64_t rights_version(const struct kv_access *access, const struct asker *asker) {
     return asker->machine ? 0 : kv_access_version(access);
 }

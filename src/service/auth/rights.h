@@ -2,11 +2,11 @@
  * All authorization decisions. A request's handler declares what it needs, and which keys it
  * touches. Requests are checked as follows:
  *
- * - A read, against the users and roles of the state that answers it (core/read.c).
- * - Any other request, on execution, against those last applied here (call_execute()). A write
- *   records their revision. If they change before it is applied, the state machine refuses it,
- *   and it is checked again.
- * - Watches and leases, again whenever users or roles change (watcher.c, lease.c).
+ * - A read is checked against the users and roles of the state that answers it (core/read.c).
+ * - Any other request is checked in call_execute(), against the users and roles last applied here.
+ *   A write records their revision. If they change before the write is applied, the state machine
+ *   refuses the write, and it is checked again.
+ * - Watches and leases are checked again whenever users or roles change (watcher.c, lease.c).
  */
 #pragma once
 

@@ -1,7 +1,8 @@
 /*
- * Remembers passwords that were found correct, so that a fleet with one user costs one slow hash.
- * An entry is a digest of the password and its stored hash, so it never matches after a change.
- * It exists only in memory, and yields the secret of tickets only together with the password.
+ * Remembers passwords that were found correct, so that many machines that log in as the same user
+ * cost only one slow hash. An entry is a digest of the password and its stored hash, so it never
+ * matches after a change. Entries exist only in memory. Getting the secret of tickets from an entry
+ * requires the password.
  */
 #pragma once
 

@@ -46,8 +46,8 @@ char *member_records_url(struct service *service, uint64_t id) {
                                               : published_record(service, id).etcd_url;
 }
 
-/* Returns this node's etcd name, or "" if that equals the member's name, which may change while the
- * node joins. */
+/* Returns this node's etcd name, or "" if that equals the member's name. The member's name may
+ * change while the node joins, so it is not copied. */
 static char *own_etcd_name(const struct service *service) {
     char *name = service->cluster->records.etcd_name;
 

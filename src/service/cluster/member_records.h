@@ -1,7 +1,7 @@
 /*
  * Keeps service->members equal to the member records in the state, and publishes this node's etcd
- * URL and name there. The records are replicated, so a member's URL and name are known even while a
- * member is down.
+ * URL and name there. The records are replicated, so a member's URL and name are known even while
+ * that member is down.
  */
 #pragma once
 

@@ -31,7 +31,7 @@ static bool within_limits(struct service *service) {
 }
 
 /* An unauthorized call takes no slot in the table of operations. If this node's roles are out of
- * date, it may be allowed later, and then proceeds without a slot. */
+ * date, the call may be allowed later, and then proceeds without a slot. */
 static bool begin_operation(struct call *call) {
     struct failure failure;
 

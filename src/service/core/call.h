@@ -106,7 +106,7 @@ struct call {
     uint64_t begun, begun_microseconds; /* host time */
     unsigned holds;
     bool ended;
-    bool tried;          /* a session's write that an earlier attempt may have executed */
+    bool tried;          /* an earlier attempt may have executed this write of a session */
     bool rechecks_roles; /* the roles refused the call; check them again at the read index */
 
     /* The state that the other files of the core keep for the call. */

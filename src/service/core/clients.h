@@ -1,6 +1,7 @@
 /*
  * The client connections of all interfaces, for `raftkvctl clients`. An interface embeds a
- * service_client in each connection, and passes it with requests and watchers; the service counts.
+ * service_client in each connection, and passes it with requests and watchers. The service keeps
+ * the counters in it.
  */
 #pragma once
 

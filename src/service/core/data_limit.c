@@ -1,10 +1,12 @@
 /*
- * The reserve starts at the quota, or at the end of the data if that is larger. The size alone
- * cannot tell such data from locks in the reserve, so the start is remembered. It rises only:
+ * The reserve for locks starts at the quota, or at the size of the data if that exceeds the quota.
+ * The size alone cannot tell data above the quota from locks in the reserve, so the start is
+ * remembered. It rises only:
  *
  * - when the quota is lowered;
  * - on a new leader, to the size of the keys without a lease, which cannot be locks;
- * - if the data is beyond the reserve, where this leader's limit cannot have let it grow.
+ * - if the data exceeds the end of the reserve, since it cannot have grown that far under this
+ *   leader's limit.
  */
 #include "service/core/data_limit.h"
 

@@ -39,8 +39,8 @@ struct request_handler {
     bool own_operation;
     /* The request is NEEDS_NOTHING, but its answer depends on the roles; see known_roles.h. */
     bool shows_roles;
-    /* Followers execute the request too, unless it writes. It is then authorized only against the
-     * state that `reader` reads. */
+    /* Followers execute the request too, unless it writes. A request that does not write is
+     * authorized only against the state that `reader` reads. */
     bool reads_state;
     /* The request keeps waiting for its turn when its caller is gone, because programs send it as
      * they exit. */

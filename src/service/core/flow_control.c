@@ -9,8 +9,8 @@
 enum {
     FLOW_RESERVED_MAX = 16 * 1024 * 1024,
     NODE_RESERVED_MAX = 48 * 1024 * 1024,
-    /* A write's response cannot be dropped. This minimum estimate limits how many responses can
-     * exceed their estimate at once. */
+    /* The minimum estimate for a write's response, which cannot be dropped if it turns out larger.
+     * The minimum limits how many responses can exceed their estimate at once. */
     WRITE_ESTIMATE_MIN = 256 * 1024,
     RESPONSE_LIMIT_MIN = 16 * 1024,
 };
@@ -37,7 +37,7 @@ static bool needs_reservation(const struct call *call) {
 
 /* Returns the limit that the state machine enforces on the write's response, or 0 for none. With a
  * limit, the write reserves little memory. A write that exceeds its limit is repeated, and later
- * writes overtake it. */
+ * writes overtake it, so only an unordered flow gets a limit. */
 static uint32_t response_limit(const struct call *call) {
     size_t limit = MAX(2 * queue_of(call)->recent, RESPONSE_LIMIT_MIN);
 

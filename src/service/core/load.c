@@ -239,7 +239,7 @@ static bool is_refusal(enum error_code code) {
 }
 
 /* The node that received a forwarded request has already counted it. Count it here only if it
- * caused more work than an ordinary write, which that node cannot know. */
+ * caused more work than an ordinary write, because the receiving node cannot know of that work. */
 static void count_forwarded(const struct call *call, const char *name, uint64_t work,
                             uint64_t now) {
     const struct asker *asker = &call->caller.asker;

@@ -10,7 +10,7 @@ enum { LOAD_PERIODS = 6, LOAD_PERIOD_MS = 10 * 1000 };
 
 /* In units of work, of which KV_SLICE_WORK take about a millisecond. */
 enum {
-    LOAD_APPLY_FACTOR = 3, /* only the leader counts what all members apply */
+    LOAD_APPLY_FACTOR = 3, /* all members apply a write, but only the leader counts that work */
     LOAD_PASSWORD_WORK = 100 * KV_SLICE_WORK,
 };
 

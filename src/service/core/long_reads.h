@@ -26,8 +26,8 @@ void long_reads_deinit(struct long_reads *reads);
 void long_reads_add(struct long_reads *reads, struct read *read, bool first);
 /* Adds a read that starts from the beginning. */
 void long_reads_start(struct long_reads *reads, struct call *call, struct admitted_read *admission);
-/* Drops the reads whose calls have ended, and removes the one to run next; NULL if none may run
- * now. The caller frees it. */
+/* Drops the reads whose calls have ended, and removes and returns the read to run next, which the
+ * caller frees. Returns NULL if none may run now. */
 struct read *long_reads_next(struct long_reads *reads);
 /* Ends the slice of a read from long_reads_next(). `bytes` is read->bytes before the slice. */
 void long_reads_end_slice(struct long_reads *reads, const struct read *read, size_t bytes);

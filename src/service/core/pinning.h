@@ -1,7 +1,7 @@
 /*
  * Passes the oldest of the node's pins (kv/mvcc/pins.h) to the state, and lets pins expire. Each
- * job that reads or applies takes the oldest pin with it, so a job of its own is only needed when
- * the state retains compacted history that is no longer pinned.
+ * job that reads or applies takes the oldest pin with it, so a separate job for the pin is needed
+ * only when the state retains compacted history that is no longer pinned.
  */
 #pragma once
 

@@ -6,7 +6,7 @@
 
 struct read {
     struct call *call;             /* on the lane, only its request and its asker may be used */
-    struct state *state;           /* or a view; it may be another one in each slice */
+    struct state *state;           /* the state or a view of it; may differ in each slice */
     struct kv_access *access;      /* the users and roles of `state` */
     _Alignas(uint64_t) void *data; /* reader->size bytes for the reader; they start as zero */
     int result;                    /* of step() */
@@ -49,8 +49,8 @@ struct reader {
     /* On the lane: replaces the usual authorization of the request. */
     int (*authorize)(const struct read *read, struct failure *failure);
     /* On the lane: reads, and adds the size of the result to *bytes. Returns 0, a positive error
-     * code for answer(), or a negative errno, which the core handles, as it does ERROR_COMPACTED
-     * and KV_FUTURE_REVISION.
+     * code for answer(), or a negative errno. The core itself handles an errno, ERROR_COMPACTED and
+     * KV_FUTURE_REVISION.
      *
      * KV_AGAIN requests another slice; `data` may be moved before it. Each slice adds the size of
      * all that the read holds to *bytes. To free memory, after -EAGAIN, or after a state transfer,

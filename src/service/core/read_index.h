@@ -14,8 +14,8 @@ struct index_questions {
 
 /*
  * Whether another read index round or request may start. On a fast network, reads lose little time
- * by waiting for the one in flight, and then share the next. On a slow network, they would lose
- * half a round trip.
+ * by waiting for the one in flight, and then share the next. On a slow network, waiting would cost
+ * them half a round trip, so several may be in flight.
  */
 static inline bool read_index_may_start(uint64_t in_flight, uint64_t last_took_ms) {
     enum { SLOW_MS = 5, OVERLAP_MAX = 32 };

@@ -7,8 +7,8 @@
  * 3. Once that index is applied here, the reads are executed here (read.c).
  *
  * A read that arrives while a request is in flight needs the next one. A response also answers the
- * earlier requests. Both can be lost with a link, so the last request is repeated until it is
- * answered. If the leader changes first, the reads are routed again.
+ * earlier requests. Requests and responses can be lost when a link breaks, so the last request is
+ * repeated until it is answered. If the leader changes first, the reads are routed again.
  */
 #include <sys/param.h>
 

@@ -1,7 +1,8 @@
 /*
- * Finds out where slow calls spend their time, by sampling. Twenty times per threshold, a timer
- * charges the time since the last sample to the phase of each call that is at least that old. A
- * fast call is never sampled, and no phase has to read a clock.
+ * Finds out where slow calls spend their time, by sampling. A timer fires at intervals of a
+ * twentieth of the threshold. For each call that is at least one interval old, it charges the time
+ * since the last sample to the call's phase. A fast call is never sampled, and no phase has to read
+ * a clock.
  */
 #pragma once
 

@@ -27,8 +27,8 @@ static inline bool stream_has_begun(const struct call_stream *stream) {
 
 /* Reads the next page of a local stream. Takes the place of read_start(). */
 void stream_read(struct call *call);
-/* The leader has answered a forwarded stream with a page that is not the last. Drops that page,
- * and starts again on this node's state once that has applied `revision`. */
+/* The leader has answered a forwarded stream with a page that is not the last. Drops that page, and
+ * starts again on this node's state once this node has applied `revision`. */
 void stream_restart_locally(struct call *call, uint64_t revision);
 /* Gives the reader of a sorted list memory to look ahead, if it has none yet and the node's budget
  * allows it. */

@@ -1,7 +1,7 @@
 /*
- * Decides when the leader proposes an expensive write (docs/internals/backpressure.md). Once it is
- * in the log, all later requests wait until it is applied, so only a limited amount of work may be
- * in flight. The rest waits here, and the tenant that has had the least work goes next.
+ * Decides when the leader proposes an expensive write (docs/internals/backpressure.md). Once such a
+ * write is in the log, all later requests wait until it is applied, so only a limited amount of
+ * work may be in flight. The rest waits here, and the tenant that has had the least work goes next.
  *
  * Work is counted as in struct kv_slice.
  */

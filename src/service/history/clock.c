@@ -76,8 +76,8 @@ static bool is_step(const struct service *service, int64_t offset) {
 
 /* Updates the estimated offset to the leader's clock from an applied entry. The true offset is at
  * least the offset of any entry. Each entry that is applied live reduces the weight of earlier
- * ones, because NTP may be correcting the leader's clock too. A single entry changes little,
- * because this process may have been paused before applying it. */
+ * ones, because NTP may be correcting the leader's clock too. A single entry may lower the estimate
+ * only a little, because this process may have been paused before applying it. */
 static void take_offset(struct cluster_clock *clock, int64_t offset, bool is_live) {
     const int64_t fading = is_live ? FADING_MS : 0, most = clock->offset + clock->slack - fading;
 

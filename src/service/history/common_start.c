@@ -6,8 +6,8 @@
  * 1. It proposes an empty compaction. A member that has applied one no longer trims by itself.
  * 2. It collects the status of all members until each has applied that entry, and takes the highest
  *    of their compacted revisions.
- * 3. If a member does not answer, it looks for a safe start in its own history instead. There is
- *    one unless earlier releases have written to it.
+ * 3. If a member does not answer, the leader looks for a safe start in its own history instead.
+ *    There is one unless earlier releases have written to that history.
  * 4. It proposes the result as the common revision.
  */
 #include <inttypes.h>

@@ -1,7 +1,8 @@
 /*
  * Hashes this node's data. Members of different versions compare the results, so the encoding below
  * is part of the protocol: numbers have 8 bytes, little-endian, and bytes follow their length. A
- * hash is the first 8 bytes of the SHA-256. A CRC would miss the damage that the files' CRCs miss.
+ * hash is the first 8 bytes of the SHA-256. It is not a CRC, because it must detect damage that the
+ * files' CRCs have missed.
  */
 #include <endian.h>
 #include <openssl/evp.h>

@@ -4,10 +4,10 @@
  *
  * 1. Reads the invitation by its ID and the hash of the secret. Most refusals end here, before the
  *    certificate request is parsed and without a log entry.
- * 2. For use-invitation: records the key in the log, which decides between simultaneous uses, and
- *    then signs. A user's certificate is also recorded with the user, so that it can be revoked
- *    when the invitation is long gone. For add-invited-voter: sends add-voter, and then records
- * that the node has joined.
+ * 2. For use-invitation: records the hash of the caller's key in the log, which decides between
+ *    simultaneous uses, and then signs. A user's certificate is also recorded with the user, so
+ *    that it can be revoked when the invitation is long gone. For add-invited-voter: sends
+ *    add-voter, and then records that the node has joined.
  */
 #include <stdio.h>
 #include <sys/param.h>
@@ -248,8 +248,8 @@ static char *join_addresses(const Raftkv__V1__UseInvitationRequest *request) {
     return (char *)text.data;
 }
 
-/* Issues the certificate, or fails the call and returns false. A node may name any addresses: with
- * the CA's key, it could sign them itself. */
+/* Issues the certificate, or fails the call and returns false. An invited node may name any
+ * addresses: it receives the CA's key, so it could certify them itself. */
 static bool issue(struct call *call, const Raftkv__V1__Invitation *invitation,
                   struct issued *issued) {
     _cleanup_free_ char *addresses = join_addresses(call->request->use_invitation);

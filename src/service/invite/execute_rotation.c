@@ -1,7 +1,7 @@
 /*
  * rotate-authority: passes the stages of a rotation to the daemon, and reports which machines have
- * the new CA. The keys in the request authorize it, because roles mean nothing to a holder of the
- * CA.
+ * the new CA. The request is authorized by the keys in it and not by roles, because roles cannot
+ * restrict a holder of the CA's key.
  */
 #include <sys/param.h>
 

@@ -37,7 +37,8 @@ struct invite {
     struct former_member former[MEMBERS_MAX]; /* the latest ones, as a ring */
     size_t former_count;
     bool has_new_former;
-    /* A separate rate limit, so that a flood hides no other refusal. */
+    /* A separate rate limit for logging refused tokens, so that a flood of them hides no other
+     * refusal. */
     struct complaints complaints;
 
     struct rotator *rotator;        /* NULL: none */

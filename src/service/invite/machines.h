@@ -10,8 +10,8 @@
 enum { CLIENT_MACHINES_MAX = 10000 };
 
 struct client_machine {
-    /* `user`, `id` and `address` identify the machine. A renewed certificate keeps its invitation,
-     * and each key has its own invitation. */
+    /* `user`, `id` and `address` identify the machine. Of `id`, only the invitation counts: a
+     * renewed certificate keeps it, and each key has its own. */
     char user[USER_NAME_MAX + 1];
     struct certificate_id id;
     char address[sizeof((struct asker *)NULL)->address];

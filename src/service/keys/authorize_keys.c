@@ -1,6 +1,6 @@
 /* Determines which keys a request reads and writes. A comparison counts as a read: its result
- * reveals something about the key, and a few with "less" and "greater" reveal any value. A test
- * lists the fields that are checked here, and those that need no check. */
+ * reveals something about the key, and a few comparisons with "less" and "greater" reveal its whole
+ * value. A test lists the fields that are checked here, and those that need no check. */
 #include "service/auth/rights.h"
 #include "service/keys/keys.h"
 

@@ -15,7 +15,7 @@ enum { CONTINUATION_SIZE_MAX = 17 + KEY_SIZE_MAX };
  * caller frees the buffer. */
 struct buffer continuation_make(uint64_t cluster_id, bool plain, const struct kv_list_options *list,
                                 struct bytes last, struct bytes next);
-/* Makes the list resume at the continuation, into which it then points. Fails with a positive code
- * if the continuation does not match. */
+/* Makes the list resume at the continuation. `list` then points into the continuation's bytes.
+ * Fails with a positive code if the continuation does not match. */
 int continuation_read(uint64_t cluster_id, bool plain, struct bytes continuation,
                       struct kv_list_options *list, struct failure *failure);

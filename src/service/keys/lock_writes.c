@@ -1,7 +1,8 @@
 /*
  * Recognizes the writes that take a lock or enter an election. Clients build both from ordinary
  * requests: a small, conditional put with a lease. libraftkv and etcd's clients also end the key
- * with the ID of that lease. Patroni does not, and its writes look like Kubernetes' events.
+ * with the ID of that lease. Patroni does not, so its writes cannot be told from Kubernetes'
+ * events, and both count as LOCK_WRITE_MAYBE.
  */
 #include <inttypes.h>
 #include <stdio.h>

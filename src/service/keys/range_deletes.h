@@ -1,6 +1,6 @@
 /* A range delete takes effect with one entry, which removes only the first keys
  * (src/kv/write/delete_range.h). The serving leader proposes further entries for the rest, one at a
- * time, so that other requests can proceed in between. When it starts to serve, it reads the
+ * time, so that other requests can proceed in between. When a leader starts to serve, it reads the
  * unfinished deletes of earlier leaders from the state. The call waits on the member that proposed
  * the delete, until all keys are removed and counted. */
 #pragma once
@@ -26,7 +26,7 @@ struct delete_count {
 
 struct range_deletes {
     struct kv_step step,
-        later_step; /* how much of a range its first entry removes, and the others */
+        later_step; /* how much of a range the first entry removes, and each later entry */
     uint64_t term;  /* in which this member is the serving leader; otherwise 0 */
     bool known;     /* the state has been read in this term */
     uint64_t next;  /* revision of the delete that needs an entry; 0: none does */

@@ -14,7 +14,7 @@ struct total {
     struct counted_range range;
     uint64_t revision; /* the revision at which the range was counted */
     struct kv_total total;
-    uint64_t gap_keys_max; /* 0: it serves only the same range */
+    uint64_t gap_keys_max; /* the most keys to subtract for a narrower range; 0: same range only */
 };
 
 struct total_ring {

@@ -2,8 +2,8 @@
  * Derives the total of a list from that of a recent one, so that the keys are not counted again.
  *
  * - A client that wants a total with each page, as all of etcd's do, would otherwise cause a
- *   quadratic number of reads. Other members may have served the pages in between, so the keys of
- *   those pages are counted and subtracted.
+ *   quadratic number of reads. If other members have served some pages since the last known total,
+ *   the keys of those pages are counted and subtracted from it.
  * - A client that polls the size of a range, or its first keys, would cause a scan each time.
  */
 #pragma once

@@ -50,9 +50,9 @@ static uint64_t count_hash(struct write_messages *messages, uint64_t hash) {
     return least;
 }
 
-/* Counts a write, and returns how many tokens of the rate limit it must leave for other writes. The
- * key also counts by itself, because a fleet can keep it busy although each machine writes
- * rarely. */
+/* Counts a write, and returns how many tokens of the rate limit it must leave for other writes.
+ * Writes are counted by key and client, and also by key alone, because many machines can keep a key
+ * busy although each writes rarely. */
 static uint64_t count_write(struct write_messages *messages, struct bytes key,
                             const struct write_origin *origin) {
     uint64_t hash = hash_more(key.size, key);

@@ -237,7 +237,7 @@ static void propose(struct service *service, bool completes_handover) {
 }
 
 /* Returns the longest allowed interval between saves of the clock: the time that a crash may add to
- * the shortest saved lease, minus the time until the next review. */
+ * the shortest saved lease, minus one review period. */
 static uint64_t longest_period(const struct checkpoints *checkpoints) {
     uint64_t periods = 0;
 

@@ -69,9 +69,9 @@ uint64_t service_choose_lease_id(struct service *service) {
     return generate_id(service);
 }
 
-/* Whether all members support generated IDs. Vacancies do not count: a store that has just started
- * again without data is likely to have one, and that is when the clients of the old store come
- * back. */
+/* Whether all members support generated IDs. Vacancies do not count. A cluster that was just
+ * created again without data is likely to have a vacancy, and it needs generated IDs most, because
+ * clients come back with the IDs of their old leases. */
 static bool may_generate_id(const struct service *service) {
     return service_members_speak(service, PROTOCOL_V8) ||
            service->node->present_protocol(service->node->data) >= PROTOCOL_V8;

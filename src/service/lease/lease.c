@@ -139,9 +139,9 @@ static void leases_applied(struct service *service, const struct service_batch *
 
 /* ---- loading leases from the state ---- */
 
-/* The lane's jobs complete in order. Changes that a page lacks are in batches reported after it,
- * and batches reported before it may be included in it. Adding or dropping a lease twice is
- * harmless: grants and ends are reported in order, so the last one decides. */
+/* The lane's jobs complete in order. So a change that a page lacks is in a batch that is reported
+ * after the page. A page may also include changes that were already reported. Adding or dropping a
+ * lease twice is harmless: grants and ends are reported in order, so the last one decides. */
 struct leases_page {
     struct job job;
     struct service *service; /* NULL if the page is no longer needed */

@@ -1,8 +1,8 @@
 /*
  * A lease is unrenewable while it has a key that its owner may not write, because a renewal would
  * keep that key alive. The leader marks the lease when the key is put. After a change of roles, it
- * checks all leases in the background; until that ends, an owner's renewal checks its own leases.
- * Before the leader refuses a renewal, it checks that the key is still there.
+ * checks all leases in the background; until that ends, each renewal checks the owner's leases that
+ * it names. Before the leader refuses a renewal, it checks that the key is still there.
  *
  * With EtcdAccessRules=, a user may also renew another user's lease if they may write all of its
  * keys. That is checked in the same way, for each renewal.

@@ -3,7 +3,7 @@
  *
  * The watch of a lock therefore ends with Compacted instead. Clients of every release then try
  * their other endpoints, and otherwise read the queue again, which the leader answers. The error is
- * delayed, because that sets the pace of their polling. */
+ * delayed, so that the clients do not poll too fast. */
 #include "base/memory.h"
 #include "service/core/core.h"
 #include "service/watch/watches.h"

@@ -1,7 +1,7 @@
 /*
- * A client resumes a watch after its last event, which for quiet keys may have left the history
- * long ago. Such a watch goes on from the start of the history if kv/mvcc/gaps.h finds that it has
- * missed nothing, and otherwise ends with Compacted.
+ * A client resumes a watch after the last event that it received. For quiet keys, that revision may
+ * have been compacted long ago. Such a watch goes on from the start of the history if
+ * kv/mvcc/gaps.h finds that it has missed nothing, and otherwise ends with Compacted.
  */
 #include "base/memory.h"
 #include "kv/mvcc/gaps.h"

@@ -16,8 +16,9 @@
 #include "service/watch/watches.h"
 #include "store/state/view.h"
 
-/* Sizes of slices; see kv_event_slice.size. A large one needs most of a value file, which is then
- * read sequentially. On the state lane it would delay writes for too long. */
+/* Sizes of slices; see kv_event_slice.size. A large slice needs most of a value file, so the file
+ * is read sequentially. On the state lane, slices are smaller, because a large one would delay
+ * writes for too long. */
 enum {
     SMALL_SLICE = 512 * 1024,
     LARGE_SLICE = 10 * 1024 * 1024,
@@ -206,8 +207,9 @@ static void start_job(struct service *service, struct watch *first, size_t size)
 
 /* ---- gathering new watches ---- */
 
-/* A client that restarts opens many watches at the same old revision, one after another. They
- * share the reads if they wait until none has arrived for GATHER_MS, but at most GATHER_MAX_MS. */
+/* A client that restarts opens many watches at the same old revision, one after another. To share
+ * the reads, they wait until no new watch has arrived for GATHER_MS, but no longer than
+ * GATHER_MAX_MS. */
 enum { GATHER_MS = 20, GATHER_MAX_MS = 250 };
 
 void watch_history_gather(struct watch *watch) {
@@ -269,9 +271,9 @@ static struct watch *take_tenants_turn(const struct watches *watches, uint64_t n
     return found;
 }
 
-/* A watch gets a large slice only after it has consumed a whole slice. A watch that has just
- * started is soon followed by others, and a watch that lost the rest of its last slice is slow, and
- * would lose most of the next one too. */
+/* A watch gets a large slice only after it has consumed a whole slice. This excludes a new watch,
+ * which others may soon follow. It also excludes a watch that was too slow to finish its last slice
+ * before that was dropped, and would waste most of a large one. */
 static bool can_use_large_slice(const struct watch *watch) {
     return watch->read_to > 0 && watch->next.revision >= watch->read_to;
 }

@@ -27,7 +27,7 @@ struct watched_range {
 struct watch_index {
     struct watched_range *root;
     uint64_t added;
-    uint64_t seed; /* of the priorities, so that a client cannot choose keys that match them */
+    uint64_t seed; /* of the priorities, so that a client cannot unbalance the tree */
 };
 
 void watch_index_add(struct watch_index *index, struct watched_range *range);

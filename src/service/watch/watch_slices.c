@@ -1,10 +1,10 @@
 /* The slices of the history that were read last. A watch that is behind gets its events from any of
- * them that has all its keys, so neither a watch that starts a little later than others nor one
- * whose connection was full for a moment makes the node read them again.
+ * them that has all its keys, so the node need not read the history again for a watch that starts a
+ * little later than others, or whose connection was full for a moment.
  *
- * No watch holds a slice. When they take too much memory the oldest is dropped, and the watches
- * that still needed it read the history again. Dropping the least recently used slice would be
- * worse, because slower watches often need that one next. */
+ * No watch holds a slice. When the slices take too much memory, the oldest is dropped, and the
+ * watches that still needed it read the history again. Dropping the least recently used slice would
+ * be worse, because slower watches often need that one next. */
 #include <sys/param.h>
 
 #include "base/memory.h"

@@ -20,7 +20,7 @@
  * WATCH_EARLY      starts at a revision that this node has not applied yet
  * WATCH_LIVE       has received all that is applied, and gets each new batch
  * WATCH_BEHIND     reads the history, starting at `next`
- * WATCH_HELD       the same once its watcher accepts more; only `next` is kept
+ * WATCH_HELD       is behind, and waits until its watcher accepts more; only `next` is kept
  * WATCH_IN_GAP     `next` is before the history; waits to learn whether it has missed anything
  * WATCH_SUSPENDED  waits until the node knows the current roles
  * WATCH_DEFERRED   belongs to a lock, and the node cannot serve it
@@ -292,7 +292,8 @@ bool watch_is_in_grace(const struct watch *watch);
 bool watch_is_compacted(const struct watch *watch);
 
 /* watch_suspend.c */
-/* Suspends a watch: it gets no events, and is not authorized, until the node knows the roles. */
+/* Suspends a watch: it gets no events, and its rights are not checked, until the node knows the
+ * roles. */
 void watch_suspend(struct watch *watch);
 /* Suspends or resumes all watches after service->roles.known has changed. */
 void watches_follow_roles(struct service *service);
