@@ -35,5 +35,5 @@ uint64_t ballast_available(const struct ballast *ballast);
 bool ballast_give(int descriptor);
 bool ballast_give_for(const char *path);
 /* Lets this thread's writes take half of the reserve for the next start. This is for an incoming
- * state, which may be smaller than the current one. */
+ * state, which may be smaller than the current one, and so may free space. */
 void ballast_use_more(bool more);

@@ -2,8 +2,8 @@
  * checksum: a faster version of Berkeley DB's checksum of pages and log records.
  *
  * The library's function processes one byte at a time, which is most of the cost of reading or
- * writing a page. There is no hook for it, so the program overrides the symbol when it is
- * linked. The results are equal, so a library that calls its own version is only slower.
+ * writing a page. There is no hook for it, so the program overrides the symbol when it is linked.
+ * Both functions give the same results, so if the override has no effect, the only loss is speed.
  */
 #pragma once
 

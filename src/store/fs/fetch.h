@@ -22,8 +22,8 @@ struct fetch {
 };
 
 /* Until fetch_end(), the library's reads on this thread are served from the fetched data or from
- * the page cache, or with `waits` also from the disk. They must all be of one file. If
- * the library reads fewer than `ahead` bytes, that many are fetched for its following reads. */
+ * the page cache, or with `waits` also from the disk. All reads must be of one file. If the library
+ * asks for fewer than `ahead` bytes, `ahead` bytes are fetched, to serve its following reads. */
 void fetch_begin(struct fetch *fetch, bool waits, size_t ahead);
 void fetch_end(void);
 /* Waits for a part of the file, which replaces the fetched data. It is shorter at the end of the

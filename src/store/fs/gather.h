@@ -21,7 +21,8 @@ struct gather {
 
 /* Until gather_end(), the library's writes on this thread are deferred and seem to succeed. Their
  * file must stay open. Unless `copies` is set, the pages must also stay in place. Pages of the
- * buffer pool do, but a page with the library's checksum is written from a temporary buffer. */
+ * buffer pool stay in place, but a page with the library's checksum is written from a temporary
+ * buffer. */
 void gather_begin(struct gather *gather, bool copies);
 /* Writes the rest. After an error (a negative errno) the file must be discarded. */
 int gather_end(struct gather *gather);

@@ -1,10 +1,10 @@
 /*
- * guard: keeps a node out of a data directory that has taken the place of its own.
+ * guard: stops a node whose data directory has been replaced by another.
  *
  * The store names files by their paths. If a node has started without its disk, and the disk is
  * mounted later, those paths lead to other data, which the node would overwrite. So the process
- * ends instead, and the next one opens what is there. A directory that was only deleted does not
- * end it, because the node may hold the last copy of the data.
+ * ends instead, and after its restart opens the data that is there. The process continues if the
+ * directory was only deleted, because the node may hold the last copy of the data.
  *
  * The guard belongs to the process. Call guard_end() only while no lane runs.
  */

@@ -6,8 +6,8 @@
 
 #include <stdbool.h>
 
-/* Installs the hooks, once per process. Call it before opening an environment, and before
- * replacing any of them. */
+/* Installs the hooks, once per process. Call it before opening an environment, and before replacing
+ * any of the hooks. */
 void store_hooks_init(void);
 
 /* While set, Berkeley DB's syncs on this thread do nothing. For files that the caller syncs. */

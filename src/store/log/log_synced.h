@@ -1,8 +1,8 @@
 /*
  * log_synced: the file that names the last synced record, so that a start can tell a damaged end of
- * the log from a torn write. It is overwritten after each flush, and synced later. Together with
- * the log's floor file, it is exact after the process was killed. After a power failure it may be
- * behind, but never ahead.
+ * the log from a torn write. It is overwritten after each flush, and synced later. After the
+ * process was killed, this file and the log's floor file (log_files.h) together name exactly the
+ * last synced record. After a power failure they may name an earlier record, but never a later one.
  *
  * Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018), call this a
  * persist record. The file also names the last entry that is known to be committed

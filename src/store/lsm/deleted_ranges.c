@@ -138,7 +138,7 @@ void deleted_ranges_add(struct deleted_ranges *ranges, const struct deleted_rang
 }
 
 /* Splits the range that contains the key. Each part gets half of the estimated tombstones, so a
- * range that is filled again soon disappears. */
+ * range disappears after a few keys have been created in it. */
 void deleted_ranges_exclude(struct deleted_ranges *ranges, const struct row_key *key) {
     struct deleted_range *lower, *upper;
     size_t index = search(ranges, key);

@@ -20,9 +20,9 @@ struct lsm_header {
     uint64_t live_weight;  /* of the current rows; the rest of the runs' weight is garbage */
 };
 
-/* Whether value files are written in key order, pages without Berkeley DB's checksum, and the
- * manifest with short keys. Release 0.2.0 supports none of these, and may open the state again
- * until it has the protocol of 0.3.0. */
+/* Whether to write format 6: value files in key order, pages without Berkeley DB's checksum, and
+ * short keys in the manifest. Release 0.2.0 supports none of these, and must be able to open the
+ * state until the state has the protocol of 0.3.0. */
 static inline bool lsm_has_format_6(uint64_t protocol) {
     return protocol >= PROTOCOL_V6;
 }

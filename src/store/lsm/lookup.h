@@ -23,8 +23,8 @@ int lookup_old(struct file_reader *reader, const struct layout *layout, struct b
                uint64_t revision, struct found_row *found);
 
 /* The sum of version_bytes() over the versions in a history file that end after a revision. The
- * file has that sum for each end, in SPACE_SIZES. A damaged file counts in full until it expires.
- */
+ * file stores that sum in SPACE_SIZES, for each revision at which a version ends. A damaged file
+ * counts in full until it expires. */
 int history_bytes_after(struct file_reader *reader, const struct file *file, uint64_t revision,
                         uint64_t *ret);
 /* The sum of history_bytes_after() over all history files. */

@@ -88,8 +88,9 @@ static void put_key(struct buffer *out, struct key_encoder *keys, const struct r
     put_number(out, key->number + 1);
 }
 
-/* Bounds are shorter keys that stand for the first and last key of a file. They keep this many
- * bytes beyond those that tell a key from its neighbours, so they exclude nearly the same keys. */
+/* Bounds are shorter keys that stand for the first and last key of a file. A bound keeps the bytes
+ * that tell its key from the neighbouring keys, and this many more. So it rules out nearly as many
+ * lookups as the whole key. */
 enum { EXTRA_BYTES = 16 };
 
 static size_t shared_with(const struct row_key *key, const struct row_key *other) {

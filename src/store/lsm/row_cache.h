@@ -1,7 +1,8 @@
 /*
  * row_cache: the latest versions of recently used keys. A hit saves the search through filters and
  * indexes, and unlike a block, a row stays valid when its file is merged. Rows are entries of the
- * block cache, so that both share one limit. Only one lane uses them, but any may evict them.
+ * block cache, so that both share one limit. Only one lane uses the rows, but any lane may evict
+ * them.
  */
 #pragma once
 

@@ -13,7 +13,8 @@ enum {
     /* A node that finds no free slot within this distance is only in the skip list. So keys that
      * were chosen for their equal hashes cost little more than others. */
     PROBES_MAX = 8,
-    /* New nodes join the skip list in batches, during which it stays in the CPU's cache. */
+    /* New nodes join the skip list in batches, so that the list stays in the CPU's cache
+     * meanwhile. */
     UNSORTED_MAX = 2048,
     /* A value file repeats the key, so a value counts as large only if it is at least this many
      * times the size of its key. */

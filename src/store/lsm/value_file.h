@@ -1,7 +1,7 @@
 /*
  * value_file: the entries of a value file. It has the values, followed by the owner of each: its
- * key, modify revision and size. With them, garbage collection finds the values in use without
- * reading the others. Functions return as those of file/reader.h.
+ * key, modify revision and size. The owners let garbage collection find the values in use without
+ * reading the dead values. Functions return as those of file/reader.h.
  */
 #pragma once
 

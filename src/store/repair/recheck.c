@@ -9,7 +9,7 @@
 enum {
     READ_BYTES = 512 * 1024,
     /* Limits how much of the damaged files is read again. After an outage, the scrub may list every
-     * file; it reads the rest once the member runs. */
+     * file as damaged. The scrub itself reads the rest once the member runs. */
     FINDINGS_BYTES_MAX = 64 * 1024 * 1024,
 };
 

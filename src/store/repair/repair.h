@@ -10,7 +10,8 @@
 #include "store/fs/directory.h"
 
 #define REPAIR_DAMAGED_DIRECTORY "damaged"
-/* Has a data directory for each set of files with lost writes. The node never deletes them. */
+/* Holds the sets of files with lost writes, each as a data directory. The node never deletes
+ * them. */
 #define REPAIR_DIVERGED_DIRECTORY "diverged"
 #define REPAIR_STAND_IN_DIRECTORY "stand-in"
 /* The file that records damage which the next start might not find by itself. */
@@ -18,8 +19,9 @@
 /* The file that records the last repair that has begun. */
 #define REPAIR_LAST_FILE "repair"
 
-/* The content of REPAIR_WANTED_FILE. Of a request, this file and REPAIR_LAST_FILE store only the
- * damage, the ids, the count and the cause. Their times are in ms since 1970. */
+/* The content of REPAIR_WANTED_FILE. This file and REPAIR_LAST_FILE store only some fields of a
+ * request: the damage, the ids, the count and the cause. Times in both files are in ms since
+ * 1970. */
 struct wanted_repair {
     struct repair_request request;
     bool unusable;        /* the member cannot run on the damaged files */
@@ -57,10 +59,10 @@ int last_repair_write(const char *directory, const struct last_repair *last);
 /* Whether the directory belongs to a member, and yet a start would create a new log. */
 bool repair_lacks_log(const char *path);
 /*
- * Locks a damaged directory, fills in the request's ids as far as they are readable, and raises its
- * damage if more is lost. Returns false if anything other than damage is wrong: permissions, a
- * newer format, another owner than `name` (NULL: any), a copy, a removed member, an interrupted
- * tool.
+ * Locks a damaged directory, fills in the request's ids as far as they are readable, and raises
+ * request->damage if more is lost than it says. Returns false if anything other than damage is
+ * wrong: permissions, a newer format, another owner than `name` (NULL: any), a copy, a removed
+ * member, an interrupted tool.
  */
 bool repair_examine(struct directory *ret, const char *path, const char *name,
                     struct repair_request *request);
@@ -74,10 +76,10 @@ enum damage repair_recheck(const char *path);
 enum damage repair_recheck_state(const char *path, uint64_t mark_index);
 
 /*
- * set_aside.c. Moves the lost parts of an examined directory to REPAIR_DAMAGED_DIRECTORY, gives it
- * the record's member id after DAMAGE_MEMBER, and stores the record as the last repair. After a
- * failure or a crash, the directory wants a repair again. Files with lost writes go to
- * REPAIR_DIVERGED_DIRECTORY instead.
+ * set_aside.c. Moves the lost parts of an examined directory to REPAIR_DAMAGED_DIRECTORY, or to
+ * REPAIR_DIVERGED_DIRECTORY if they have lost writes. With DAMAGE_MEMBER, the directory gets the
+ * record's member id. Stores the record as the last repair. After a failure or a crash, the
+ * directory wants a repair again.
  */
 int repair_set_aside(const struct directory *directory, const char *name,
                      const struct last_repair *record);

@@ -37,8 +37,8 @@ const struct item *inventory_find(const struct inventory *inventory, const char 
 const struct item *inventory_seek(const struct inventory *inventory, enum item_kind kind,
                                   uint64_t number);
 
-/* Returns a number that changes whenever a file is created or removed, or 0 while that is in
- * progress. Does no I/O. */
+/* Returns a number that changes whenever a file is created or removed, or 0 if that has happened
+ * too recently to tell. It only looks at the times of the directories. */
 uint64_t inventory_stamp(const struct inventory *inventory);
 
 /* The checks return a negative errno; -EBADMSG: the file is damaged. */

@@ -16,7 +16,7 @@
 #define SUSPECT_NAME "scrub.suspect"
 
 enum {
-    READ_COST_MIN = 16, /* a read uses at least this fraction of the budget, as a seek does */
+    READ_COST_MIN = 16, /* a read costs at least 1/16 of the budget, to account for the seek */
     UNSAVED_BUDGETS_MAX = 64,
 };
 
@@ -190,8 +190,8 @@ static const struct finding *first_doubtful(const struct scrub *scrub) {
     return NULL;
 }
 
-/* A new round of retries starts only when the previous one has ended, or the last files would never
- * be retried. */
+/* A new round of retries starts only when the previous one has ended. Otherwise the last files
+ * would never be retried. */
 static void begin_retries(struct scrub *scrub) {
     if (first_doubtful(scrub))
         return;

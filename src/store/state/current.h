@@ -23,7 +23,7 @@ int state_make_next_directory(const char *directory, char **ret_name);
  * Returns -EEXIST if there is any other state. */
 int state_begin_first(const char *directory, const char *name);
 
-/* Removes all states but the current one, and the marker of state_begin_first(). */
+/* Removes the marker of state_begin_first(), and all states but the current one. */
 int state_remove_leftovers(const char *directory, const char *current);
 /* Removes the sorted files that are not in a list from layout_files(). */
 int state_remove_unlisted(const char *path, const struct file_list *files);

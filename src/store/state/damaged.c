@@ -129,8 +129,9 @@ static uint64_t revision_of(const struct row *row) {
 }
 
 /*
- * The newest revision in the runs before `end`; later runs hold only later changes. 0 if a range
- * delete was in progress, because that ends versions at its own, earlier revision.
+ * Returns the newest revision in the runs before `end`, so that later runs hold only later changes.
+ * Returns 0 if a range delete was in progress: it goes on ending versions at its own, earlier
+ * revision.
  */
 static uint64_t newest_revision(struct damaged_state *damaged, size_t end) {
     _cleanup_(lsm_cursor_deinit) struct lsm_cursor cursor = {
@@ -224,8 +225,9 @@ uint64_t damaged_state_total(const struct damaged_state *damaged, bool shared) {
 
 /* ---- walking ---- */
 
-/* A row is current if a lookup reaches it without meeting a gap. Otherwise, it is current if the
- * history covers the revisions that the gaps may hold, and does not have it as an old version. */
+/* A row is current if a lookup reaches it without meeting a gap. After a gap, the row is current
+ * only if the history covers the revisions that the gaps may hold, and does not have the row as an
+ * old version. */
 static bool is_current(struct damaged_state *damaged, const struct row *row) {
     _cleanup_(found_row_deinit) struct found_row found = {0};
     struct file_reader *reader = &damaged->state->reader;

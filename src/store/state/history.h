@@ -28,8 +28,8 @@ uint64_t state_history_bytes(const struct state *state);
 int state_floor_for_bytes(struct state *state, uint64_t bytes, uint64_t *ret_floor);
 
 /* Keeps this revision and the changes after it readable once the floor has passed it; 0 releases
- * the pin. The pin replaces the previous one, cannot bring back a revision, and ends when the state
- * is replaced. Unlike a view, it holds no memory. */
+ * the pin. A new pin replaces the previous one, and cannot bring back a revision that is already
+ * gone. The pin ends when the state is replaced. Unlike a view, it holds no memory. */
 void state_pin(struct state *state, uint64_t revision);
 
 /* Returns the revision below which a state that was converted from an earlier format lacks some

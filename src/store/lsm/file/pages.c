@@ -77,7 +77,7 @@ static int write_dirty_pages(struct pages *pages) {
 int pages_read_failed(struct pages *pages, const struct file *file, int result) {
     if (result < 0 || result == EINVAL)
         return pages_damaged(pages, file, "a page is invalid or has a wrong checksum");
-    /* To read a page, the pool may have to evict one of the file that is being written. If that
+    /* To read a page, the pool may have to evict a page of the file that is being written. If that
      * fails, the error belongs to the write, not to the file that is being read. */
     if (pages->output.database) {
         int r = write_dirty_pages(pages);

@@ -3,9 +3,10 @@
  * per page, written once and without transactions. Unlike a B-tree, a queue fills every page
  * whatever the size of the values, and finds a record without reading other pages.
  *
- * Each `struct pages` has a private environment. The lanes that only read share one, so they never
- * have to write a page. Functions return 0 or a negative errno; a failed read
- * returns file_read_error(), or the error of the file that is being written.
+ * Each `struct pages` has a private environment. The lanes that only read share one environment, in
+ * which no file is written, so they never have to write out a dirty page. Functions return 0 or a
+ * negative errno; a failed read returns file_read_error(), or the error of the file that is being
+ * written.
  */
 #pragma once
 
@@ -45,8 +46,9 @@ int pages_read(struct pages *pages, const struct file *file, uint64_t offset, ui
                size_t size, bool may_wait);
 /* Closes the file if it is open for reading. */
 void pages_close(struct pages *pages, const struct file *file);
-/* Also closes the environment, until the next use. Required between writing a file and removing
- * it, because Berkeley DB reopens a written file by name when it evicts its last page. */
+/* Closes all files and the environment, until the next use. Required between writing a file and
+ * removing it, because Berkeley DB reopens a written file by name when it evicts the file's last
+ * page. */
 void pages_close_all(struct pages *pages);
 
 /* Starts to write a file, which ends with a successful pages_finish() or with pages_discard(). Only

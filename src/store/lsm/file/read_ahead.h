@@ -1,7 +1,7 @@
 /*
  * read_ahead: a window of content for each value file, for a reader that visits all keys in order.
  * Such a reader takes values from all files in turn, each in ascending order. If there are more
- * files than can be open, it would otherwise open one for nearly every value.
+ * files than can be open, a reader without windows would open a file for nearly every value.
  */
 #pragma once
 

@@ -58,8 +58,9 @@ void file_cursor_deinit(struct file_cursor *cursor);
 /* Moves to the first entry at or after `key`; backwards, to the last one before it. */
 int file_cursor_seek(struct file_cursor *cursor, const struct row_key *key, bool backwards);
 int file_cursor_step(struct file_cursor *cursor, bool backwards);
-/* Finds the data block that may have `key`, without reading it. It is quickest if the key ends one
- * of the blocks that follow the previous result. The cursor must seek before it has an entry. */
+/* Finds the data block that may have `key`, without reading it. It is quickest if `key` is the last
+ * key of a block shortly after the previous result. Afterwards, the cursor has no entry until it
+ * seeks. */
 int file_cursor_find_block(struct file_cursor *cursor, const struct row_key *key,
                            struct block_address *ret);
 /* Like a seek forwards, for a cursor that moves between value files. */

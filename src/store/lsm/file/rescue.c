@@ -89,8 +89,9 @@ static bool parse_entry(struct parser *parser) {
 }
 
 /*
- * Finds the data blocks between two offsets, up to the first damaged page or the row `last`. Rows
- * ascend. An index block between them repeats earlier keys, and ends with the latest one.
+ * Finds the data blocks between two offsets, up to the first damaged page or the row `last`. The
+ * keys of rows ascend. An index block between the data blocks can be recognized because it only
+ * repeats keys that came before.
  */
 static void parse_stretch(struct rescue *rescue, uint64_t offset, uint64_t end,
                           const struct row_key *last) {

@@ -29,7 +29,7 @@ struct merge_step {
     uint64_t floor;        /* what ends at or before it is dropped */
     enum merge_mode mode;
     uint64_t scratch;           /* bytes of disk that a merge may use */
-    bool merges_all;            /* tombstones slow down scans; merge_keys() clears it */
+    bool merges_all;            /* merge all runs to drop tombstones; merge_keys() clears it */
     _Atomic uint64_t *progress; /* grows by the weight of each row written; may be NULL */
 
     bool changed;       /* the step has changed the layout */
@@ -41,7 +41,8 @@ struct merge_step {
 
 /* Removes the created files from the disk, unless `keep` is set. Does not free the layout. */
 void step_end(struct merge_step *step, bool keep);
-/* Removes files from the disk and empties the list. The next start removes what this cannot. */
+/* Removes files from the disk and empties the list. A file that cannot be removed is left for the
+ * next start. */
 void step_unlink(const char *directory, struct file_list *files);
 
 /* One file is written at a time. Key and history files are written row by row. */

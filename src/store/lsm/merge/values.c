@@ -180,14 +180,14 @@ static int collect(struct merge_step *step, const struct file_entry *best) {
     return rewrite(step, selection.first, selection.count);
 }
 
-/* Opening a file reads a few pages. That cost matters only if the file's values are not much larger
- * than that. */
+/* Combining files saves opening them, which reads a few pages each time. That matters only if the
+ * file's values are not much larger than those pages. */
 static bool is_worth_combining(const struct lsm_sizes *sizes, const struct file *file) {
     return !file->damaged && file->weight / file->rows < 4 * sizes->page;
 }
 
-/* A list takes values from all files in turn, so it needs them all open. Combines the longest
- * sequence of neighbours that one step may read. */
+/* Combines the longest sequence of neighbouring files that one step may read. Listing keys takes
+ * values from all files in turn, and so needs all of them open. */
 static int combine(struct merge_step *step) {
     const struct file_list *values = &step->layout->values;
     uint64_t most = MIN(READ_FILES_MAX * step->sizes.file, step->scratch / 2), weight = 0;
