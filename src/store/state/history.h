@@ -41,8 +41,9 @@ uint64_t state_complete_from(const struct state *state);
 
 /*
  * The version visible at `revision` (0: the current one), valid until the next call. With
- * `headers_only`, value is NULL and value_size is still the value's size. ERROR_NOT_FOUND;
- * ERROR_COMPACTED: the revision is below the floor and below the pin.
+ * `headers_only`, value is NULL and value_size is still the value's size. Returns ERROR_NOT_FOUND
+ * if there is no such version, and ERROR_COMPACTED if the revision is below the floor and below the
+ * pin.
  */
 int state_get_at(struct state *state, struct bytes key, uint64_t revision, bool headers_only,
                  struct state_record *ret);
@@ -65,13 +66,14 @@ bool state_values_share_file(const struct state *state, uint64_t id, uint64_t ot
  * since they were located. Reorders `values`. */
 int state_read_values(struct state *state, struct state_value *values, size_t count);
 
-/* Bounds the work of scans, also over rows that they do not visit. */
+/* Limits the work of scans. Rows that a scan skips count too. */
 struct state_budget {
     /* Reduced by 1 for each row examined and each 256 bytes read; a unit takes about 0.1 to 0.3
      * microseconds. A scan makes progress even with 0. */
     uint64_t work;
     /* Set by each scan: whether it stopped for lack of work. To continue, pass `resume` as `from`
-     * (backwards: as `before`). The scan may point into this buffer; the caller frees it. */
+     * (backwards: as `before`). That bound may point directly into `resume`, which the caller
+     * frees. */
     bool exhausted;
     struct buffer resume;
     uint64_t resume_end; /* state_scan_versions(): the next `start_end` */
@@ -99,8 +101,9 @@ struct state_scan {
 /* Visits the keys of one revision, as state_walk() does. ERROR_COMPACTED as for state_get_at(). */
 int state_scan(struct state *state, const struct state_scan *scan, state_visit visit, void *data);
 
-/* Visits all retained versions, ordered by key and end. A version was deleted at `end` unless the
- * next one has that modify revision. For one key, `before` is the key followed by a zero byte. */
+/* Visits all retained versions, ordered by key and end. If the key's next version has `end` as its
+ * modify revision, the key was overwritten at `end`; otherwise it was deleted. To scan a single
+ * key, set `before` to that key followed by a zero byte. */
 typedef bool (*state_visit_version)(void *data, struct bytes key, const struct state_record *record,
                                     uint64_t end);
 int state_scan_versions(struct state *state, const struct state_scan *scan,
@@ -108,14 +111,15 @@ int state_scan_versions(struct state *state, const struct state_scan *scan,
 
 /* ---- changes ---- */
 
-/* A change: its revision, and how many others that revision has before it. */
+/* Identifies a change by its revision, and its position within that revision, counted from 0. */
 struct change_place {
     uint64_t revision;
     uint32_t number;
 };
 
-/* Stores an opaque piece under the place of its last change, in the open transaction. Places are
- * unique, and may be added in any order. A piece expires when the floor reaches its revision. */
+/* Stores a piece of encoded changes in the open transaction, under the place of the piece's last
+ * change. The state does not interpret the data. Places are unique, and may be added in any order.
+ * A piece expires when the floor reaches its revision. */
 void state_add_changes(struct state *state, struct change_place last, const void *data,
                        size_t size);
 /* Visits the pieces with last >= from in order, until the callback returns false. The callback may

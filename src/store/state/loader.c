@@ -1,9 +1,10 @@
 /*
  * Items gather in a table, which is flushed like that of a state. The manifest comes last.
  *
- * Old versions first wait in the spool of their period: a part of the history's revisions. Periods
- * are released to the table in order, when their changes arrive. A spool that could fill a file is
- * written at once, which bounds the extra disk space and the work of the last call.
+ * The history's revisions are divided into periods. An old version first waits in the spool of the
+ * period in which it ends. The spools are released to the table in order, each when
+ * loader_add_changes() reaches its period. A spool that could fill a file is written at once, which
+ * bounds the extra disk space and the work of loader_finish().
  */
 #include "store/state/loader.h"
 

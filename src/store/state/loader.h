@@ -49,7 +49,8 @@ struct loader_summary {
 int loader_finish(struct loader *loader, const struct loader_summary *summary);
 
 /* Names the finished state in `current`, while no state is open. Earlier releases refuse the
- * directory from then on. On failure, *ret_done says whether it may have happened anyway. */
+ * directory from then on. On failure, *ret_done says whether `current` may have been changed
+ * anyway. */
 int loader_make_current(struct loader *loader, bool *ret_done);
 /*
  * Like loader_make_current(), for an open state, which then serves the new content; its old files

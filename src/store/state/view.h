@@ -18,8 +18,8 @@ struct state *state_view_close(struct state *view);
 /* Keeps the data that the view reads out of the cache. */
 void state_view_read_once(struct state *view);
 
-/* Lanes other than the state lane use views only between these two calls, which take the owner and
- * do not nest. Replacing the owner waits for them. */
+/* Lanes other than the state lane may use views only between these two calls. The calls do not
+ * nest. Replacing the owner waits until all lanes have left. */
 void state_enter_views(struct state *owner);
 void state_leave_views(struct state *owner);
 /* Whether the view's owner was replaced. Call it between state_enter_views() and
@@ -32,7 +32,7 @@ bool state_view_is_outdated(const struct state *view);
 uint64_t state_flushes(const struct state *state);
 
 /* From now on, a read of the state or view fails with -EAGAIN if it would have to wait for the disk
- * to get `bytes` or more in one piece. */
+ * to get `bytes` or more in one piece. `bytes` may also be one of these constants. */
 enum { STATE_WAIT_ALWAYS = 0, STATE_WAIT_NEVER = 1 };
 void state_refuse_waiting(struct state *state, size_t bytes);
 
