@@ -20,7 +20,7 @@ enum tls_version { TLS_VERSION_1_2, TLS_VERSION_1_3 };
  * The lists are separated by commas. NULL or empty: no restriction.
  */
 struct tls_policy {
-    bool verifies;     /* it verifies certificates; without a CA file, the system's CAs apply */
+    bool verifies;     /* verifies the other side; without a CA file, the system's CAs apply */
     bool self_signed;  /* generates its certificate, and does not verify dialled hosts */
     const char *names; /* the other side must have one of these common names */
     const char *hosts; /* the other side must be valid for one of these hosts */

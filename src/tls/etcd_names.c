@@ -152,7 +152,7 @@ static bool is_within(const GENERAL_NAME *name, const GENERAL_NAME *base, bool i
         return strncmp(mailbox, domain, strcspn(domain, "@") + 1) == 0 &&
                strcasecmp(mailbox, domain) == 0;
     }
-    /* A wildcard must not cover an excluded host either. */
+    /* A wildcard name also counts as excluded if it matches the excluded host. */
     return is_in_domain(host, domain) ||
            (is_excluded && name->type == GEN_DNS && is_host(name->d.dNSName, domain));
 }

@@ -69,8 +69,8 @@ size_t tls_memory(const struct tls *tls);
 
 /* Why the session failed, in lower case and without a final period. Never quotes the other side. */
 const char *tls_reason(const struct tls *tls);
-/* Whether the session failed because the other side rejected or missed our certificate. Its
- * handshake was then aborted, so it has processed none of our data. */
+/* Whether the session failed because the other side rejected our certificate, or required one that
+ * we lack. The other side has then aborted its handshake, and has processed none of our data. */
 bool tls_is_refused(const struct tls *tls);
 /* Whether the session failed because the certificate of the other side was not accepted. */
 bool tls_is_untrusted(const struct tls *tls);
@@ -88,13 +88,13 @@ X509 *tls_peer_certificate(const struct tls *tls);
  * gets the host names that remain to be looked up, separated by spaces (malloc'd).
  */
 bool tls_peer_has_address(const struct tls *tls, const char *address, char **ret_names);
-/* Whether both sides have agreed, by ALPN, that the client is a guest: it is not asked for a
- * certificate, whatever the demand, and may only present the token of an invitation. */
+/* Whether both sides have agreed, by ALPN, that the client is a guest. A guest is not asked for a
+ * certificate, regardless of enum tls_demand, and may only present an invitation's token. */
 bool tls_is_guest(const struct tls *tls);
 
 /* Verifies the other side of an open session again, against new credentials. Returns NULL if it is
- * still trusted, or a reason like tls_reason(). Expiry is ignored, except that of a client under
- * raftkv's rules. */
+ * still trusted, or a reason like tls_reason(). The certificate's dates are checked only for a
+ * client, and only under raftkv's rules. */
 const char *tls_recheck(struct tls *tls, const struct tls_credentials *credentials,
                         enum tls_demand demand);
 

@@ -43,8 +43,9 @@ static bool names_files(const struct tls_choice *choice) {
 static const char *named_key(char *const *environment) {
     const char *file = environment_value_in(environment, TLS_VARIABLE_KEY_FILE);
 
-    /* In a watch's command, RAFTKV_KEY is the changed key. If there is a certificate, the watch has
-     * moved the TLS key's path to TLS_VARIABLE_KEY_FILE. */
+    /* In a command that a watch runs, RAFTKV_KEY names the changed key of the store, not a TLS key.
+     * If there is a certificate, the watch has moved the TLS key's path to
+     * TLS_VARIABLE_KEY_FILE. */
     if (file || (environment_find(environment, "RAFTKV_EVENT") &&
                  !environment_value_in(environment, TLS_VARIABLE_CERTIFICATE)))
         return file;

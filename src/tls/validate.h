@@ -26,7 +26,8 @@ enum tls_verdict tls_validate_server(const struct tls_credentials *credentials,
                                      struct failure *failure);
 
 /* Whether a client that connects to this host name or IP address accepts the certificate's names.
- * Returns 0 or ERROR_INVALID_ARGUMENT. Having no names at all is left to TLS_NO_ADDRESSES. */
+ * Returns 0 or ERROR_INVALID_ARGUMENT. A certificate without any names passes, because
+ * tls_validate() reports it as TLS_NO_ADDRESSES. */
 int tls_validate_host(const struct tls_credentials *credentials, const char *host,
                       struct failure *failure);
 

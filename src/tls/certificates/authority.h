@@ -16,8 +16,8 @@ void authority_deinit(struct authority *authority);
 int authority_check(const struct authority *authority, struct failure *failure);
 /* Whether both certificates have the same key, and so stand for the same CA. */
 bool authority_is_same(const X509 *a, const X509 *b);
-/* Return a number that is equal for a CA and the certificates that it has issued, or 0 if there is
- * none. */
+/* These return the same number for a CA and for the certificates that it has issued. The number
+ * comes from the CA's key identifier, and is 0 if the certificate lacks that identifier. */
 uint64_t authority_id(X509 *authority);
 uint64_t certificate_issuer_id(X509 *certificate);
 

@@ -138,7 +138,7 @@ struct crl_entry {
 
 /* What to add to a CRL; see serial.h. All of it is optional. */
 struct crl_change {
-    STACK_OF(X509) * certificates; /* with the renewals of renewable ones */
+    STACK_OF(X509) * certificates; /* revokes these, and their renewals if they are renewable */
     /* Revokes all certificates first issued to this holder up to now or `issued_until`, whichever
      * is later. */
     const struct subject *holder;

@@ -23,10 +23,10 @@ void crls_merge(STACK_OF(X509_CRL) * *list, X509_CRL *crl);
 bool crl_has_serial(X509_CRL *crl, const uint8_t serial[static CERTIFICATE_SERIAL_SIZE]);
 
 /*
- * Returns an entry's local date. An entry may repeat a revocation that the cluster enforces by
- * itself, which other members then do not need. The local date is the date that the entry would
- * have without such revocations, or 0 if it would not exist. It is stored as the invalidity date,
- * which does not affect verification.
+ * Returns an entry's local date. An entry may repeat a revocation that the cluster already
+ * enforces. Other members do not need such a revocation in their CRLs. The local date is the date
+ * that the entry would have without such revocations, or 0 if it would not exist. It is stored as
+ * the invalidity date, which does not affect verification.
  */
 int64_t crl_entry_local_date(const X509_REVOKED *entry);
 bool crl_entry_set_date(X509_REVOKED *entry, int64_t seconds, int64_t local_seconds);

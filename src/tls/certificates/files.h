@@ -59,7 +59,7 @@ int authorities_add(const char *directory, enum certificate_kind kind, STACK_OF(
                     struct failure *failure);
 int authorities_add_one(const char *directory, enum certificate_kind kind, X509 *authority,
                         struct failure *failure);
-/* Removes a CA from ca.crt, and its CRLs from that file and from ca.crl. */
+/* Removes a CA from ca.crt. Also removes its CRLs, from both ca.crt and ca.crl. */
 int authorities_remove(const char *directory, enum certificate_kind kind, X509 *authority,
                        struct failure *failure);
 /* If ca.crt has a certificate of the same CA, replaces it with this one. */

@@ -161,8 +161,8 @@ int crls_parse_file(struct bytes text, STACK_OF(X509_CRL) * *list, struct failur
     if (sk_X509_CRL_num(*list) == before && count == 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The file contains no CRL in PEM or DER format.");
-    /* DER data after PEM would pass as a comment. DER is recognized by the tag of an object
-     * identifier, which it always contains. */
+    /* The PEM parser skips DER data as if it were a comment, so a DER CRL after a PEM one would be
+     * lost. Detect DER by the tag of an object identifier, which each CRL contains. */
     if (sk_X509_CRL_num(*list) == before || memchr(text.data, V_ASN1_OBJECT, text.size))
         return failure_set(
             failure, ERROR_INVALID_ARGUMENT,

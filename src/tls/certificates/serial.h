@@ -5,8 +5,8 @@
  * number of a certificate holds the time at which its key was first certified, which renewals keep.
  * A CRL has two more kinds of entry, whose serial numbers belong to no certificate:
  *
- * - That of a name rejects the name's certificates that were first issued up to the entry's date.
- * - That of a key rejects the key's renewable certificates.
+ * - A name's entry rejects its certificates that were first issued up to the entry's date.
+ * - A key's entry rejects the key's renewable certificates.
  *
  * Other programs see an ordinary CRL. The results are freed with ASN1_INTEGER_free().
  */

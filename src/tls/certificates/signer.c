@@ -22,8 +22,8 @@ struct loaded {
     STACK_OF(X509_CRL) * crls; /* of this CA */
     struct certificate_text key_id;
     struct buffer trusted;
-    struct loaded *successor; /* renews the certificates of users instead; may be NULL */
-    X509 *predecessor;        /* in a successor: the old CA, which it accepts too, with its CRLs */
+    struct loaded *successor; /* if not NULL, it renews users' certificates in our place */
+    X509 *predecessor;        /* in a successor: the old CA, whose certificates it also renews */
 };
 
 static const struct loaded *loaded_of(const struct signer *signer) {

@@ -14,8 +14,8 @@ int signer_open(struct signer **ret, const char *directory, const struct trust *
                 struct failure *failure);
 /* Whether the directory certainly lacks the CA's key. */
 bool signer_key_is_missing(const char *directory);
-/* Makes the signer renew users' certificates from the old and the new CA with the new one. The
- * signer takes its own references. */
+/* From now on, the signer uses the new CA to renew users' certificates, whether the old or the new
+ * CA has issued them. The signer takes its own references. */
 void signer_set_successor(struct signer *signer, const struct authority *new, X509 *old,
                           const struct trust *trust);
 /* Return the certificate of the signer's CA, and its certificate_key_id(). */

@@ -7,12 +7,12 @@
 int rotation_save(const struct rotation *rotation, const char *directory,
                   enum certificate_kind kind, struct failure *failure);
 int rotation_delete(const char *directory, struct failure *failure);
-/* Whether a node's directory has a rotation that is only a stray copy of the CA's key: it is
- * finished, or the machine has given up that key. */
+/* Whether the file `rotation` in a node's directory is only a stray copy of the CA's key. That is
+ * so if the rotation is finished, or if the CA's directory no longer has a key. */
 bool rotation_is_obsolete(const char *node, const char *authority);
 
-/* Authorizes a packed rotation by the files in the directories of a node and its CA, and then
- * changes them. It can be repeated after a crash. */
+/* Checks that the files in the directories of a node and its CA authorize a packed rotation, and
+ * then updates those files. It can be repeated after a crash. */
 int rotation_install(struct bytes packed, const char *node, const char *authority,
                      struct failure *failure);
 /* If tls.crt is of the CA `from`, replaces it with one of `to`, for the same key and name. */
