@@ -1,10 +1,10 @@
 """The warnings and hints that a command of the guides may print when all goes well. People obey them, so
-tests/cluster/docs/test_advice.py obeys each one, and fails if one is added only here."""
+tests/cluster/docs/test_advice.py obeys each one, and fails if this list has one that it does not obey."""
 
 import re
 
 RESTORE = r"init (?!.*--rehearse).*--restore="
-# A name: patterns for the command, and for the start of the message.
+# For each name: a pattern for the command, and a pattern for the start of the message.
 LISTED = {
     "save the CA": (r"init\b", r"Backups hold no CA\."),
     "a removed member has secrets": ("member remove", r"The machine of \S+ still has the data"),
@@ -19,7 +19,8 @@ LISTED = {
 
 
 def check_advice(command, output):
-    """Fails for a warning or hint that is not listed for the command. Returns the names of the others."""
+    """Returns the names of the warnings and hints in the output. Fails if one is not listed for the
+    command."""
     found = set()
     for message in re.findall(r"\b(?:warning|hint): (.*)", output):
         names = {

@@ -21,7 +21,7 @@ TTL = 30  # seconds; no example has a longer one
 
 @dataclass
 class Language:
-    """A program with the commands and the output of demo.py, or else those of leader.c."""
+    """A program with the commands and the output of demo.py or, with `only_elects`, those of leader.c."""
 
     command: list
     variables: dict = field(default_factory=dict)

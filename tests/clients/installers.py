@@ -152,7 +152,8 @@ class Kubespray(Installation):
 
 
 class Autobase(Installation):
-    """The members are named after their hosts and share one certificate. The data directory is a home."""
+    """The members are named after their hosts and share one certificate. The data directory is also a home
+    directory, with a .profile."""
 
     guide, name_pattern, token = (PATRONI_GUIDE, "## Autobase"), "pg-node{:02}", "etcd-shop"
 

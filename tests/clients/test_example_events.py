@@ -61,7 +61,8 @@ def cut_off_from_its_peers(site, member):
 
 
 def a_node_is(fault, places=3):
-    """An event that applies the fault to the leader, at each position in the endpoints in turn."""
+    """An event that makes each of the first `places` endpoints the leader in turn, and applies the fault to
+    it."""
 
     def event(site, workload):
         for place, member in enumerate(site.members[:places]):

@@ -76,7 +76,7 @@ def served_certificate(host, port):
     return re.search("-+BEGIN.*CERTIFICATE-+\n", host.run(*command, f"-key={files}.key"), re.DOTALL)[0]
 
 
-# kubeadm selects other flags for the tag that an installation of 0.5.0 has.
+# kubeadm chooses etcd's flags by the image's tag, so also try the tag that raftkv 0.5.0 has.
 @pytest.mark.parametrize("local", [{}, {"imageTag": "3.5.30-0.5.0"}], ids=["etcd-3.6", "raftkv-0.5.0"])
 def test_an_existing_pod_runs_with_only_its_image_changed(hosts, local):
     host = hosts[0]

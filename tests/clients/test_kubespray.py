@@ -14,7 +14,7 @@ from lib.waiting import LIMIT, wait_until
 
 
 class Inventory(Kubespray):
-    """`members` is the group etcd, and a member's name follows from its position."""
+    """`members` is the inventory's group "etcd". A member's name follows from its position in that group."""
 
     state = "new"
 
@@ -79,7 +79,7 @@ def test_the_first_host_is_replaced(cluster):
     cluster.assert_complete()
 
     cluster.remove(first)
-    cluster.add_host("new", 1)  # as etcd3, the name with which the second member has joined
+    cluster.add_host("new", 1)  # it is named etcd3, although another member has joined under that name
     cluster.assert_complete()
     cluster.restart_each()
     cluster.assert_complete()

@@ -1,5 +1,5 @@
-"""Two Patroni with PostgreSQL on three nodes, configured as docs/guide/patroni.md describes. It runs
-for each way to set up the nodes."""
+"""Two instances of Patroni with PostgreSQL on three nodes, configured as docs/guide/patroni.md describes. The
+tests run once for each way to set up the nodes."""
 
 import base64
 import contextlib

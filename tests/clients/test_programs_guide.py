@@ -163,13 +163,15 @@ def test_the_demos_print_a_delete_and_notice_a_revoked_lease(developer):
 
 
 def follow_on_dbus(developer, heading):
-    """Returns the last command. tests/system/test_front_page.py has the section that needs polkit."""
+    """Follows a section of the D-Bus guide, and returns its last command. The section that needs polkit is
+    tested in tests/system/test_front_page.py."""
     said = ""
     for name, command, shown in steps(section("docs/guide/dbus.md", heading)):
         command = re.sub(r"(?<=modify_revision t )\d+", said.rpartition(" ")[2], command)
         said = developer.type(name, command)
         assert list(map(form, said.splitlines())) == list(map(form, shown))
-        developer.first.ok("put", "other", "1")  # the store's revision is then that of no key of the guide
+        # Make the store's revision differ from the revisions of the guide's keys.
+        developer.first.ok("put", "other", "1")
     return command
 
 

@@ -23,7 +23,7 @@ enum {
     KEYS = 2048,
     VALUE_SIZE = 256,
     PAGE_KEYS = 20,
-    MERGED_MS = 1500 /* after the last put, all are in the files */
+    MERGED_MS = 1500 /* this long after the last put, all keys are in the files */
 };
 
 static uint8_t value[VALUE_SIZE] = {1};
@@ -43,7 +43,7 @@ static bool all_answered(void) {
     return answers == CLIENTS;
 }
 
-/* From the bytes that a client sent to the service. */
+/* Encodes and decodes the request, as if a client had sent it, and passes it to the leader. */
 static void ask(const Raftkv__V1__Request *request) {
     ProtobufCMessage *unpacked = NULL;
     const char *reason = "";

@@ -6,7 +6,7 @@
 
 struct defect {
     const char *name;
-    const char *variant; /* the part of its scenario that finds it, or "" */
+    const char *variant; /* the part of the scenario that finds the defect, or "" */
     bool *is_on;
 };
 

@@ -45,7 +45,7 @@ def locate(source, defect, hook):
 
 
 def insertions(source, defect, hook):
-    """Each has its position, its order among those at that position, and its text."""
+    """The hook's insertions. Each has a position, its order among those at that position, and a text."""
     start, end = locate(source, defect, hook)
     if not hook.replacement.endswith((";", "}")):
         opening, closing = f"({defect.variable} ? ({hook.replacement}) : (", "))"

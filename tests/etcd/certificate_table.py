@@ -68,8 +68,8 @@ def key_pem(made):
 
 
 class Table:
-    """A row has the trusted CAs, the chain that is presented, and a part of the message with which raftkv
-    refuses it as a client and as a server. None: it is accepted."""
+    """A row has the trusted CAs and the chain that is presented. Its `client` and `server` are a part of the
+    message with which raftkv refuses the chain in that role, or None if raftkv accepts it."""
 
     def __init__(self, directory):
         self.directory, self.rows, self.count = directory, {}, 0

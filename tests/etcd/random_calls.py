@@ -16,7 +16,8 @@ class Revision(int):
 
 
 class ReadRevision(Revision):
-    """A revision of etcd for a read, for which raftkv must also accept the numbers in the gap after it."""
+    """One of etcd's revisions, used in a read. raftkv's revisions have gaps, so raftkv gets a number from the
+    gap after the matching revision."""
 
 
 class RandomCalls(random.Random):

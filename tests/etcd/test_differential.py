@@ -83,7 +83,8 @@ class Etcd:
         return self.to_common(self.unread[handle].pop(0))
 
     def finish_watch(self, handle, count):
-        """Returns its events and the response to its cancellation. How events are batched may differ."""
+        """Returns the watch's events, and the response to its cancellation. The events form one list, because
+        the servers may batch them differently."""
         stream, watch_id = handle
         events = []
         while len(events) < count:

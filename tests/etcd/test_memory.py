@@ -122,7 +122,7 @@ def test_native_uploads_do_not_displace_a_larger_one(node, tokens, user, count, 
 
 
 def open_streams(connection, token, count):
-    """Returns once the node has seen them all, or has closed the connection."""
+    """Opens `count` watch streams. Returns once the node has seen them all, or has closed the connection."""
     client = Http2(connection)
     client.flush()
     headers = {":method": "POST", ":path": "/etcdserverpb.Watch/Watch", "content-type": "application/grpc"}

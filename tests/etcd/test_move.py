@@ -25,8 +25,8 @@ from lib.waiting import LIMIT, wait_until
 GUIDE = "docs/reference/backup-etcd.md"
 ALL = {"key": b"\0", "range_end": b"\0"}
 PASSWORD = "correct-horse"
-# A password that is too long for etcd. It is a token, because on a busy machine raftkv takes seconds to hash
-# other passwords.
+# A password that is too long for etcd. It has the form of a raftkv token, because on a busy machine raftkv
+# takes seconds to hash other passwords.
 TOKEN = fast_password(1)
 FAST = ("--heartbeat-interval=10", "--election-timeout=100", "--bcrypt-cost=4")
 

@@ -189,7 +189,7 @@ def test_users_keep_their_rights_but_not_their_passwords(connect, place):
         dict(range={"from": b"x"}, write=True),
         dict(range=dict(prefix=b"a/"), read=True, write=True),
         dict(range={"from": b"k", "to": b"k\0"}, read=True),
-        dict(range=dict(to=b"\0"), read=True),  # no key; in etcd, this end means all keys
+        dict(range=dict(to=b"\0"), read=True),  # matches no key, whereas in etcd this end means all keys
     ]
     records = [role("staff", administer=True), role("root", permissions=permissions)]
     write_backup(place, records=[*records, user("admin", "x", "staff", account=1000), user("shop", "root")])

@@ -1,4 +1,4 @@
-"""Where and for how long a token is valid, and the status calls that can be made to need one."""
+"""Where and for how long a token is valid, and the setting with which status calls need a token."""
 
 from signal import SIGHUP
 

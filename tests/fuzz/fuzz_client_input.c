@@ -67,7 +67,8 @@ static void take_export(const char *path) {
     check(count == 0 || count_items(path, 1) == count - 1);
 }
 
-/* A file with which a password can be set also logs in. */
+/* If a password file is accepted for setting a password, a login reads the same password from
+ * it. */
 static void take_password(const char *path) {
     struct failure failure = {0};
     char *set = password_read_new(path, "user", "--password-file", &failure);

@@ -1,7 +1,7 @@
 /*
  * etcd's flags, variables and YAML file, and their translation. A refusal has a reason. The
- * raftkv.conf has no other keys than were set, its paths are unchanged, and it requires the
- * certificates that the settings require.
+ * resulting raftkv.conf has only the keys that the translation has set, and its paths are read back
+ * unchanged. It requires certificates wherever etcd's settings do.
  *
  * Input: 1 byte (bit 0: YAML, bit 1: the node is a member), then the file, or lines that are
  * arguments or, if they start with "ETCD_", variables.

@@ -1,7 +1,7 @@
 /*
- * What is parsed on either side before an invitation is proved. A token that is accepted survives a
- * round trip, a certificate has the name and kind of the order whatever the request says, no
- * server is trusted without the CA, and each refusal has a reason.
+ * What a guest and a node parse before the guest has proved its invitation. A token that is
+ * accepted survives a round trip, a certificate has the name and kind of its signing order whatever
+ * the request says, no server is trusted without the CA, and each refusal has a reason.
  *
  * Input: 1 byte (enum invitation_part), and that part.
  */
@@ -105,7 +105,8 @@ static void take_request(struct bytes request, const char *addresses) {
     check(summary.identity.kind == (order.for_node ? CERTIFICATE_NODE : CERTIFICATE_USER));
 }
 
-/* 1 byte with the length of a node's addresses, those, and the request in DER format. */
+/* The input is 1 byte with the length of a node's addresses, the addresses, and the request in DER
+ * format. */
 static void take_der_request(struct input input) {
     _cleanup_free_ char *addresses = take_text(&input, take_byte(&input));
     BIO *pem = BIO_new(BIO_s_mem());

@@ -13,7 +13,8 @@
 #include "store/lsm/file/block.h"
 #include "store/lsm/manifest.h"
 
-enum { KEY_BYTES_MAX = 1024 * 1024 }; /* a valid size may exceed libFuzzer's limit */
+/* A valid block's keys may need more memory than libFuzzer allows, so skip blocks above this. */
+enum { KEY_BYTES_MAX = 1024 * 1024 };
 
 static void take_manifest(struct input input) {
     _cleanup_(buffer_deinit) struct buffer file = BUFFER_NULL;

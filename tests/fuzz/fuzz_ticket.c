@@ -1,6 +1,6 @@
 /*
- * The tokens of a login. Only one that was issued is accepted, in either case of its digits, and
- * only by its own cluster and within its lifetime.
+ * The tokens of a login. Only a token that was issued is accepted, in upper or lower case, and only
+ * by its own cluster and within its lifetime.
  *
  * Input: 1 byte (flags), 1 byte (seconds since the login), 1 byte (where the token is changed),
  * 1 byte (how many characters are removed there), the characters that are inserted.

@@ -1,10 +1,8 @@
 /*
- * What anyone may send to a port that requires TLS, before he has shown who he is. However it comes
- * in pieces: nobody gets in by it, nothing of it reaches the frames, it takes little memory, and
- * what fails has a reason.
+ * What an unauthenticated client may send to a TLS port. However the input is split, the session
+ * never opens, yields no plaintext, and uses little memory. Each failure has a reason.
  *
- * Input: 1 byte (who accepts, and what it wants), 1 byte that the sizes of the pieces follow from,
- * what is sent.
+ * Input: 1 byte (the session's role and options), 1 byte (the sizes of the pieces), the stream.
  */
 #include <sys/stat.h>
 

@@ -54,8 +54,8 @@ class Archiver:
         return sorted(self.place.glob(f"*.{kind}"), key=lambda file: numbers_in(file.name))
 
     def files_with(self, revision):
-        """The files that hold this revision's change. Once its minute is over, a combined file holds it
-        too."""
+        """The files that hold this revision's change. After the minute of the change, they include a combined
+        file."""
         spans = {file: numbers_in(file.name) for file in self.files("changes")}
         return [file for file, numbers in spans.items() if numbers[3] < revision <= numbers[6]]
 

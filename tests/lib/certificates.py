@@ -52,8 +52,8 @@ class Authority:
         return directory
 
     def sign_renewable(self, directory, name, usage, start, end, key=None):
-        """Like sign(), with a serial number that marks it as renewable (src/tls/certificates/serial.c). It is
-        valid between these seconds from now. `key` is the file of a key to keep."""
+        """Like sign(), with a serial number that marks it as renewable (src/tls/certificates/serial.c).
+        `start` and `end` give its validity, in seconds from now. `key` is the file of a key to keep."""
         self.sign(directory, name, usage)
         if key:
             (directory / "tls.key").write_bytes(key.read_bytes())

@@ -59,7 +59,7 @@ def lose_log(node):
 
 
 def wait_until_flushed(node):
-    """Compacts the log, for which everything must be in the files of the state."""
+    """Requests a compaction of the log, which first flushes all applied entries to the state's files."""
     with node.client() as client:
         wait_until("the node has a leader", lambda: client.call("barrier"))
         client.call("snapshot")

@@ -44,7 +44,8 @@ def damage(cluster, node):
 
 @contextmanager
 def damaged_member_behind_proxy(cluster, harm):
-    """Yields a new non-voter that needs at least 16 MiB for its repair, and the stalled proxy before it."""
+    """Yields a new, damaged non-voter, and the stalled proxy in front of its peer port. Its repair has to
+    transfer at least 16 MiB."""
     node = cluster.make_node()
     with Proxy(node.peer_port) as proxy:
         node.settings = (f"AdvertisePeers={proxy.address}", *node.settings)

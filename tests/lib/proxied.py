@@ -12,7 +12,7 @@ from lib.waiting import wait_until
 class LosingProxy(Proxy):
     """Can lose connections, as if their other side had vanished: they stay open, and carry nothing."""
 
-    gives_up_after = 0  # seconds, for a new connection whose target is down
+    gives_up_after = 0  # seconds until the proxy closes a new connection whose target is down
 
     def __init__(self, target):
         self.hellos, self.lost = {}, set()  # by the dialler's socket

@@ -44,7 +44,7 @@ class RealEtcd:
         said = self.journal.read_text()
         assert self.process.poll() is None, said[-2000:]
         if self.is_new and self.version >= (3, 6) and "updated storage version" not in said:
-            return False  # until that update, etcd's files look like those of 3.5
+            return False  # until etcd updates its storage version, its files look like those of 3.5
         return re.search("serving (insecure )?client", said) and "enabled capabilities" in said
 
     def __exit__(self, *_):

@@ -118,7 +118,8 @@ def fill_released_node(node, release):
 
 
 def record(release):
-    """Each ending has a directory with the expected data and that of nodeA. "stop" also has a backup."""
+    """Records a directory for each of ENDINGS, with the expected contents and nodeA's data directory. The one
+    for "stop" also has a backup."""
     directory = make_directory()
     for ending in ENDINGS:
         place = directory / ending

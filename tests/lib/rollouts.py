@@ -13,9 +13,10 @@ from lib.pulling import Site
 from lib.waiting import LIMIT, wait_until
 
 INCOMPLETE, NOT_FOUND = 6, 12
-# A "bad" version fails, and a "slow" one waits to be released. Two first starts at once are recorded.
-# A "fatal" version also breaks the machine: all starts fail while the file NAME.broken exists.
-# One start fails for the file NAME.stumbles. A backend fails while the file BACKEND.starting exists.
+# A "bad" version fails, and a "slow" one waits to be released. If two machines start a version for the first
+# time at once, that is recorded in the file "overlaps". A "fatal" version also breaks the machine: all starts
+# fail while the file NAME.broken exists. The file NAME.stumbles makes one start fail. A backend fails while
+# the file BACKEND.starting exists.
 RESTART = """
 cd "${0%/*}"
 version=none

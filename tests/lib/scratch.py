@@ -17,6 +17,7 @@ def _memory_is_usable():
 
 
 def parent_of_test_directories():
-    """Other tests get /var/tmp, where a sync reaches a disk: /tmp may be in memory."""
+    """Tests that match WITHOUT_DISK use /dev/shm, if it has room. The others use /var/tmp, where a sync
+    reaches a disk; /tmp may be in memory."""
     in_memory = re.search(WITHOUT_DISK, os.environ.get("PYTEST_CURRENT_TEST", "")) and _memory_is_usable()
     return os.environ.get("TMPDIR", MEMORY if in_memory else "/var/tmp")

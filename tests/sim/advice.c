@@ -14,7 +14,7 @@ enum {
     ANY_EXCUSE = BAD_DISK | TWO_SIDES,
 };
 
-/* For each alarm, the excuses of which a node needs one to raise it; 0: it needs no excuse. */
+/* A node may raise an alarm only if it has one of these excuses; 0: the alarm needs no excuse. */
 static const unsigned of_alarms[ALARM_COUNT] = {
     [ALARM_DATA_DIFFERS] = EXCUSE_DAMAGE, [ALARM_FILE_DAMAGED] = EXCUSE_DAMAGE,
     [ALARM_REPAIR_BLOCKED] = BAD_DISK,    [ALARM_REPAIRING] = BAD_DISK,

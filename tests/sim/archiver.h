@@ -1,6 +1,6 @@
 /*
- * archiver: in half of the seeds whose commands have a time, a client follows the request changes
- * from node to node. It must get every change of the model exactly once.
+ * archiver: in half of the seeds whose commands have a time, a client reads all changes with the
+ * request `changes`, moving from node to node. It must get every change of the model exactly once.
  */
 #pragma once
 

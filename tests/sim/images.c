@@ -183,9 +183,9 @@ static bool lacks_majority(const struct machine *machine) {
     return removed > 0 && 2 * removed >= configuration_voters(&members);
 }
 
-/* Whether each remaining member was restored to a time before half of its voters were removed. A
- * member that only lags sees the same situation, so no node may advise a recovery. raftkvctl health
- * reports the missing majority. */
+/* Whether each remaining member was restored to an old member list, of which at least half of the
+ * voters have since been removed. No node may advise a recovery then, because a member that only
+ * lags sees the same situation. raftkvctl health reports the missing majority. */
 static bool majority_was_removed(void) {
     bool has_member = false;
 
@@ -202,8 +202,8 @@ static bool majority_was_removed(void) {
 }
 
 /* Whether a restored voter waits for the log of a member whose promotion was in progress. That
- * member cannot be elected yet, so only the advice to stop it, or to recover on it, ends the
- * wait. */
+ * member cannot be elected yet. So the wait ends only if the administrator follows the advice to
+ * stop that member, or to recover on it. */
 static bool promotion_is_awaited(void) {
     for (unsigned i = 1; i <= machine_count; i++) {
         const struct node *node = machines[i].node;

@@ -1,7 +1,8 @@
 /*
- * images: in a tenth of the seeds, images of any machines are taken at any time, and any of them
- * are restored later, among the other faults and the admin's changes. Members repair themselves.
- * The oracle and its clients know only one history, so the ledger takes their place.
+ * images: in a tenth of the seeds, disk images of random machines are taken at random times, and
+ * some are restored later. The other faults and the admin's changes go on meanwhile. Members repair
+ * themselves. The oracle and its clients know only one history, so ledger.h does the checks
+ * instead.
  */
 #pragma once
 

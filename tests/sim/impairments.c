@@ -98,8 +98,9 @@ static void slow_down(struct lane_timing *lane) {
     lane->latency_high = SLOW_JOB + SLOW_JOB / 4;
 }
 
-/* Random faults may have caused several handovers in a row. Waiting for the end of their pause
- * would take up to an hour. slow_leader.c tests a disk that hangs during such a pause. */
+/* Ends the pause between leadership handovers. Random faults may have caused several handovers in a
+ * row, after which the pause lasts up to an hour. slow_leader.c tests a disk that hangs during such
+ * a pause. */
 static void skip_pause(void) {
     for (unsigned i = 1; i <= machine_count; i++)
         node_member(machines[i].node)->sync_times.handover.pause_ms = 0;

@@ -6,7 +6,7 @@
 #include "service/core/call.h"
 
 enum {
-    TAKEN = 100,   /* plausible even if the wall clock is disabled */
+    TAKEN = 100,   /* the backup's time; plausible even if the wall clock is disabled */
     LIMIT_S = 150, /* the time is sent again every minute */
 };
 

@@ -14,7 +14,7 @@ void outages_stop(void);
 /* Whether an outage is in progress, or a member still considers its files damaged or is in
  * repair. */
 bool outages_linger(void);
-/* Turns repairs off, which the remaining checks of a seed do not expect. */
+/* Sets Repair=no, because the remaining checks of a seed do not expect repairs. */
 void outages_finish(void);
 /* Causes one more outage, on the leader. The cluster must be idle, so that neither a merge nor a
  * repair replaces the files. */

@@ -1,4 +1,5 @@
-/* Checks that a node's probes pass only where it accepts the requests that they vouch for. */
+/* Checks that a node's health probes pass only while the node accepts the requests that each probe
+ * stands for. */
 #pragma once
 
 struct machine;

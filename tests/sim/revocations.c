@@ -103,7 +103,8 @@ static void use(struct happening *happening) {
     Raftkv__V1__AccessRequest body = access_request_for_all();
 
     certificate->must_fail = certificate->confirmed;
-    /* A clone of the holder's machine leaves, which must not lock out the original. */
+    /* A clone of the holder's machine revokes the certificate, as when it leaves. That must not
+     * lock out the original machine. */
     if (certificate == cloned && chance_one_in(4))
         update(&cloned->id, cloned, chance_one_in(2) ? "clone" : "original", true,
                service_ignore_reply, NULL);

@@ -19,8 +19,8 @@ struct asker rights_asker(unsigned client);
  * roles. */
 bool rights_apply(uint64_t index, const Raftkv__V1__Command *command);
 bool rights_changed_at(uint64_t index);
-/* The last change to the roles that the node has heard of. It must not answer the user from an
- * older state. */
+/* The revision of the last change to the roles that the node has heard of. The node must not answer
+ * the user from an older state. */
 uint64_t rights_minimum_revision(const struct machine *machine);
 /* rights_check_answer() checks that the user had access at `revision`, which must be at least
  * `minimum`. rights_check_refusal() checks that the user lacked access at `revision` or later. */

@@ -35,7 +35,8 @@ void scenario_heal(void);
 void scenario_ask(struct machine *machine, Raftkv__V1__Request *request, service_reply reply);
 /* Sends the request to the leader, frees it, and waits until it has succeeded. */
 void scenario_complete(Raftkv__V1__Request *request);
-/* Gives the oracle committed entries that a later leader must have. */
+/* Sends a barrier to the leader, if there is one. This gives the oracle a committed entry that any
+ * later leader must have. */
 void scenario_write(void);
 
 /* The machine's server in its own configuration; NULL if it is off or no member. */

@@ -3,7 +3,7 @@
 
 struct machine;
 
-/* Gives a node that has started two shared settings, of which one differs from all others. */
+/* Sets two shared settings on a node that has started. One of them differs on each node. */
 void scrapes_prepare(struct machine *machine);
 /* Also turns on the sampling of slow requests, until the node restarts. */
 void scrapes_begin(struct machine *machine);

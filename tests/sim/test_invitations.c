@@ -330,8 +330,8 @@ static void a_token_that_works_twice_is_found(void **fixture) {
 
     (void)fixture;
     assert_true(defects_choose("token-works-twice"));
-    /* Try several seeds, because one may fail another check first, when the second key has
-     * displaced the first. */
+    /* Try several seeds. A seed may fail a different check first, if the second guest's key has
+     * displaced the first guest's. */
     for (uint64_t seed = 1; passes(seed, output) || !strstr(output, "worked twice"); seed++)
         assert_true(seed < 10);
     defects_turn_off();

@@ -84,8 +84,8 @@ static void no_disk_is_lost_until_the_configuration_has_all_new_addresses(void *
     assert_true(admin_may_wipe(leader));
 }
 
-/* A deposed leader may not know that the others have removed a voter, and need all remaining
- * voters. */
+/* A deposed leader may not know that a voter was removed, after which the cluster needs all
+ * remaining voters. */
 static void a_deposed_leader_does_not_know_whose_disk_may_be_wiped(void **fixture) {
     static struct happening happening;
     const uint64_t pause = 20 * (uint64_t)SECOND;

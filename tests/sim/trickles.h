@@ -1,4 +1,4 @@
-/* trickles: in a fifth of the seeds, the links to one machine after the other become so slow that
+/* trickles: in a fifth of the seeds, the links to one machine at a time become so slow that
  * ordinary messages arrive in parts. The leadership is often transferred meanwhile. */
 #pragma once
 

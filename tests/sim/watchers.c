@@ -26,8 +26,7 @@ struct reader {
     struct watched watches[WATCHES_OF_READER_MAX];
     size_t count;
     struct watched *unwatching;
-    uint64_t
-        progress_wanted; /* the least that the requested mark must reach; 0: none is requested */
+    uint64_t progress_wanted; /* the min_revision of the requested mark; 0: none is requested */
 };
 
 static struct {

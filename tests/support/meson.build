@@ -24,7 +24,7 @@ foreach name, page : {'fields': 'man/raftkvd.8.scd', 'rights': 'docs/reference/p
   }
 endforeach
 
-# Name: sources, and the libraries above it that it uses.
+# For each library: its sources, and the libraries that it uses, which must be listed before it.
 support = {'fake_host': lib_fake_host}
 foreach name, row : {
   'directories': [['directories.c'], []],

@@ -38,8 +38,8 @@ def fetch(web, port=8080):
 
 
 class Observer:
-    """Looks at all processes and addresses up to 20 times a second; as a context. A subject is the name of a
-    group in COMMAND_LINES, or an address."""
+    """A context manager that looks at all processes and addresses up to 20 times a second. A subject is the
+    name of a group in COMMAND_LINES, or an address."""
 
     def __init__(self, hosts):
         self.hosts = {host.name: host for host in hosts}

@@ -148,7 +148,7 @@ def wait_until_current(hosts):
 
 @contextmanager
 def shutting_down(host):
-    """The shutdown waits for report.service, and so pull keeps running, until the block ends."""
+    """Until the block ends, report.service holds up the shutdown, so pull keeps running."""
     stop = "[Service]\nExecStop=sh -c 'until [ -e /run/may-stop ]; do sleep 0.1; done'\n"
     host.write("/run/systemd/system/report.service.d/stop.conf", stop)
     host.run("systemctl", "daemon-reload")

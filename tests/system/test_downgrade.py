@@ -32,8 +32,8 @@ def machines(work, root, bare_hosts):
 
 
 def change_release(unit, packages):
-    """Installs the packages on each host, which must not move the unit. Then restarts the unit's singleton,
-    which meets the other release."""
+    """Installs the packages on each host, which must not move the unit. After each host, restarts the unit's
+    singleton, so that singletons of both releases meet."""
     version = packages.files[0].name.split("_")[1]
     for host in unit.hosts:
         active, run = unit.settled(), unit.running()

@@ -1,5 +1,5 @@
-"""The Ansible play of the guide sets up three nodes and an application. While that writes,
-the CA is replaced, a majority is lost, and then the whole cluster. Each command is interrupted once."""
+"""The Ansible play of the guide sets up three nodes and an application. While the application writes, the CA
+is replaced, a majority is lost, and then the whole cluster is lost. Each command is interrupted once."""
 
 import json
 import os

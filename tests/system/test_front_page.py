@@ -1,5 +1,5 @@
-"""Follows README.md from top to bottom on fresh hosts, and the link that it gives for a certificate.
-tests/fresh runs the two commands of "Try it", which need the network."""
+"""Follows README.md from top to bottom on fresh hosts, including its link to the steps for getting a
+certificate. tests/fresh runs the two commands of "Try it", which need the network."""
 
 import re
 

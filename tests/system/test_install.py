@@ -15,7 +15,7 @@ from application import AS_SHOP, SHOP, Load
 from hosts import Host, wait_until
 from roots import pristine_root, suites
 
-LIFETIME = 20  # seconds; a renewal has half of that, even on a busy machine
+LIFETIME = 20  # seconds; half of that must be enough for a renewal, even on a busy machine
 ETCD = " --etcd-port=2379"
 OPTIONS = {"raftkvctl init": f"{ETCD} --lifetime={LIFETIME}s", "raftkvctl join TOKEN": ETCD}
 # The guides do not show this line, because their cluster has the default lifetime.

@@ -84,7 +84,8 @@ def test_members_reboot_in_turn(site):
     follow_text(section(REBOOTS, "## Reboot"), [], prompts)
     each(lambda host: waits_for(host, "pending-reboot", "lost-machine has the turn"), waiting)
 
-    # While the cluster is degraded, the holder stays up, and does not release the turn of this boot.
+    # While the cluster is degraded, the host that has the turn does not reboot. --release keeps a turn that
+    # was taken during the current boot.
     unit = f"raftkv@{site[2].name}"
     site[2].freeze("pending-reboot.service")
     site[2].run("systemctl", "stop", unit)

@@ -223,7 +223,8 @@ foreach row : unit_tests
       test(
         name + '-on-broker',
         built,
-        suite: name == 'bus-watches' ? 'unit' : ['unit', 'without-sanitizers'], # that one reaches all code for the broker
+        # Only bus-watches runs with sanitizers too, because it reaches all the code that is specific to the broker.
+        suite: name == 'bus-watches' ? 'unit' : ['unit', 'without-sanitizers'],
         timeout: 120,
         env: {'RAFTKV_DBUS_BROKER': root / 'tests/support/net/dbus_broker.py'},
       )
@@ -233,9 +234,10 @@ foreach row : unit_tests
       built,
       suite: row.get('suite', 'unit'),
       timeout: row.get('timeout', 120),
-      env: {'XDG_STATE_HOME': meson.current_build_dir() / 'state'}, # not the user's replaced clusters
+      env: {'XDG_STATE_HOME': meson.current_build_dir() / 'state'}, # keeps the user's records of replaced clusters out
     )
-    # Deliberate defects that are too rare for the simulator's seeds. A row that links its defects itself also tests them itself.
+    # Test the deliberate defects that are too rare for the simulator's seeds. Skip rows with `objects`, whose programs link and test their
+    # own defects.
     if name in defects_of and 'objects' not in row and not get_option('fuzz')
       with_defects = executable(
         program + '_with_defects',

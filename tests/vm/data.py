@@ -13,7 +13,7 @@ PREFIX, KEYS = b"data/", 24
 VALUE_SIZES = [30, 300, 3000, 6000, 50_000]  # on both sides of the limit for large values
 FILLER = b"filling\n"
 TIMEOUT_MS = 3000
-# Without repairs, a damaged member fails a test even if the others have its data.
+# Repairs are off, so that a damaged member fails the test even if the others have its data.
 SETTINGS = ["Repair=no", "AllowJoin=voter", "StateCacheBytes=1M"]
 SETTINGS += ["[Raft]", "ElectionTimeoutSec=600ms", "HeartbeatSec=200ms"]
 SETTINGS += ["TrailingEntries=2", "HistoryBytes=1M"]
@@ -42,7 +42,8 @@ class Known:
 
 
 class Data(Scenario):
-    """The nodes are n1, n2 ... with the client ports 5010, 5020 ... Ports for peers and metrics follow."""
+    """The nodes are n1, n2 ... with the client ports 5010, 5020 ... A node's ports for peers and metrics come
+    right after its client port."""
 
     ACTIVITIES = ["first_start", "writes", "merge", "snapshot", "backup", "restore"]
 
@@ -101,7 +102,8 @@ class Data(Scenario):
         return self.persist("n1 has metrics", metrics)
 
     def back_up(self):
-        """Creates a file and replaces it, in turns. Returns its path."""
+        """Takes a backup, and returns its path. The calls alternate between creating a file and replacing
+        it."""
         path = f"/mnt/backup-{self.backups_taken // 2}"
         self.backups_taken += 1
         self.wait_until_healthy()

@@ -10,8 +10,9 @@ from faults import DataErrors, FullPool, WriteErrors
 from matrix import MATRIX, each_kernel
 from volumes import ThinVolume, Volume
 
-# For each node, an activity makes about this many disk requests, and takes about this many new blocks from a
-# thin pool, on the file system that needs the fewest. A fault strikes at a random one of them.
+# For each activity: about how many disk requests it makes for each node, and how many new blocks it takes
+# from a thin pool. The numbers are those of the file system that needs the fewest. A fault strikes at a
+# random one of these requests or blocks.
 EXTENTS = {
     "first_start": (100, 4),
     "writes": (50, 6),

@@ -68,7 +68,8 @@ def test_a_child_that_raftkvctl_has_inherited_is_left_alone(lock, tmp_path):
 
 
 def run_once(directory, words, script):
-    """Runs the script once, without a terminal, until raftkvctl exits. Returns the numbers it printed."""
+    """Runs the script once, without a terminal, until raftkvctl exits. Returns the numbers that the script
+    has printed."""
     with Program(directory, "job", "setsid", *words, "sh", "-c", f"echo $PPID; {script}") as job:
         wait_for_state(int(job.lines(1)[0]), "X")
         if "watch" in words:

@@ -283,7 +283,8 @@ def test_a_node_that_only_seems_to_have_the_default_address_is_not_chosen(machin
     result = machine.ctl("put", "key", "value")
     assert result.returncode == 1 and "first (/etc/raftkv/first.conf:2: unknown key" in result.stderr
 
-    # The node of the default address is down, and the other one has yet to be moved there.
+    # "second" is down, and has the default address. "first" is configured for that address too, but still
+    # listens on its old one.
     machine.stop("second")
     file.write_text(text.replace(":4731\n", ":4711\n"))
     write(machine.etc / "second.conf", "[Node]", f"DataDirectory={machine.directory / 'second'}")

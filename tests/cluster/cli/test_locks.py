@@ -79,7 +79,8 @@ def test_the_command_of_a_lost_holder_is_dead_before_the_next_one_starts(
 def test_one_silent_endpoint_costs_no_lock(cluster: Cluster, proxies: list[Proxy], directory: Path) -> None:
     """The holder's connection hangs, and so do new connections to that node."""
     first, *others = (proxy.address for proxy in proxies)
-    # The lease is renewed after a third of its TTL. The silent endpoint costs a sixth, which leaves a sixth.
+    # The lease is renewed after a third of its TTL, and the lock becomes unsure after five sixths. The silent
+    # endpoint must not use up the time in between.
     words = [f"--endpoints={first},{others[0]}", "lock", "silent", "--ttl=9", "--", "cat", "fifo"]
     subprocess.run(["mkfifo", directory / "fifo"], check=True)
     with Program(directory, "holder", RAFTKVCTL, *words) as holder:

@@ -1,4 +1,5 @@
-"""Commands that keep running, and those that they start, outlast the nodes that they were given."""
+"""Long-running commands, and the commands that they start, keep working when the nodes in their endpoints are
+replaced."""
 
 from lib.cluster import BUILD, RAFTKVCTL, run
 from lib.locks import Program

@@ -311,7 +311,8 @@ def test_a_command_runs_at_the_start_and_once_for_a_burst_until_it_succeeds(clus
 
 
 def test_a_slow_command_does_not_use_up_the_time_for_reconnecting(make_cluster, directory):
-    """The command fails, and is repeated, until it finds the node stopped. That run outlasts the timeout."""
+    """The watch's command fails and is repeated until the node has stopped. Its next run then takes longer
+    than the watch's timeout."""
     cluster = make_cluster(1)
     [node] = cluster.nodes
     slow = "echo slow; sleep 6; until [ -e started ]; do sleep 0.1; done"

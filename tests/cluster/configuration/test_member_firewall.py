@@ -1,4 +1,5 @@
-"""A rollout of firewall rules to a member, whose own node answers whatever the rules say."""
+"""A rollout of firewall rules to a member's machine. The local node stays reachable whatever the rules
+say."""
 
 from contextlib import closing
 

@@ -183,7 +183,7 @@ def test_a_fault_at_every_call(cluster, directory, fault, status):
 
 
 def test_a_manifest_whose_sync_has_failed_is_removed(cluster, directory):
-    """If the manifest stayed, the next pull could rely on a file that is only in memory."""
+    """If the manifest stayed, the next pull could rely on a file that is only in the page cache."""
     site = Site(cluster, directory)
     site.push({"a": "old"})
     site.pull()

@@ -72,7 +72,8 @@ def readers(top, name):
 @needs_namespaces
 @pytest.mark.parametrize("seed", [1, 2, 3, *(pytest.param(n, marks=pytest.mark.long) for n in range(4, 60))])
 def test_no_file_ever_gains_a_reader(site, seed):
-    """Neither a new version, nor a version that lacks the file, nor a deleted directory adds a reader."""
+    """A file gains no reader from a new version, from being absent for a version, or from the deletion of the
+    directory."""
     generator, names, known = random.Random(seed), ["a", "b", "d/a", "d/b", "d/e/a", "f/a"], {}
     for step in range(15):
         site.push({name: str(generator.randrange(2)) for name in generator.sample(names, 4)})

@@ -160,14 +160,16 @@ class Model:
             reports = [item for item in self.fleet.records("running/") if b"updating" not in item.value]
             return len(reports) == len(self.machines)
 
-        # Check this machine first. If it keeps the files, its next turn lets the others take them too.
+        # Check this machine before the others. If it kept the new files, its next turn would let the others
+        # take them too.
         wait_until("the machine reports again", has_returned)
         assert machine.version() != version, "a machine keeps files that the cluster has not confirmed"
         self.expect_good_files("a machine lacks its previous files")
         self.wait_for_stop()
 
     def interrupted_check(self):
-        """The machine in its turn is stopped last, so that no other can write a trial key after it."""
+        """The machine that has the turn is stopped last, so that no other machine can write a trial key after
+        it."""
         version = self.push("unchecked")
         self.wait("one checks it", (self.fleet.directory / f"checking-{version}").exists)
         (trial,) = self.fleet.records("trial/")

@@ -1,4 +1,4 @@
-"""Requests, probes, the status and the unit's text agree on what a node is."""
+"""Requests, probes, the status and the unit's text agree on a node's condition."""
 
 import json
 from signal import SIGCONT, SIGSTOP

@@ -174,7 +174,8 @@ def test_go_clients_write_elsewhere_while_a_restarted_member_reaches_no_peer(clu
         return "there is no connection available" in etcdctl([alone, serving], "put", "key", "new").stderr
 
     form(cluster)
-    alone = cluster.followers()[0]  # a leader's log could end with its successor's uncommitted entry
+    # Use a follower, because a leader's log could end with its successor's uncommitted entry.
+    alone = cluster.followers()[0]
     etcdctl([alone], "put", "key", "old")
     cluster.wait_until_all_are_equal()
     alone.stop()
@@ -198,7 +199,8 @@ def test_a_member_that_a_recovery_has_left_behind_answers_no_client_of_etcd(clus
     recovered.settings["force-new-cluster"] = "true"
     recovered.start()
     behind.launch_until_it_says("belongs to cluster")
-    # The survivor of a lost majority opens its port after ten election timeouts and 5 s.
+    # The survivor of a lost majority would open its port after ten election timeouts and 5 s. Wait longer
+    # than that, to show that this member does not.
     deadline = time.monotonic() + 10 * FAST["election-timeout"] / 1000 + 5 + 1
     wait_until("that time is over", lambda: time.monotonic() > deadline or answers(behind))
     assert not answers(behind) and not behind.is_ready()

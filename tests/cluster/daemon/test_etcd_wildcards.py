@@ -1,4 +1,5 @@
-"""raftkv-etcd: 0.0.0.0 accepts IPv6 only on the ports that IPv4 cannot reach."""
+"""raftkv-etcd: a port that listens on 0.0.0.0 also accepts IPv6 only if IPv4 cannot reach its advertised
+addresses."""
 
 import re
 import socket

@@ -13,7 +13,7 @@ ADD_SECOND = section("docs/guide/members.md", "## Add a node").replace("db-4", "
 
 
 class Administrator(GuideReader):
-    """Has a node on the first machine, an application and a laptop."""
+    """The administrator of a node on the first machine, an application's machine and a laptop."""
 
     def __init__(self, network):
         self.first, self.second = network.add(), network.add()

@@ -38,7 +38,8 @@ def test_peers_uses_any_of_its_endpoints(cluster, tmp_path):
 
 
 def with_programs(cluster, directory, **scripts):
-    """Returns the variables with which a script finds the cluster, and these programs first."""
+    """Writes stand-ins for programs. Returns variables that put them first in PATH, and name the cluster's
+    endpoint."""
     for name, script in scripts.items():
         (directory / name).write_text(f"#!/bin/bash\n{script}\n")
         (directory / name).chmod(0o755)

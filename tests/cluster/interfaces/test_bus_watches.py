@@ -88,7 +88,7 @@ def system_rules(bus_program, with_queries):
           <allow send_type="method_return"/> <allow send_type="error"/>
           <allow send_destination="org.freedesktop.DBus" send_interface="org.freedesktop.DBus"/>
         </policy>"""
-    if bus_program == "dbus-broker":  # the limit below makes it queue 32 MiB for a user, not 512
+    if bus_program == "dbus-broker":  # with this limit, the broker queues 32 MiB for a user, not 512
         rules += '<limit name="max_connections_per_user">4</limit>'
     return rules + shipped.partition("<busconfig>")[2].partition("</busconfig>")[0]
 

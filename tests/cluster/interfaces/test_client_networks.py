@@ -131,8 +131,8 @@ def a_node_hangs_and_the_name_server_fails(world):
 
 
 def handshakes_are_slow(world):
-    """Admits only the client's first connection attempt, after the client has reported that it has no
-    node."""
+    """Holds back all new connections until the client reports that it has no node. Then admits only the first
+    of them."""
     world.node_in_use()
     before = len(world.network.links)
     world.network.admits = False

@@ -374,7 +374,8 @@ def test_locks_do_not_slow_down_the_loop(cluster: Cluster) -> None:
 @pytest.mark.skipif(SANITIZED or not shutil.which("strace"), reason="needs strace alone")
 def test_a_blocking_call_only_sends_waits_and_receives(cluster: Cluster) -> None:
     def system_calls(scenario: str) -> int:
-        strace = ("strace", "--trace=!clock_gettime")  # not every machine has it in the vDSO
+        # Do not count clock_gettime(), which is a system call on machines whose vDSO lacks it.
+        strace = ("strace", "--trace=!clock_gettime")
         result = run(*strace, HOLDER, cluster.leader().client_address, scenario)
         assert result.returncode == 0, result.stderr
         return len(result.stderr.splitlines())

@@ -41,9 +41,9 @@ def assert_doubt(code, outcome_unknown, text):
 
 
 def meet(node, fates, write, **options):
-    """Returns the result of write(address, timeout) through a relay. Some refusals are retried until the
-    timeout, so the timeout starts short, and grows if the machine is too slow for the write to meet each
-    fate."""
+    """Returns the result of write(address, timeout) through a relay that applies `fates` to its attempts. The
+    timeout starts short, because some refusals are retried until it expires. It grows if the machine is too
+    slow for the write to meet every fate."""
     for seconds in 1, 4, 16, LIMIT:
         with Relay(node.client_port, *fates, **options) as relay:
             result = write(relay.address, seconds)

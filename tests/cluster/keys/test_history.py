@@ -1,4 +1,4 @@
-"""The history: versions of a key, compaction, and that all members have the same."""
+"""The history: versions of a key, compaction, and that all members have the same history."""
 
 import json
 import os

@@ -88,7 +88,8 @@ class Owner:
 
 
 def put_with_a_short_lease(client: Client, *keys: bytes) -> int:
-    """Puts the keys in one transaction, with the shortest lease that lasts long enough, and returns it."""
+    """Puts the keys in one transaction with a new lease, and returns the lease. The TTL starts at 1 s, and
+    doubles whenever the lease expires before the put."""
     ttl_ms = 1000
     while True:
         lease = grant(client, ttl_ms)
@@ -168,7 +169,7 @@ def test_a_renewed_lease_outlives_its_leaders(make_cluster: Callable[..., Cluste
         owner.go_on()
         with paused.client() as client:
             values = [item.value for item in client.list(b"owned").items]
-        owner.go_on()  # an owner that was late has noticed the expiry by now
+        owner.go_on()  # if the owner renewed too late, it has noticed the expiry by now
         assert values == [b"value"] or owner.ended
 
 

@@ -41,8 +41,8 @@ def test_a_put_takes_effect_once_if_the_leader_dies(make_cluster, is_applied):
     cluster = make_cluster(3)
 
     def meets_the_case():
-        """Whether this attempt hit the intended case. If the put was not applied, its lease's grant is lost
-        too, unless the leader had stopped waiting for the put."""
+        """Whether this attempt hit the intended case: the lease exists if and only if the put was applied.
+        The leader may also have granted the lease without the put, if it had stopped waiting for it."""
         leader = cluster.leader()
         with interrupted_put(cluster, is_applied) as put:
             leader.kill()

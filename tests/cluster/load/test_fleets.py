@@ -104,11 +104,11 @@ def test_one_port_may_use_most_of_the_descriptors(make_node):
     node = make_node(bootstrap=True, settings=[f"ListenEtcd=127.0.0.1:{port}"])
     node.start(wrapper=["prlimit", "--nofile=592"])  # leaves 80 descriptors for clients
     with ExitStack() as stack:
-        for _ in range(63):  # the etcd port may use 70, and keeps a tenth for other users
+        for _ in range(63):  # the etcd port may use 70 descriptors, of which 7 are reserved for other users
             connection = stack.enter_context(socket.create_connection(("127.0.0.1", port), LIMIT))
             connection.sendall(b"POST /v3/lease/leases HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n{}")
             assert connection.recv(4096).startswith(b"HTTP/1.1 200")
-        for _ in range(10):  # the client port may use the other 17, less the same reserve
+        for _ in range(10):  # the client port may use the remaining 17, less the same reserve of 7
             stack.enter_context(node.client()).status()
         with pytest.raises(Refused, match="BUSY"), node.client() as client:
             client.status()

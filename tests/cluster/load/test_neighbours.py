@@ -1,4 +1,4 @@
-"""One application neither locks out the others, nor hides behind them."""
+"""One application cannot lock out the others, and its load is attributed to it and not to them."""
 
 import json
 import socket

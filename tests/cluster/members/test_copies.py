@@ -46,7 +46,8 @@ def test_a_copy_stays_if_it_was_admitted_before_its_original_started(make_cluste
     cluster = make_cluster(2)
     other, [original] = cluster.leader(), cluster.followers()
     original.stop()
-    # The copy abstains at first, so no leader records its address before the original is back.
+    # The copy does not vote at first. So there is no leader that could record the copy's address before the
+    # original is back.
     wait_until("there is no leader", lambda: not other.status().leader)
     shutil.copytree(original.data, directory / "image" / original.name)
     copy = make_node(original.name, directory / "image")

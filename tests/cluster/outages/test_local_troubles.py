@@ -1,4 +1,5 @@
-"""Troubles on a client's own machine that pass. They are no refusal, and end nothing for good."""
+"""Temporary troubles on a client's own machine. They do not count as a refusal by the cluster, and the client
+recovers from them."""
 
 import resource
 import shutil

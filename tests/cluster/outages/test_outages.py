@@ -16,8 +16,8 @@ from lib.outages.site import Site
 from lib.outages.things import THINGS
 from lib.waiting import SANITIZED, wait_until
 
-# In seconds. The first outlasts a held lock. The second also outlasts the clients' timeouts, and lets their
-# pauses grow.
+# The lengths of a fault, in seconds. SHORT is long enough for a held lock to be lost. LONG also exceeds the
+# clients' timeouts, and lets their pauses between retries grow.
 SHORT, LONG = 8, 40
 IN_EVERY_RUN = ["power loss", "all down", "dead proxy", "one descriptor", "client's disk"]
 PAUSE = 0.2

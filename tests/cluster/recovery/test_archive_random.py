@@ -23,7 +23,8 @@ SHORT_TTL_MS = 1000
 TRANSIENT = ("NO_LEADER", "NOT_LEADER", "BUSY", "UNAVAILABLE", "TIMEOUT")
 
 Item = namedtuple("Item", "value create_revision modify_revision version lease")
-# `effect(state, revision)` applies it to the model. It took effect between `sent` and `answered`, if known.
+# `effect(state, revision)` applies the write to the model. The write took effect between the times `sent` and
+# `answered`, if those are known.
 Write = namedtuple("Write", "revision sent answered effect")
 
 
@@ -288,8 +289,8 @@ def assert_restores_equal_the_model(node, archiver, writers, points):
         else:
             second, timed = int(point[1:]), [write for write in writes if write.sent]
             assert not [write for write in timed if write.revision <= revision and write.sent >= second]
-            # The restore names its last change. Writes that were answered in time may follow that only if
-            # they have changed nothing.
+            # The restore reports the revision of its last change. A write that was answered before the point
+            # in time may have a later revision only if it changed nothing.
             revision = max(revision, *(write.revision for write in timed if write.answered < second))
         state = State()
         for write in writes:

@@ -373,7 +373,7 @@ def test_the_recipe_for_a_compaction_leaves_no_gap(make_cluster, directory):
         archiver.start()
         archiver.wait_until_it_says("Saved a base")
         revision = cluster.put(node, b"secret", b"new").revision
-        # The recipe's pause is replaced by what it waits for.
+        # Instead of the recipe's "sleep 5", wait until the archive has the revision.
         before, after = recipe.split("sleep 5")
         barrier = run("sh", "-ec", before + "echo $revision", variables=variables).stdout.strip()
         archiver.wait_until_it_has(int(barrier))

@@ -7,7 +7,8 @@ from lib.terminal import Terminal
 from lib.waiting import LIMIT, wait_until
 
 NO_LEADER = 15
-# The arguments of backup, the exit status, and whether the file "copy" arrives and counts.
+# The arguments of backup, the exit status, and whether the file "copy" is written and the node records a
+# backup.
 WAYS = [
     ("- > copy", 0, True),
     ("-- copy", 0, True),

@@ -272,7 +272,8 @@ def test_a_voter_with_a_damaged_state_is_not_outvoted(make_cluster):
 
 
 def crash_after_one_write(cluster, flushes=False):
-    """Leaves one write, in the images' term, only on the last member: in its log, unless it `flushes`."""
+    """Leaves one write that only the last member has, from the same term as the others' images. The write is
+    only in that member's log or, with `flushes`, also in its state's files."""
     *older, newer = cluster.nodes
     write(cluster, b"first")
     for node in older:

@@ -354,7 +354,7 @@ class Model:
         return max((change for change in self.changes[key] if change[0] <= revision), default=(0, None))[1]
 
     def check_revert(self, client, result, only_deleted):
-        """Compares what else has been written with the model, and adds it."""
+        """Checks the revert's writes against the model, and then adds them to the model."""
         preview, skipped = result["preview_revision"], {item["key"].encode() for item in result["skipped"]}
         for key, known in self.changes.items():
             wanted, seen = self.at(key, result["to_revision"]), self.at(key, preview)

@@ -149,7 +149,7 @@ def test_an_archive_has_only_times_that_the_archivers_clock_agrees_on(make_clust
         before = int(time.time()) - 1  # the measured difference may be a second off
         mistake = put(node, "mistake")
         after = int(time.time()) + 1
-        # A clock that is behind reaches the time before the mistake only after it.
+        # A clock that is behind still shows a time earlier than `before` when the mistake is made.
         asked = max(before, after + error)
         archiver.wait_until_it_has_time(max(asked, after + 2))
         archiver.stop()

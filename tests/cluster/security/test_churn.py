@@ -165,7 +165,8 @@ def call(node, kind, **fields):
 
 
 def wait_until_stored(node, before):
-    """Waits until the node has synced the entry after status `before`, or the leadership has changed."""
+    """Waits until the node has synced an entry that the status `before` lacks, or the leadership has
+    changed."""
 
     def has_moved_on():
         now = node.status()

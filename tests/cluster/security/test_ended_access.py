@@ -283,7 +283,8 @@ def test_users_revoke_only_their_own_certificate_and_mistakes_are_refused(networ
         result = member.ctl("certificate", "revoke", "invitation", word)
         assert result.returncode != 0 and reason in result.stderr
 
-    # A full list forgets valid certificates, but never a revocation.
+    # When the user's list of certificates is full, valid ones are dropped from it, but revoked ones never
+    # are.
     with member.client(client_context(files_of(member))) as client:
         for number in range(1000):
             certificate = foreign | {"invitation": foreign["invitation"] + number}

@@ -227,7 +227,8 @@ def test_a_new_token_works_at_once_after_a_revocation_and_ends_with_its_ca(make_
     secured.start(1)
     (node,), signing = secured.cluster.nodes, secured.cluster.directory / "signing"
     (signing / "ca.key").chmod(0o640)
-    # Each revocation is dated after the one before, so the last is not in the past on a slow machine.
+    # Each revocation is dated later than the one before. Repeat it, so that the last date is not in the past
+    # even on a slow machine.
     for _ in range(10):
         revoked = run(RAFTKVCTL, "certificate", "revoke", "user", "shop", f"--authority={signing}")
         assert revoked.returncode == 0, revoked.stderr

@@ -1,4 +1,5 @@
-"""After a machine gets another cluster, neither root nor the node returns to the old one if that runs."""
+"""After a machine has changed to another cluster, neither root nor the node goes back to the old cluster,
+even if that is running."""
 
 import re
 import shutil
@@ -109,7 +110,8 @@ def form_and_stop(network, index, has_client_conf=False):
 def test_root_does_not_write_to_the_old_cluster_while_the_new_node_is_down(
     network, change, index, has_client_conf
 ):
-    """Root has a certificate on the first machine. On the others it gets one with its client.conf."""
+    """On the first machine, root always has a certificate. On the others, root has a certificate and a
+    client.conf only with `has_client_conf`."""
     machine, old = form_and_stop(network, index, has_client_conf)
     change(machine, network)
     restart(*old)

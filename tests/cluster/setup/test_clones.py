@@ -1,7 +1,7 @@
 """Nothing that is done on a cloned machine or on a staging copy harms the original.
 
 An obedient user runs each set-up command on the copy, and follows each hint that it prints. The user knows
-that the machine is a copy, but skips advice only if the same line tells the user of a clone to."""
+that the machine is a copy, but skips a hint only if the same line says to skip it on a clone."""
 
 import os
 import re

@@ -210,7 +210,8 @@ def test_recover_names_the_survivor_with_newer_data(network):
     stop(second)
     damage(second)
     second.launch(second.name)
-    # The node does not answer for a moment while it takes over from its stand-in.
+    # The damaged node first runs an empty stand-in. It does not answer for a moment while it replaces the
+    # stand-in.
     wait_until("it votes with its log", lambda: reports_its_cluster(second))
     assert "--salvage=FILE db-2" in refusal(third.ctl("recover", "--yes"), COMPARE_FAILED)
     assert "db-2 may have newer writes" in refusal(third.ctl("recover", "--yes", "--force"), BUSY)

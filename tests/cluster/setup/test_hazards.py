@@ -1,5 +1,5 @@
-"""The set-up commands at the wrong time or on the wrong machine. tests/unit/client/test_plan.c has all
-combinations; these tests check that the commands find the facts."""
+"""The set-up commands at the wrong time or on the wrong machine. tests/unit/client/test_plan.c checks the
+decision for each combination of facts. These tests check that the commands detect those facts."""
 
 import os
 import re

@@ -287,7 +287,8 @@ def test_the_old_key_yields_neither_the_new_key_nor_a_new_certificate(network):
     for stage in TRUST, RENEW, SWITCH, DROP, FINISHED:
         assert "its private key" in reason_against(first, rotation, stage=stage, new_key=old_key)
         reach(first, rotation, stage)
-        # Nothing has revoked the invitation here, as if it were hidden from the command.
+        # The invitation must be refused although nothing has revoked it, as if it had been hidden from the
+        # command.
         with first.client(guest) as client, pytest.raises(Refused, match="PERMISSION_DENIED"):
             client.call("use_invitation", **use)
         for user in users:

@@ -73,7 +73,8 @@ def test_a_rehearsal_leaves_the_backup_host_as_it_was(network, guide, user, role
         guide.restore.remove("--rehearse")
         guide.begin(host, "--force", "--address=192.0.2.12", f"--directory={host.data}/keys")
         host.ok("--endpoints=192.0.2.12:4721", "user", "list", RAFTKV_TLS=f"{host.data}/keys")
-        # The user is newer than the backup, but even a refusal would name the replaced clusters.
+        # The backup lacks this user, so the get is refused. Even the refusal would tell the client of any
+        # replaced clusters.
         assert "Unauthenticated" in host.ctl("--endpoints=192.0.2.12:4721", "get", "app/colour").stderr
     with closing(Reader(host, "", "app/colour")) as program:  # the program tries the default endpoint first
         assert wait_until("it reads", lambda: {program.read()} & {"blue", "real"}) == {"real"}

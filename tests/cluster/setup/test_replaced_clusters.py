@@ -65,7 +65,8 @@ def test_no_client_goes_back_when_the_old_majority_returns(network):
         assert records_in(survivor.ctl(OLD, "lock", "job", "--", "true"))
         assert not records_in(host.ctl(NEW, "lock", "job", "--", RAFTKVCTL, OLD, "get", "app/key"))
         second.ok(NEW, "get", "app/key")
-        assert records_in(second.ctl("get", "app/key"))  # refused, although its own node is on D-Bus
+        # Root now refuses the old cluster, even when it reaches the machine's own node over D-Bus.
+        assert records_in(second.ctl("get", "app/key"))
         stop(survivor)
         await_refusal(without_files)
 

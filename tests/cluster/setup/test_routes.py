@@ -20,7 +20,7 @@ pytestmark = needs_mounts
 UNREACHABLE, USAGE, UNAUTHENTICATED = 1, 2, 23
 ONE, TWO, THREE, PLAIN = (f"192.0.2.{number}:4711" for number in (11, 12, 13, 14))
 SHOP = "/etc/shop"  # the files of an application, on the first two members
-BUS = ""  # over D-Bus root needs no user, while TCP to a member always has one
+BUS = ""  # the user that root has over D-Bus: none. Over TCP to a member, there is always a user
 
 
 @pytest.fixture(scope="module")

@@ -82,7 +82,7 @@ def test_the_ballast_of_an_image_is_replaced_by_one_that_leaves_space(make_node,
 def test_a_ballast_that_an_interrupted_start_has_copied_is_replaced_once(make_node):
     node = make_node(bootstrap=True, settings=["ReserveBytes=32M"])
     lower = make_image(node)
-    os.utime(lower / "ballast", (1, 1))  # the image was not built within this second
+    os.utime(lower / "ballast", (1, 1))  # a real image's files are older than the current second
     with own_disk(node, 120 * MIB) as disk:
         subprocess.run([*disk.inside, "sh", "-c", MOUNT, node.data, lower], check=True)
         ballast = disk.path / "ballast"

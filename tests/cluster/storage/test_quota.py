@@ -30,7 +30,8 @@ def assert_is_full(client):
 
 
 def take_all(client, pattern):
-    """Takes locks whose keys have a number and the lease, until one is refused. Returns their size."""
+    """Takes locks until one is refused, and returns the bytes that they use. `pattern` makes each key from a
+    number and the lease."""
     lease = client.call("grant_lease", ttl_ms=3600000).lease
     with pytest.raises(Refused, match="NO_SPACE"):
         for number in range(100):

@@ -1,4 +1,4 @@
-"""Errors that end: members return to their own files without a restart."""
+"""Temporary read errors: members return to their own files without a restart."""
 
 import pytest
 
@@ -46,7 +46,8 @@ def test_one_file_that_stays_unreadable_does_not_block_the_repair(make_cluster, 
     node.kill()
     node.launch(LD_PRELOAD=FAILING_DISK, **{fault: cluster.directory})
     wait_until("its files are set aside", (node.data / "damaged").exists)
-    node.kill()  # the node's new files have the same names as the old ones
+    # Restart without the fault, which would also hit the new files of the same names.
+    node.kill()
     node.launch()
     says(node, FINISHED)
 

@@ -115,7 +115,7 @@ def test_scattered_deletes_free_space(node, size):
         with node.client() as client:
             keys = fill(client, b"old", count, size)
             assert len(keys) * size > 24 * MIB
-            if len(keys) > 10_000:  # the changes of fewer keys are not worth removing
+            if len(keys) > 10_000:  # with fewer keys, the history is too small to be worth cutting
                 wait_until("the history of new keys is cut", lambda: node.status().compacted_revision > 1)
             delete_all(client, [key for key in keys if not key.endswith(b"0")])
             assert_fits(client, len(keys) // 2, count, size)

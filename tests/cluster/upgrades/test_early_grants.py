@@ -1,4 +1,5 @@
-"""Early grants beside 0.7.0, which applies their entries but cannot report a lost one."""
+"""Early lease grants in a cluster with 0.7.0, which applies their log entries, but cannot report that a grant
+was lost."""
 
 from lib.cluster import RAFTKVD
 from lib.ctl import over_tcp

@@ -454,7 +454,7 @@ def test_a_host_name_is_added_only_when_all_members_are_upgraded(released_cluste
     restart_as(old, RAFTKVD)
     wait_until("the name is accepted", lambda: ctl(new, *addition).returncode == 0)
 
-    # Nothing was written, so only the name in the log keeps an old node out.
+    # Nothing was written, so only the member's name in the log keeps out a node of the old release.
     cluster.change("remove_server", name=named.name)
     named.kill()
     cluster.kill_all_at_once()

@@ -99,7 +99,8 @@ class Administrator:
             self.host.stop_clients()
 
     def observe_without_loss(self):
-        """Calls observe(). Returns False if that gave up a cluster, which makes earlier hints out of date."""
+        """Calls observe(). Returns False if it has wiped a server, because earlier hints are then out of
+        date."""
         configured = [server for server in self.site.servers if server.file.exists()]
         self.observe()
         return all(server.file.exists() for server in configured)

@@ -65,7 +65,8 @@ class Follower:
         return command
 
     def succeed(self, server, *words, backup=None, unless=frozenset(), forces=frozenset()):
-        """Returns the output. It gives up on the hazards in `unless`, and overrides those in `forces`."""
+        """Repeats a command until it succeeds, and returns its output. A hazard in `unless` makes the hint
+        inapplicable. A hazard in `forces` is overridden with --force."""
 
         def attempt():
             command = self.run(Command(server, list(words), backup))
@@ -184,7 +185,8 @@ class Follower:
 
     def finish_other_command(self):
         if self.run(given(self.server.begun).again()).result.returncode != 0:
-            # The model needs the final output of any command that has created a cluster.
+            # Give up if the failed command has created a cluster, because the model would need its final
+            # output.
             given(not self.server.cluster_id)
             self.server.marker.unlink(missing_ok=True)
         self.check_cause_is_gone()

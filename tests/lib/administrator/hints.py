@@ -1,4 +1,5 @@
-"""Every hint of the set-up commands that names a command or an option, and what follows it."""
+"""Every hint of the set-up commands that names a command or an option, and the method or test that obeys
+it."""
 
 import re
 from dataclasses import dataclass

@@ -151,7 +151,7 @@ class Application:
 
 @dataclass
 class Command:
-    """A command line, with the runs that it takes without systemd."""
+    """A command line and its runs. Without systemd, a command may need several runs to finish."""
 
     server: Server
     words: list

@@ -14,7 +14,7 @@ FAULTS = {}
 # These programs keep their limit of descriptors. The singleton's guard needs descriptors to stop the unit,
 # and service-manager stands in for systemd.
 KEEP_DESCRIPTORS = ("guard", "service-manager")
-LOWEST_LIMIT = 4  # poll() refuses more entries than the limit
+LOWEST_LIMIT = 4  # not lower, because poll() fails if it gets more entries than the limit of descriptors
 
 
 def fault(name, leader=1):

@@ -1,5 +1,5 @@
 /* For LD_PRELOAD. While the file $SIGNATURES_BEGUN exists, each signature appends a byte to it, and
- * waits until the file $SIGNATURES_ALLOWED is as long. */
+ * waits until the file $SIGNATURES_ALLOWED has at least the resulting size. */
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <openssl/evp.h>

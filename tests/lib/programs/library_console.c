@@ -13,7 +13,8 @@ static struct raftkv_session *session;
 static struct raftkv_lock *lock;
 static struct raftkv_registration *registration;
 static uint64_t ttl_ms = 600000;
-/* In the callback for one of these states of the registration, the object is freed. */
+/* The names of the states in which the registration's callback frees the registration or the
+ * client. */
 static char frees_registration[16], frees_client[16];
 
 static void print_result(const char *subject, const struct raftkv_failure *failure) {
@@ -84,7 +85,8 @@ static void on_encoded(void *digits, const struct raftkv_answer *answer) {
     free(digits);
 }
 
-/* Sends a Request that is given in hexadecimal. Its result begins with the same digits. */
+/* Sends a Request that is given in hexadecimal. The line with its result begins with those
+ * digits. */
 static void send_encoded(const char *digits) {
     uint8_t message[512];
     size_t size = 0;

@@ -501,7 +501,8 @@ static void count_answer(void *data, const struct raftkv_answer *answer) {
     ++*(int *)data;
 }
 
-/* Nothing is written meanwhile, so the node would send no mark by itself. */
+/* Requests progress marks on a quiet watch, and waits for them. Nothing is written meanwhile, so
+ * the node would send no mark by itself. */
 static void wait_for_marks(uint64_t revision) {
     int answers = 0;
     struct raftkv_pending *watch =

@@ -1,5 +1,5 @@
-/* For LD_PRELOAD: the function that libnghttp2 has after 1.70. Writes its argument to the file
- * $QUEUE_OPTION_FILE. */
+/* For LD_PRELOAD: stands in for a function that libnghttp2 has only after 1.70. Writes the
+ * requested size to the file $QUEUE_OPTION_FILE. */
 #include <stdio.h>
 #include <stdlib.h>
 

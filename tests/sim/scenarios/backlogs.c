@@ -115,8 +115,9 @@ static void ask_for_demotion(void) {
     ask(REQUEST_OF(DEMOTE_VOTER, demote_voter, &body), 30);
 }
 
-/* Pauses the leader. All followers notice a pause at the same time, whereas a crash closes only
- * some links. Their early election ends within PROMPTLY after this returns. */
+/* Pauses the leader instead of crashing it: all followers notice a pause at the same time, whereas
+ * a crash closes only some links. The followers' early election ends within PROMPTLY after this
+ * returns. */
 static void lose_leader(void) {
     machine_pause(story.leader, 60 * SECOND);
     scenario_pass(700 * MS);

@@ -167,7 +167,8 @@ static void form_cluster(void) {
     put();
 }
 
-/* As NTP does: both clocks run a tenth faster or slower until the wall clock is right. */
+/* Corrects the wall clock as NTP does: it and the monotonic clock run a tenth faster or slower
+ * until the error is gone. */
 static void slew(struct machine *machine, bool writes) {
     const int gain = machine->host.wall_clock_error < 0 ? 100 : -100;
 

@@ -1,7 +1,8 @@
 /*
- * A member without disk space is sent no large values, and the deletes that would free it come
- * after them. It must catch up without further writes: from a snapshot if the remaining data fits
- * into the reserve, even after faults, and otherwise from the log, even if it was down meanwhile.
+ * A member without disk space is sent no large values. The deletes that would free its space come
+ * after such values in the log. It must still catch up without further writes. If the remaining
+ * data fits into the reserve, it uses a snapshot, even after faults. Otherwise it uses the log,
+ * even if it was down meanwhile.
  */
 #include "oracle.h"
 #include "requests.h"

@@ -12,7 +12,7 @@
 enum {
     VOTERS = 3,
     LEASE = 7,
-    IDLE = 32 * SECOND,  /* by then its expiry is saved */
+    IDLE = 32 * SECOND,  /* by then, the lease's expiry time is saved */
     LEEWAY = 3 * SECOND, /* for the grace after an outage, and for the disks */
     ENTRIES_MAX = 30,
 };

@@ -1,6 +1,6 @@
 /*
- * More than the default size of the history is deleted, followed by crashes, pauses and partitions.
- * Every member must keep the deleted values for HistorySec=, and then return to that size.
+ * The deleted values exceed the default size of the history. Crashes, pauses and partitions follow.
+ * Every member must keep the values for HistorySec=, and then shrink its history to that size.
  */
 #include "node/storage/storage.h"
 #include "oracle.h"

@@ -1,7 +1,7 @@
 /*
  * A machine boots after the cluster has gone on without it. If it was removed or only lags, no node
- * may give false advice (advice.h). If it is left from before a restore of the other machines, and
- * cannot be part of a second cluster, they must keep serving.
+ * may give false advice (advice.h). If the other machines were restored without it, they must keep
+ * serving, provided that it cannot be part of a second cluster.
  */
 #include "advice.h"
 #include "excuses.h"
@@ -128,8 +128,8 @@ static bool has_leader(void) {
 }
 
 /* Restores images that were taken before a non-voter was added, and then boots a machine that was
- * not restored. With `is_voter`, that is a voter. Otherwise it is the non-voter, whose member list
- * may have other voters. */
+ * not restored. With `is_voter`, that machine is a voter. Otherwise it is the non-voter, whose
+ * member list may lack one of the restored voters. */
 static void boot_after_restore(bool is_voter) {
     struct machine *leftover;
     struct disk *images[VOTERS + 1];

@@ -20,7 +20,7 @@ enum { VOTERS = 3, ROUNDS = 4, REQUESTS = 150, REVISIONS_MAX = 10000 };
 #define PREFIXES "k0 k03 k12"
 #define LOGGED_KEYS UINT64_C(0x13ff)
 
-/* By revision. Each request comes from another address, which is its number. */
+/* What was logged, by revision. Each request uses its own number as the client's address. */
 static struct logged {
     uint64_t put, deleted;
     uint64_t client, acknowledged_to;

@@ -1,7 +1,7 @@
 /*
- * A node is asked for several times as many sorted lists as it can serve. It must complete most of
- * what it could, go on with gets and puts, and refuse nothing once the load is normal again. The
- * clients either state their timeout, or just give up.
+ * A node is asked for several times as many sorted lists as it can serve. It must still complete
+ * most of the lists that its capacity allows, go on with gets and puts, and refuse nothing once the
+ * load is normal again. The clients either state their timeout, or just give up.
  */
 #include <inttypes.h>
 #include <string.h>

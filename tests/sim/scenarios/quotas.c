@@ -142,8 +142,8 @@ void scenario_run(void) {
         request_locks();
         replace_leader();
     }
-    /* A leader with a smaller quota finds the data beyond its reserve, and may grant one more
-     * reserve. */
+    /* With a smaller quota, the data already exceeds the quota and its reserve for locks. The
+     * leader may then grant locks for one more reserve. */
     restart_with_quota(QUOTA_MAX / VOTERS);
     size_max += LOCK_RESERVE_MIN;
     request_locks();

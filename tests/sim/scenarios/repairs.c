@@ -307,7 +307,8 @@ static void leader_fails_meanwhile(void) {
     struct machine *leader;
 
     damage_remove(subject, "state");
-    /* If the subject was the leader, it may first return to vote in the election. */
+    /* If the subject was the leader, it may have to return and vote in an election before its
+     * repair is granted. */
     scenario_wait_for(subject_has_grant, 10, "the repair does not begin");
     scenario_pass(5 * SECOND);
     machine_start(subject);

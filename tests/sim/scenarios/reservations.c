@@ -1,8 +1,8 @@
 /*
  * A cluster grows from one member to at most five, by reservations as etcd's MemberAdd makes them,
  * with crashes, pauses and partitions. Nodes also start too early, die while they are added, and
- * lose their disks. Each reservation must admit one data directory, and never cost the quorum.
- * In some runs, nodes change their names at each start, and take those of others.
+ * lose their disks. Each reservation must admit one data directory, and must never make the cluster
+ * lose its quorum. In some runs, nodes change their names at each start, and take those of others.
  */
 #include "network.h"
 #include "oracle.h"

@@ -1,6 +1,6 @@
 /*
- * Machines whose data directories were restored one by one found a cluster, under faults. One of
- * them may have other data. The oracle compares the states of all members.
+ * Machines form a new cluster, under faults, from data directories that were restored separately.
+ * One of them may have other data. The oracle compares the states of all members.
  */
 #include <stdio.h>
 
@@ -53,8 +53,8 @@ void scenario_check(void) {
     }
 }
 
-/* Schedules crashes for some of the machines whose node is closed. An initial member that has asked
- * to be reopened is about to adopt the initial state. */
+/* Schedules crashes for some of the machines whose node is closed. These include initial members
+ * that have asked to be reopened, so the crash hits them while they adopt the initial state. */
 static void crash_initial_members_at_their_start(void) {
     for (unsigned i = 1; i <= machine_count; i++)
         if (!machines[i].node && chance_one_in(2))

@@ -31,7 +31,8 @@ enum imaging { IMAGE_RUNNING, IMAGE_STOPPED, IMAGE_MIXED };
 static struct {
     unsigned voters; /* machines 1 to `voters` are the voters */
     struct disk *images[MACHINES_MAX + 1];
-    /* The hardest order: a majority of older images runs until the later ones start. */
+    /* `oldest_first` selects the hardest order: a majority with older images runs alone at first,
+     * and the machines with `is_late` start afterwards. */
     bool oldest_first, is_late[MACHINES_MAX + 1];
     bool must_exist[WRITES_MAX]; /* by key */
     /* The number of writes so far, and the number before the last image of a voter was taken. */
@@ -246,7 +247,9 @@ static void restore(enum imaging imaging) {
         disk_copy(machine->disk, story.images[machine->number]);
         voters += machine->number <= story.voters;
     }
-    /* Every majority has a current voter, or else all refuse each other and the newest log wins. */
+    /* Find the writes that must survive. If at most half of the voters were restored, every
+     * majority has a current voter. Otherwise, with images of stopped nodes, all members refuse
+     * each other and the newest log wins. */
     if (voters <= story.voters / 2)
         safe = story.writes;
     else if (imaging == IMAGE_STOPPED)

@@ -3,8 +3,8 @@
 
 #include <stdbool.h>
 
-/* Decides whether this seed restores images. With a deliberate defect, only the seeds that can find
- * the defect do. */
+/* Decides whether this seed restores images. With a deliberate defect, all seeds do if the defect's
+ * variant is "rollbacks", and otherwise none does. */
 bool rollbacks_choose(void);
 /* Like scenario_run(). */
 void rollbacks_run(void);

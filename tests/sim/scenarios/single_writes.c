@@ -54,7 +54,7 @@ static struct machine *any_machine(void) {
     return machine_up(machine) ? machine : oracle_leader();
 }
 
-/* Frees the request, and repeats it until the state machine or an early grant has decided it. */
+/* Repeats the request until the state machine or an early grant has decided it. Then frees it. */
 static enum error_code call(Raftkv__V1__Request *request) {
     enum error_code code;
     unsigned tries = 0;

@@ -1,6 +1,6 @@
 /*
- * Disks of different speeds. Leadership must leave a disk that is slower than those of a majority,
- * without failing a request, and must stay in every other case. The seed selects the case.
+ * Disks of different speeds. A leader whose disk is slower than those of a majority must hand over
+ * without failing a request. In every other case it must keep leading. The seed selects the case.
  */
 #include <inttypes.h>
 
@@ -182,8 +182,8 @@ static void short_episode(void) {
     must(term() == before, "leadership moves although the disk was slow only briefly");
 }
 
-/* The alert RaftkvLeaderChangesOften allows five changes in 15 minutes. The pause has to outlast
- * restarts of the members that have handed over. */
+/* The alert RaftkvLeaderChangesOften allows five changes in 15 minutes. So the pause between
+ * handovers has to survive restarts of the members that have handed over. */
 static void every_leader_is_slow(void) {
     uint64_t before = term();
 

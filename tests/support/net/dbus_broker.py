@@ -20,7 +20,7 @@ CANNOT = 77
 
 
 def enter_mount_namespace(libc):
-    """Without root's rights, it takes a user namespace in which the user keeps their IDs."""
+    """Without root's rights, this also enters a user namespace in which the user keeps their IDs."""
     user, group = os.geteuid(), os.getegid()
     if libc.unshare(CLONE_NEWNS) == 0:
         return True

@@ -422,7 +422,8 @@ static Raftkv__V1__Response *call_with_filled_request(struct fixture *f,
     return read;
 }
 
-/* A fixed signature omits fields, so the first call only finds out which ones it has. */
+/* A method with a fixed signature carries only some fields of a response. The first call finds out
+ * which, and the second must return those unchanged. */
 static void a_client_reads_all_results_of_a_method_without_options(void **state) {
     for (const struct mapped_method *m = mapped_methods; m->name; m++) {
         Raftkv__V1__Response *all, *first, *second;

@@ -45,7 +45,7 @@ Raftkv__V1__Change change_of(Raftkv__V1__ChangeKind kind, struct archive_positio
                              struct bytes key, struct bytes value);
 void add(struct fixture *f, Raftkv__V1__Change change);
 void commit(struct fixture *f, struct archive_position through);
-/* One file for each revision, which puts "k" in second `revision` and ends in the next. */
+/* Writes one file for each revision R. The file puts "k" at second R, and ends at second R + 1. */
 void write_files(struct fixture *f, uint64_t first, uint64_t last);
 
 /* The longest listed file of the kind that ends at this revision. */

@@ -25,7 +25,7 @@ struct old_node {
     int listener;
     char address[64];
     _Atomic unsigned refused;     /* calls of methods that the node lacks */
-    _Atomic bool answers_nothing; /* such calls get an empty dictionary instead */
+    _Atomic bool answers_nothing; /* answer those calls with an empty dictionary, not an error */
 };
 
 static int answer(sd_bus_message *m, void *userdata, sd_bus_error *error) {

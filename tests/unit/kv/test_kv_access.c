@@ -330,7 +330,7 @@ static void who_may_not_delete_a_key_does_not_do_it_by_a_lease(void **data) {
 
 enum { SHARED_PUTS = 100 };
 
-/* Puts so many keys in one transaction, and returns its work. */
+/* Puts SHARED_PUTS keys with the lease in one transaction, and returns the transaction's work. */
 static uint64_t share_lease(struct kv_fixture *fixture, uint64_t user, uint64_t lease) {
     Raftkv__V1__TransactionRequest request = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
     Raftkv__V1__TransactionOperation operations[SHARED_PUTS], *pointers[SHARED_PUTS];

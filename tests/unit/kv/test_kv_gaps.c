@@ -1,4 +1,5 @@
-/* A watch that starts before the history is never told that it has missed nothing if it has. */
+/* A watch that starts before the retained history must not be told that nothing has changed, if one
+ * of its keys has. */
 #include "tests/support/store/kv_fixture.h"
 
 #include <stdio.h>

@@ -1,4 +1,5 @@
-/* Chosen lease IDs, the rules that a transaction in the log carries, and sliced sizes. */
+/* Chosen lease IDs, the rules that a transaction in the log carries, and sizes that are counted in
+ * slices. */
 #include "tests/support/store/kv_fixture.h"
 
 #include "kv/mvcc/sizes.h"

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Compares what libraftkv exports with its header and with debian/libraftkv0.symbols, which says since which
-version of the package each symbol is there. What was released is never taken away.
+"""Compares what libraftkv exports with its header and with debian/libraftkv0.symbols, which names the version
+of the package that added each symbol. A released symbol is never removed.
 
 C code outside the library must also call each function, because no sanitizer runs the Python package.
 
@@ -27,7 +27,7 @@ def main():
     repository, library = Path(sys.argv[1]), sys.argv[2]
     listed = subprocess.check_output(["nm", "--dynamic", "--defined-only", library], text=True)
     exported = {line.split()[-1].replace("@@", "@") for line in listed.splitlines()}
-    # Each version is a symbol too in Debian's list, but only GNU ld emits those.
+    # Debian's list also has a symbol for each symbol version. Only GNU ld emits those, so add them here.
     versions = {name.rpartition("@")[2] for name in exported}
     exported = {name for name in exported if "@" in name} | {f"{name}@{name}" for name in versions}
     packaged = (repository / "debian/libraftkv0.symbols").read_text()

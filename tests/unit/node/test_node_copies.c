@@ -316,7 +316,8 @@ static void a_member_waits_for_later_writes_unless_another_voter_contradicts_the
     assert_int_equal(witnesses->awaited, 0);
 }
 
-/* The files that were moved before the crash are missing, so the rest shows no lost write. */
+/* Some files were set aside before the crash, so the remaining ones no longer show that writes were
+ * lost. */
 static void a_resumed_repair_keeps_lost_writes_in_the_same_place(void **state) {
     const struct announce_reply grant = {.outdated = true, .fork_index = 50};
     struct repair repair = {.wanted = {.granted_at = 8, .diverged_at = 7}};

@@ -1,4 +1,5 @@
-/* CreateCluster on a running node, against leaders that add it, lost disks and full ones. */
+/* CreateCluster on a running node: while a leader adds that node, after a lost disk, and on a full
+ * disk. */
 #include "tests/support/worlds/node_world.h"
 
 static int outcome;

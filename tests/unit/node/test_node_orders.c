@@ -336,7 +336,8 @@ static bool judge(event outcome) {
         assert_true(story.was_elsewhere && !is_linked_at_home);
     if (!was_abandoned && dials(third_number, ""))
         assert_true(story.was_elsewhere && observer_has_moved());
-    /* The observer may be a clone, and the third member an original. */
+    /* An observer that has moved may be a clone, and the third member an original. So the observer
+     * must not resume dialling that member. */
     if (was_abandoned && observer_has_moved())
         assert_true(dials(third_number, ""));
     return true;
@@ -427,7 +428,8 @@ static void finish_relocation(void) {
         assert_true(dials(SUBJECT, story.running.peer_address));
 }
 
-/* Explores from each situation to which some of these first events lead. */
+/* Plays each subset of the events in `first`, in their order, and calls explore() after each
+ * subset. */
 static unsigned explore_after(const event *first, const struct play *play, unsigned length) {
     struct moment before;
     unsigned count;

@@ -20,8 +20,9 @@ struct item {
 
 struct copy {
     struct watcher *watcher;   /* NULL: the watch has to be restarted or moved */
-    unsigned node, first, end; /* keys from first on and before end */
-    uint64_t revision, resume; /* complete up to `revision`; resume 0: list again */
+    unsigned node, first, end; /* the copy's node, and its keys: first <= key < end */
+    /* The copy is complete up to `revision`. Its watch resumes at `resume`; 0: list again first. */
+    uint64_t revision, resume;
     bool takes, previous;
     bool pauses;            /* after each response with events */
     bool shares_connection; /* its pause stops all copies */

@@ -11,7 +11,7 @@
 #define NOW UINT64_C(1800000000) /* January 2027 */
 #define DAY UINT64_C(86400)
 #define YEAR (365 * DAY)
-#define RATE UINT64_C(900000) /* writes a second of the old cluster */
+#define RATE UINT64_C(900000) /* the old cluster's writes per second */
 #define DIGITS_14 UINT64_C(99999999999999)
 #define LIMIT (UINT64_C(1) << 53)
 
@@ -107,7 +107,8 @@ static void a_restore_starts_above_the_restores_of_earlier_releases(void **fixtu
         const struct revision_options soon = {.now_us = (then + 1) * 1000000};
         const struct revision_options later = {.now_us = (then + 5 * YEAR) * 1000000};
 
-        /* Before July 2027, this also holds for data that is older than the earlier restore. */
+        /* Before July 2027, a restore starts above the earlier one even if its data is older than
+         * that restore. */
         if (then < 1814400000)
             assert_true(revision_choose(&soon, 1000, 0).revision > old + RATE);
         assert_in_range(revision_choose(&soon, old, then).revision, old + RATE, DIGITS_14);

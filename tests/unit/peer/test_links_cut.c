@@ -95,7 +95,8 @@ static void a_busy_member_keeps_its_link(void **state) {
     plain_peer_close(&plain);
 }
 
-/* A new connection may send ten packets. The rest of the message would take 2 s at 1 Mbit/s. */
+/* TCP lets a new connection send only ten packets at first. The urgent message must overtake the
+ * rest of the large one, which would take 2 s at 1 Mbit/s. */
 static void an_urgent_message_overtakes_what_the_network_cannot_take_yet(void **state) {
     struct world *world = *state;
     struct node *from = &world->nodes[0], *to = &world->nodes[1];

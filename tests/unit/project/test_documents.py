@@ -44,7 +44,7 @@ def check_links(page):
 
 
 def check_names(page, words, files):
-    """Functions are written as name(), tests with two underscores at least, files with their extension."""
+    """Recognizes a function by "()", a test by at least two underscores, and a file by its extension."""
     for name in re.findall(r"`([^`\n]+)`", without_blocks(page.read_text())):
         word = re.fullmatch(r"(\w+)\(\)|([a-zL]\w*_\w*_\w+)", name)
         if word and (word[1] or word[2]) not in words:

@@ -108,7 +108,8 @@ static void a_change_that_conflicts_with_the_users_and_roles_is_refused(void **s
         assert_refused(make_request(cases[i].request), cases[i].code, cases[i].part);
 }
 
-/* Sets `field` so many times, with a number appended, and each time also `also` if it is given. */
+/* Builds a request from `text`, and sets `field` `count` times, each time with a number appended.
+ * After each, it sets `also`, unless that is NULL. */
 static Raftkv__V1__Request *with_many(const char *text, unsigned count, const char *field,
                                       const char *also) {
     Raftkv__V1__Request *request = make_request(text);

@@ -8,7 +8,8 @@
 
 enum { HOUR_MS = 3600 * 1000, DAY_MS = 24 * HOUR_MS };
 
-/* One letter a member: its hash, in upper case if it has the alarm; "-": none. */
+/* Each string has one character for each member. In `keys` and `access`, a letter stands for the
+ * member's hash, and "-" for no hash. Upper case in `keys` means that the member has the alarm. */
 static void assert_verdicts(const char *keys, const char *access, const char *expected) {
     struct examined members[8] = {0};
     char verdicts[8] = "";

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""The service's core uses no feature. Features share only authorization and the start of the history.
-Invitations also describe the members."""
+"""The service's core includes no header of a feature. Features include each other's headers only for
+authorization and for the start of the history. Invitations may also include cluster/cluster.h."""
 
 import re
 import sys

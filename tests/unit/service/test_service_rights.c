@@ -411,7 +411,8 @@ static void without_roles_everyone_may_do_everything(void **state) {
     caller_clear(&caller);
 }
 
-/* Otherwise, writes authorized while there were no users could follow the role in the log. */
+/* Without this rule, a write that was authorized while there were no users could come after the
+ * first role in the log. */
 static void the_first_role_waits_for_the_first_user_to_be_known(void **state) {
     const struct asker nobody = {0};
     struct caller user = {0}, role = {0};

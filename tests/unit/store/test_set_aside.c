@@ -17,7 +17,8 @@ static struct {
     bool is_copying;
 } disk;
 
-/* The state is on another file system: each entry's first rename fails, and its copy's succeeds. */
+/* Simulates a state on another file system: renaming an entry fails with EXDEV, and renaming its
+ * copy then succeeds. */
 static int on_two_disks(const struct system_call *call) {
     if (system_call_syncs(call)) /* a failed sync would end the process */
         return SYSTEM_CALL_IS_LEFT_OUT;

@@ -1,4 +1,4 @@
-/* Whatever is applied while a snapshot is read, it is the state at its index. */
+/* A snapshot holds the state at its index, whatever is applied while the snapshot is read. */
 #include "tests/support/store/state_fixture.h"
 
 #include <stdbool.h>
@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "store/state/snapshot.h"
 
-/* ---- a model: a pool of keys, each there or not; also as names of shared records ---- */
+/* ---- a model: a pool of names, each of which may exist as a key and as a shared record ---- */
 
 enum { POOL = 300, LARGE = 20000, SNAPSHOTS_MAX = 6 };
 

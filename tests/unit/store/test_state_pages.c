@@ -78,7 +78,8 @@ static void a_read_that_cannot_evict_a_page_reports_the_full_disk(void **state) 
     assert_true(failures > 0);
 }
 
-/* Reading a large file evicts every page that it can. A failed read writes the dirty pages. */
+/* Two kinds of read disturb the page that is being written: reading a large file evicts every page
+ * that it can, and a failed read writes out the dirty pages. */
 static void reads_between_the_parts_of_a_record_lose_none_of_them(void **state) {
     struct file_error error = {.lock = PTHREAD_MUTEX_INITIALIZER};
     char *directory = make_directory_in_memory();

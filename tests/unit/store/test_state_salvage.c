@@ -158,7 +158,8 @@ static bool has_library_checksum(const char *directory) {
     return flags != 0;
 }
 
-/* This also holds if the page has an index, or belongs to a small run that spans all keys. */
+/* The test includes pages that hold an index, and pages that belong to a small run that spans all
+ * keys. */
 static void a_damaged_page_costs_only_its_own_keys(void **fixture) {
     make_state(*fixture, true);
     assert_false(has_library_checksum(*fixture));
