@@ -92,14 +92,15 @@ When a client that follows the members moves to another cluster, its watches fai
 
 If a request is unanswered for 0.5 s, or a watch is silent for 1.5 s, the node has 1 s to confirm its leader. Otherwise the client
 moves to a node that can. A write without a session cannot move with it, and fails soon afterwards with Timeout and _outcome_unknown_.
-The client does not leave a node to which it is still sending a large request. Through a proxy, that needs a node of 0.6.0 or later.
+The client does not leave a node to which it is still sending a large request. Through a proxy, the client sees the progress of such
+a request only if the node runs 0.6.0 or later.
 
 For a program that must also start after the original machines are gone, pass NULL as the endpoints. The list then has 127.0.0.1:4711,
 followed by the addresses that *raftkvctl*(1) keeps current in _client.conf_ or _members_, next to the client's _ca.crt_; see
 *raftkv-client.conf*(5).
 
-*raftkv_client_configure*() also reads the other files and variables of that page, for the endpoints, the TLS directory and the user.
-Without endpoints, it adds the address of the machine's only node.
+*raftkv_client_configure*() also takes the endpoints, the TLS directory and the user from the other files and variables in
+*raftkv-client.conf*(5). Without endpoints, it adds the address of the machine's only node.
 
 # TLS AND AUTHENTICATION
 
@@ -112,7 +113,8 @@ raftkv_client_set_tls(client, "/etc/shop/ca.crt", "/etc/shop/tls.crt", "/etc/sho
 
 The files are read for each new connection, so a renewed certificate needs no restart. With an expired or revoked one, watches,
 mirrors and locks wait for its replacement, unless *raftkv_client_set_fail_if_refused*() was called. Even then, they wait if files that
-have worked become unreadable or disappear, or if the process has no free descriptor. In these two cases, requests fail with Unavailable.
+have worked become unreadable or disappear, or if the process has no free descriptor. While the files or a descriptor are lacking,
+requests fail with Unavailable.
 
 If the cluster has roles, the certificate identifies the user. With *raftkv_client_set_user*(), the client instead logs in on each
 connection with a password or token. Without TLS, the library first checks that the node accepts passwords on that connection.
@@ -244,7 +246,8 @@ directories that its user owns and can write:
 . _$XDG\_STATE\_HOME/raftkv_, by default _~/.local/state/raftkv_
 . _$STATE\_DIRECTORY/raftkv_, for a unit with *StateDirectory*=
 
-The client reads all of them. If it can write to none, it remembers the clusters only until it is freed.
+The client reads the records in all of these directories. If it can write to none of them, it remembers the clusters only until it
+is freed.
 
 # ENVIRONMENT
 

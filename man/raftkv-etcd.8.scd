@@ -44,8 +44,8 @@ A URL is _http://HOST:PORT_ or _https://HOST:PORT_. Port 0 selects a free port, 
 clients and peers each need another URL. A member advertises one client URL and one peer URL, and all peer URLs of a cluster have
 the same scheme. A name that is not a host name of up to 63 characters is replaced by a similar one, which is logged.
 
-Members on different hosts may advertise the same client URL. _AdvertiseClients_= must be unique, so it then gets the host of the
-peer URL.
+Members on different hosts may advertise the same client URL. But each member needs its own _AdvertiseClients_=, so *raftkv-etcd*
+then takes the host for that setting from the member's peer URL.
 
 ## IPv6
 
@@ -86,7 +86,8 @@ The node listens on its client port from the start, but answers only once it is 
 notifies systemd, and logs _ready to serve client requests_.
 
 A node that is in repair, or knows that it was wiped, removed, not yet added, or left behind by a new cluster, keeps running but closes
-the connections of etcd's clients. If it has served before, it closes only those that use gRPC. *raftkvctl status* still works there.
+the connections of etcd's clients. If the node has served before, it closes only gRPC connections. *raftkvctl status* still works on
+such a node.
 
 Any other member that finds no leader starts to answer after ten election timeouts and five seconds, so that it can be backed up. It does
 not report readiness. After a crash, it may refuse a backup until it has a leader. In that case, stop it, copy its data directory, and
@@ -154,7 +155,8 @@ file _restore-unfinished_ in it, and the node does not start until a restore has
 	Make new revisions at least _N_ higher than the file's. This is needed only if the system clock is wrong.
 
 *--continue-revisions*
-	As in *raftkvd*(8), plus *--bump-revision*. Use it on all members, and only if no client has seen a higher revision.
+	Start just above the file's revision, as in *raftkvd*(8), and add any *--bump-revision*. Use this option on all members, and only
+	if no client has seen a higher revision.
 
 *--mark-compacted*, *--initial-memory-map-size*, *--wal-dir*
 	No effect. A restored cluster has no history, and its log is in the data directory.

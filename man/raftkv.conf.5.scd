@@ -350,10 +350,9 @@ To change a member's addresses, see _guide/members.md_.
 
 # [TLS] SECTION
 
-These three paragraphs do not apply with _EtcdRules=yes_.
-A node that has a certificate, its key and a CA certificate requires TLS 1.3, or on the etcd port at least TLS 1.2.
-The node looks for _tls.crt_, _tls.key_ and
-_ca.crt_ first among its credentials (LoadCredential= in *systemd.exec*(5)), then in _/etc/raftkv/NAME/_, next to its configuration
+This paragraph and the next two do not apply with _EtcdRules=yes_. A node that has a certificate, its key and a CA certificate
+requires TLS 1.3, or on the etcd port at least TLS 1.2. The node looks for _tls.crt_, _tls.key_ and _ca.crt_ first among its
+credentials (LoadCredential= in *systemd.exec*(5)), then in _/etc/raftkv/NAME/_, next to its configuration
 file. *raftkvctl certificate* creates them. If none of them exists, TLS is disabled. If only some exist, or one is unusable, the node
 does not start.
 
@@ -406,8 +405,8 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 
 *EtcdCertificate*=
 	A separate certificate for the port of _ListenEtcd_=, such as the server certificate of an existing etcd. It may have any
-	common name and issuer. If this file and the next two are absent, the port uses the node's files. Like those, they may be
-	credentials, and are reread on reload. Default: _/etc/raftkv/NAME/etcd.crt_.
+	common name and issuer. If this file and those of _EtcdKey_= and _EtcdAuthority_= are absent, the port uses the node's files. Like
+	the node's files, all three may be credentials, and are reread on reload. Default: _/etc/raftkv/NAME/etcd.crt_.
 
 *EtcdKey*=
 	The private key of _EtcdCertificate_=. Default: _/etc/raftkv/NAME/etcd.key_.

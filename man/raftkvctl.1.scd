@@ -44,19 +44,20 @@ The error names the files to delete if you want to go back. *libraftkv*(3) says 
 # THE LOCAL NODE
 
 If no endpoint is set, *raftkvctl* connects to 127.0.0.1:4711. If nothing listens there and _/etc/raftkv_ configures exactly one
-node, it connects to that node's address instead. Of several nodes, it uses only the one at 127.0.0.1:4711.
-If several are configured for that address and something listens there, it takes the one that is on the system bus.
+node, it connects to that node's address instead. If several nodes are configured, it uses only the one at 127.0.0.1:4711. If more
+than one is configured for that address and something listens there, it takes the one that is on the system bus.
 
 These rules decide which nodes count as configured:
 
 - A node from *init* or *join* whose _NAME.conf_ is gone still counts while it is on the system bus.
-- If one node is in use, a further file counts only if its node has data, a certificate or a client port of its own.
+- If the machine has a node that is in use, any other configuration file counts only if its node has data, a certificate or a client
+  port of its own.
 - Invalid lines in a node's files are skipped. If *raftkvctl* cannot connect, it names the first one.
 
 Commands for keys, leases and locks, and *archive*, continue with other members if the local node fails. With a certificate from *init* or *join*, they
 also start while it is down: _raftkv-renew@.service_ and each successful command save the members' addresses in the file _members_
-next to the certificate. *init* and *join* delete the addresses of an earlier cluster, and replace them in that cluster's _client.conf_.
-Other commands, such as *status*, ask only the local node.
+next to the certificate. *init* and *join* delete the saved addresses of an earlier cluster. If your _client.conf_ is for that
+cluster, they replace its endpoints with the new members. Other commands, such as *status*, ask only the local node.
 
 An outage must not send your commands to another cluster. So *raftkvctl* keeps using 127.0.0.1:4711, even while nothing listens there, in
 two cases:
@@ -438,7 +439,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 
 *revert* [_KEY_]
 	Restores, overwrites and deletes keys so that they are as at a point. These are new writes. It shows a summary and asks
-	first, and finally prints the command that undoes it, together with all later writes to the selected keys. If the
+	first, and finally prints a command that undoes the revert. That command also undoes all later writes to the selected keys. If the
 	answer is no, the exit status is 1.
 
 	A warning on standard error names the locks and elections whose live keys it would delete, and the *--exclude* options that
@@ -1092,7 +1093,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 *transfer-leadership* [_NAME_]
 	Transfers leadership to _NAME_, or to the most up-to-date voter that responds, and returns when the new leader is known. If the
 	voter does not catch up in time or its connection breaks, the command fails with Timeout and the leader stays the same.
-	The voter must also have applied the log, unless no other follower is in better condition.
+	If the voter is behind in applying the log, the transfer waits for that too, but only if another voter would make a better leader.
 
 *barrier*
 	Appends an empty log entry, waits until the leader has applied it and all earlier entries, and prints its index.

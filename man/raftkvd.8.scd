@@ -25,8 +25,9 @@ The node reads the files of *raftkv.conf*(5). All of them are optional, but a fi
 Once a node has run with a file, or only with drop-ins, it refuses to start or reload without them.
 To return to the defaults, leave an empty file.
 
-So that a mistyped name creates no second node, a node that is in no cluster needs _NAME.conf_ if the machine has another node. A
-drop-in that changes _ListenClients=_ is enough too. Configured nodes that are in no cluster and do not use port 4711 are ignored in this check.
+A mistyped name must not create a second node. So if the machine has another node, a node that is in no cluster starts only with
+_NAME.conf_, or with a drop-in that changes _ListenClients=_. A configured node does not count as another node if it is in no
+cluster and does not use port 4711.
 
 The node reports readiness to the service manager once it has recovered its data and is listening. It does not wait
 until it is a member or has a leader.
@@ -119,8 +120,8 @@ terminal and as a service.
 	members of that cluster still answer, the default is *none*.
 
 *--continue-revisions*
-	With *--restore*=, start just above the revision of the data, or above *--min-revision*, and not at a number with 14
-	digits. This is for clients that keep only 32 bits. Use it only if no client has seen a higher revision, as when the data
+	With *--restore*=, start just above the revision of the data, or above *--min-revision*. Without this option, the first revision
+	has 14 digits, too many for clients that keep only 32 bits. Use the option only if no client has seen a higher revision, as when the data
 	is the last state of a stopped etcd.
 
 *--yes*
