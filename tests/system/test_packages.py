@@ -136,6 +136,11 @@ def test_an_upgrade_restarts_the_running_nodes_of_a_host_one_after_the_other(mak
     wait_until("it leads", stopped.leads)
 
 
+def needrestart_restarts(host, unit):
+    rules = "do '/etc/needrestart/conf.d/raftkv.conf'; print grep { $ARGV[0] =~ $_ } keys %{$nrconf{override_rc}}"
+    return not host.run("perl", "-e", rules, unit)
+
+
 def test_an_upgrade_leaves_a_node_running_that_would_not_start_again(host):
     valid, invalid = Node("valid", host, clients=5711, peers=5712), Node("invalid", host, clients=6711, peers=6712)
     for node in valid, invalid:
@@ -143,12 +148,10 @@ def test_an_upgrade_leaves_a_node_running_that_would_not_start_again(host):
         node.systemctl("start")
     drop_in = "/etc/raftkv/invalid.conf.d/history.conf"
     host.write(drop_in, "[Raft]\nHistorySec=one week\n")
-    needrestart = "do '/etc/needrestart/conf.d/raftkv.conf'; print grep { $ARGV[0] =~ $_ } keys %{$nrconf{override_rc}}"
 
     for fault, reason in ("644", "history.conf:2: HistorySec=one week is invalid"), ("600", ""):
         host.run("chmod", fault, drop_in)
-        only_listed = [bool(host.run("perl", "-e", needrestart, node.unit)) for node in (valid, invalid)]
-        assert only_listed == [False, True]
+        assert needrestart_restarts(host, valid.unit) and not needrestart_restarts(host, invalid.unit)
         before = [valid.show("MainPID"), invalid.show("MainPID")]
         said = host.complete("dpkg-reconfigure", "raftkv").stderr
         assert valid.show("MainPID") not in (before[0], "0") and invalid.show("MainPID") == before[1]
@@ -257,7 +260,9 @@ def test_raftkv_etcd_runs_as_a_service_with_its_environment_file(make_host, pack
     assert host.run(*client, "get", "key").strip() == "value"
 
     process = host.show(unit, "MainPID")
+    assert needrestart_restarts(host, unit)
     host.write("/etc/default/raftkv-etcd", 'ETCD_NAME="etcd-1"\nETCD_HEARTBEAT_INTERVAL=soon\n')
+    assert not needrestart_restarts(host, unit)
     said = host.complete("dpkg-reconfigure", "raftkv-etcd").stderr
     assert "was not restarted" in said and "soon" in said and host.show(unit, "MainPID") == process
     host.write("/etc/default/raftkv-etcd", 'ETCD_NAME="etcd-1"\n')
