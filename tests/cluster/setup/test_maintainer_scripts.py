@@ -43,3 +43,14 @@ def test_the_scripts_use_only_the_image(directory):
                     assert re.findall(HOST_PATHS, used) == [], f"{script.name} {call}"
         assert files_of(host.directory) == before
     assert list(files_of(image)) == [program]
+
+
+def test_a_purge_keeps_what_an_installed_archive_uses(directory):
+    image = directory / "image"
+    for file in [*FILES, LINK, "usr/local/lib/raftkv/installed-files"]:
+        write(image / file)
+    before = files_of(image)
+    for script in REPOSITORY.glob("debian/*.postrm"):
+        result = run("sh", script, "purge", variables={"DPKG_ROOT": str(image)})
+        assert files_of(image) == before, script.name
+        assert result.returncode == 0 and "also installed below /usr/local" in result.stderr
