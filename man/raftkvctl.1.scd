@@ -1489,10 +1489,14 @@ An operation's members are _key_, _value_, and its options with "-" replaced by 
 
 These variables override *raftkv-client.conf*(5).
 
-A command that *raftkvctl* runs inherits its endpoints and credentials in these variables. If that command runs *raftkvctl* again,
-the child's own settings take
-precedence: an option, a changed variable, or a file that it selects with *--config*=, _$RAFTKV\_CONFIG_, _$XDG\_CONFIG\_HOME_,
-_$CREDENTIALS\_DIRECTORY_ or _$HOME_. _$HOME_ selects no file if it is the account's own home, as after *runuser* or *sudo*.
+When *raftkvctl* runs a command, as *lock* does, it passes its endpoints and credentials to that command in these variables. The
+command may start a second *raftkvctl*, called the child below; the first one is the parent.
+
+The child's own settings take precedence over the inherited ones. Its own settings are its options, the variables that the command has
+changed, and a configuration file that the command selects. To select a file, use *--config*=, or change _$RAFTKV\_CONFIG_,
+_$XDG\_CONFIG\_HOME_, _$CREDENTIALS\_DIRECTORY_ or _$HOME_. Changing _$HOME_ to the home directory of the child's account does not count
+as selecting a file, because *runuser* and *sudo* make that change by themselves.
+
 The child also drops some inherited settings:
 
 - If its file names none of the parent's endpoints, it drops the credentials from the parent's options and files. *--endpoints*= alone
