@@ -2,8 +2,8 @@
 
 #define SECOND UINT64_C(1000000000)
 
-/* Returns when the operation with this number is due. The division comes first, because number *
- * SECOND could overflow 64 bits. */
+/* Returns the time at which the operation with this number is due. The division comes first,
+ * because number * SECOND could overflow 64 bits. */
 static uint64_t due_at(const struct schedule *schedule, uint64_t number) {
     uint64_t rate = schedule->rate;
 

@@ -7,12 +7,17 @@
  */
 #include "raft/member_internal.h"
 
-/* Fractions of the election timeout. */
+/* Each duration is the election timeout divided by one of these numbers. */
 enum {
-    GRACE_DIVISOR = 12,  /* how long a live leader may take to reconnect, or may be late */
-    RETRY_DIVISOR = 50,  /* the pause between requests; others may notice the loss later */
-    BACKLOG_DIVISOR = 4, /* a member with a backlog lets the others go first for this long */
-    PERIOD_DIVISOR = 2,  /* after this long, ordinary elections take over */
+    /* How long a follower waits for a leader that has disconnected or is late. */
+    GRACE_DIVISOR = 12,
+    /* The pause before a candidate requests pre-votes again. It repeats the request because the
+     * other voters may not have noticed the loss of the leader yet. */
+    RETRY_DIVISOR = 50,
+    /* How long a member that is behind in applying the log lets the others run first. */
+    BACKLOG_DIVISOR = 4,
+    /* How long an early election lasts, before ordinary elections take over. */
+    PERIOD_DIVISOR = 2,
 };
 
 static bool can_run(const struct member *member) {

@@ -167,9 +167,9 @@ static bool is_healthier(const struct member *member, uint64_t id) {
     return impairments_are_milder(other, own & ~IMPAIRMENT_DISK_SLOW);
 }
 
-/* Returns the voter that must not get the leadership, or 0. That is the predecessor, if this leader
- * has at most a backlog. The predecessor may be stopping, or waiting for this member to remove
- * it. */
+/* Returns the voter that must not get the leadership, or 0. That is the previous leader, if it has
+ * handed over to this one: it may be stopping, or waiting to be removed. No voter is ruled out if
+ * this leader has a fault, or if Leadership=avoid is its only impairment. */
 static uint64_t ruled_out(const struct member *member) {
     const struct withdrawal *withdrawal = &member->withdrawal;
     bool was_chosen = withdrawal->predecessor_term + 1 == member->raft.current_term;

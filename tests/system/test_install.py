@@ -88,7 +88,7 @@ class Site:
             self.follow(block)
 
     def patroni(self, name):
-        """Returns when the certificate of that node expires."""
+        """Returns the time at which the certificate of that node expires."""
         return int(self.web.run("python3", "-c", PATRONI, SHOP, self.hosts[name].address, user="www-data"))
 
     def shop_expires(self):

@@ -35,10 +35,16 @@ static bool is_in_unit_directories(const char *subdirectory, const char *name) {
     return glob(pattern, GLOB_BRACE | GLOB_NOESCAPE | GLOB_NOSORT, NULL, &found) == 0;
 }
 
-/* Each of the following returns its sentences (malloc'd), or NULL. */
+/* Each find_*() function returns a message about what it has found (malloc'd), or NULL. */
 
-/* Finds a service that the unit only wraps, and that has no lock of its own. An ordinary dependency
- * does not count, because it is meant to run on each machine. One that is tied to the unit does. */
+/*
+ * Finds another service that does the work of `service`, but has no lock of its own. That is one
+ * which `service` pulls in, and which has PartOf= or BindsTo= on `service`. Other dependencies are
+ * meant to run on each machine.
+ *
+ * If `service` only runs `true`, it is a mere wrapper, and PartOf= or BindsTo= alone is enough. If
+ * no unit has those, any service that the wrapper pulls in counts.
+ */
 static char *find_wrapped(const struct unit *service) {
     const struct unit_state *state = &service->state;
     bool does_nothing = strcmp(basename(state->program), "true") == 0;

@@ -19,8 +19,9 @@ struct guard {
     uint64_t stop_at; /* the deadline of the lease for which `fence` was begun */
 };
 
-/* Returns when the guard starts to stop the unit. That is after the supervisor's own deadline, so
- * that only one of the two calls systemd. A supervisor that has begun the stop gets more time. */
+/* Returns the time at which the guard starts to stop the unit. That is after the supervisor's own
+ * deadline, so that only one of the two processes calls systemd. If the supervisor has already
+ * begun to stop the unit, the guard waits longer. */
 static uint64_t time_to_act(const char *unit, struct deadlines deadlines) {
     uint64_t halfway = deadlines.stop_at + (deadlines.kill_at - deadlines.stop_at) / 2;
 

@@ -45,7 +45,7 @@ static uint64_t stat_field(pid_t pid, int number) {
     return at ? strtoull(at, NULL, 10) : 0;
 }
 
-/* Returns when the process started, on the clock of loop_now(), rounded up. */
+/* Returns the time at which the process started, on the clock of loop_now(), rounded up. */
 static uint64_t started_at(pid_t pid) {
     return (stat_field(pid, STAT_START) + 1) * CLOCK_TICK_MS;
 }

@@ -1,9 +1,10 @@
 /*
- * reader: reads a list of any length at one revision, page by page. Each value is read once.
+ * reader: lists any number of keys at one revision, page by page. Each value is read once.
  *
- * A reader is a position and, if sorted, some items after it. It refers to nothing in the state,
- * and reading a page does not change it. So a page can be dropped and read again, also from another
- * state with that revision.
+ * A reader stores its position in the list. If the list is not in key order, the reader also keeps
+ * some of the items that come next. It holds no pointers into the state, and only
+ * kv_reader_advance() moves it on. So the caller can drop a page and read it again, even from
+ * another state that has the same revision.
  */
 #pragma once
 

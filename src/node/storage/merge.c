@@ -206,8 +206,8 @@ static bool table_is_small(const struct node *node) {
            !merge->has_grown && merge->checked_mode != MERGE_BUSY && !is_tight(node);
 }
 
-/* Returns when to flush a small table. Such flushes are put off, because each writes several files
- * and a manifest, however little the table holds. */
+/* Returns the time at which to flush a small table. Such flushes are put off, because each writes
+ * several files and a manifest, however little the table holds. */
 static uint64_t small_flush_due_at(const struct merge *merge) {
     if (!merge->has_changes)
         return merge->first_applied_at + IDLE_AGE_MS;

@@ -95,8 +95,8 @@ static bool writes_key(const Raftkv__V1__TransactionOperation *operation, struct
     return range_holds(&range, key);
 }
 
-/* Whether the two operations write the same key. Two deletes never collide: the second one just
- * finds nothing. */
+/* Whether the two operations write the same key. Two deletes of one key do not count: the second
+ * one just finds nothing. */
 static bool collides(const Raftkv__V1__TransactionOperation *operation, void *data) {
     const Raftkv__V1__TransactionOperation *other = data;
 
@@ -113,8 +113,8 @@ static bool collides(const Raftkv__V1__TransactionOperation *operation, void *da
 static int validate_writes(const Raftkv__V1__TransactionRequest *transaction,
                            struct failure *failure);
 
-/* Returns the hash of a put's key, or 0 for other operations. Operations with different nonzero
- * hashes cannot collide. */
+/* Returns the hash of a put's key, or 0 for other operations. Two puts with different hashes write
+ * different keys, so the search for duplicate keys need not compare them. */
 static uint32_t hash_of_put(const Raftkv__V1__TransactionOperation *operation) {
     if (operation->body_case != RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)
         return 0;

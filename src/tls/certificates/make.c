@@ -241,9 +241,9 @@ int authority_extend(struct authority *authority, unsigned days, struct failure 
     return authority_check(authority, failure);
 }
 
-/* Returns when the CA's validity was extended, or 0. An extension keeps the start date, and no CA
- * lasts less than a day. So a CA that was signed a day or more after its start has been
- * extended. */
+/* Returns the time at which the CA's validity was extended, or 0. An extension keeps the start
+ * date, and no CA lasts less than a day. So a CA that was signed a day or more after its start has
+ * been extended. */
 int64_t authority_extended_at(const X509 *authority) {
     int64_t signed_at = certificate_terms(authority, 0).first_issued;
     int64_t start = certificate_seconds(X509_get0_notBefore(authority));
