@@ -13,7 +13,7 @@ from contextlib import suppress
 
 from ._calls import REVOKE_SECONDS, Call, execute, execute_if, revoke
 from ._driver import Driver
-from ._errors import Error, NotFound, PermissionDenied, Unsupported
+from ._errors import Busy, Error, NotFound, PermissionDenied, Unsupported
 from ._library import ERROR_ALREADY_EXISTS
 from ._requests import Condition, Conditions, GetLeaseOfKey, GrantLease, Lease, Put, RenewLease, ShowLease
 from ._requests import Transaction, list_of
@@ -94,7 +94,10 @@ async def is_own(driver: Driver, lease: int) -> bool:
     if not (found := await show(driver, lease)):
         return False
     if driver.lease_owner is None:
-        sample = await execute(driver, GrantLease(driver.timeout_ms + 1000))
+        try:
+            sample = await execute(driver, GrantLease(driver.timeout_ms + 1000))
+        except Busy:  # at a limit of leases, the put can only succeed by renewing a reusable one
+            return False
         if own := await show(driver, sample):
             driver.lease_owner = own.owner
         await revoke(driver, sample)

@@ -281,6 +281,24 @@ def test_a_user_at_the_limit_of_leases_is_logged_once_and_counted(site):
     assert Ctl(*site.login("admin")).json("stats")["limits.refused"] == 3
 
 
+def test_a_python_client_at_the_limit_renews_its_lease_after_a_put_of_another_user(site, monkeypatch):
+    """The refusal is imitated, because a user who may write reaches the limit only at 250,000 leases."""
+    raftkv = python_package.load()
+    execute = raftkv._key_lease.execute
+
+    async def refuse_grants(driver, request):
+        if isinstance(request, raftkv._key_lease.GrantLease):
+            raise raftkv.Busy("The limit is reached.")
+        return await execute(driver, request)
+
+    site.store("shop").put("app/seen", "up", ttl=HOUR)
+    lease = site.lease_of("app/seen")
+    site.store("other").put("app/seen", "up", ttl=2 * HOUR)
+    monkeypatch.setattr(raftkv._key_lease, "execute", refuse_grants)
+    site.store("shop").put("app/seen", "up", ttl=HOUR)
+    assert site.lease_of("app/seen") == lease
+
+
 def test_clients_do_not_repeat_a_grant_at_the_limit_of_leases(site):
     def new_refusals():
         counts.append(Ctl(*site.login("admin")).json("stats")["limits.refused"])
