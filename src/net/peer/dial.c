@@ -15,9 +15,9 @@
 
 enum {
     DEAD_AFTER_S = 6,
-    /* For the name of a node that somebody asks for by hand: a resolver that finds two of its
-     * servers silent asks the third one after 10 s. Other dials are repeated, and find the late
-     * answer then. */
+    /* For a name that somebody asks for by hand, or that a node joins through: a resolver that
+     * finds two of its servers silent asks the third one after 10 s. Other dials are repeated soon
+     * enough to find the late answer. */
     ASKED_NAME_MS = 12000,
 };
 
@@ -538,6 +538,9 @@ static uint64_t name_timeout(const struct dial_options *options) {
 
     if (options->fallback)
         return HELLO_TIMEOUT_MS;
+    if (options->purpose == RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_ANNOUNCE &&
+        options->self->cluster_id == 0)
+        return ASKED_NAME_MS;
     return asked && options->timeout_ms < ASKED_NAME_MS ? ASKED_NAME_MS : options->timeout_ms;
 }
 

@@ -194,6 +194,33 @@ static void an_answer_that_comes_late_serves_the_next_attempt(void **state) {
     assert_true(answer.identity.member_id == 1);
 }
 
+static void on_announced(void *data, const struct announce_reply *reply,
+                         const struct failure *failure) {
+    struct answer *answer = data;
+
+    (void)reply, (void)failure;
+    answer->given = true;
+}
+
+/* It asks several names in turn, so a late answer would have expired at its next attempt. */
+static void a_joining_node_waits_for_a_slow_name(void **state) {
+    struct world *world = *state;
+    struct node *node = &world->nodes[0];
+    struct answer joined = {0}, later;
+    char name[64];
+
+    node_start(world, 0, 0);
+    node->identity.cluster_id = 0;
+    snprintf(name, sizeof name, "silent-join.1:%u", links_port(node->links));
+    links_announce(node->links, name, 50, on_announced, &joined);
+    node_identify(node, name, 100, &later);
+    await_answer(world, &later);
+    await_hanging(2);
+    end_silence();
+    assert_false(joined.given);
+    await_answer(world, &joined);
+}
+
 static void a_node_listens_at_all_addresses_of_a_name(void **state) {
     struct sockaddr_in address;
     struct listen_sockets sockets;
@@ -283,6 +310,7 @@ int main(void) {
         TEST(names_that_hang_delay_neither_others_nor_the_end),
         TEST(a_node_listens_at_all_addresses_of_a_name),
         TEST(an_answer_that_comes_late_serves_the_next_attempt),
+        TEST(a_joining_node_waits_for_a_slow_name),
         TEST(the_link_from_a_lost_member_is_closed_although_its_name_is_deleted),
         TEST(the_link_from_a_paused_member_stays_when_its_backlog_is_full),
     };
