@@ -3,6 +3,7 @@
 import subprocess
 from argparse import Namespace
 from contextlib import ExitStack
+from typing import NamedTuple
 
 import go_bench
 from contenders import Columns, Contender, of_kinds
@@ -40,27 +41,35 @@ class RaftkvWithRsa(WithRsa, RaftkvWithTls):
     pass
 
 
-ALL: dict[str, tuple[str, dict[str, type[Side]]]] = {
-    "connections": ("ECDSA P-256", {"etcd": EtcdWithTls, "raftkv": RaftkvWithTls}),
-    "rsa-connections": ("RSA 2048", {"etcd": EtcdWithRsa, "raftkv": RaftkvWithRsa}),
+class Row(NamedTuple):
+    title: str
+    kinds: dict[str, type[Side]]
+    work: str = "connections"  # of go-bench.go
+
+
+WITH_ECDSA: dict[str, type[Side]] = {"etcd": EtcdWithTls, "raftkv": RaftkvWithTls}
+ALL = {
+    "connections": Row("ECDSA P-256", WITH_ECDSA),
+    "json-connections": Row("ECDSA P-256, as JSON", WITH_ECDSA, "json"),
+    "rsa-connections": Row("RSA 2048", {"etcd": EtcdWithRsa, "raftkv": RaftkvWithRsa}),
 }
 
 
-def measure(side: Side) -> Result:
+def measure(side: Side, work: str) -> Result:
     before = sum(side.cpu_seconds())
-    result = go_bench.run(side, "connections", f"--certificates={side.directory / 'user'}")
+    result = go_bench.run(side, work, f"--certificates={side.directory / 'user'}")
     return result | {"cpu_seconds": side.wait_until_idle() - before}
 
 
 def compare(row: str, chosen: list[Contender], options: Namespace) -> None:
-    title, kinds = ALL[row]
+    title, kinds, work = ALL[row]
     without_keys = Namespace(**vars(options) | {"keys": 0})
     with ExitStack() as running:
         sides = [running.enter_context(contender.side(without_keys, kinds)) for contender in chosen]
         for side in sides:
             side.wait_until_idle()
         with profiled(sides[-1], row):
-            turns = [[measure(side) for side in sides] for _ in range(options.rounds)]
+            turns = [[measure(side, work) for side in sides] for _ in range(options.rounds)]
     times = [
         median(list(results), lambda result: 1000 * result["cpu_seconds"] / result["items"])
         for results in zip(*turns)

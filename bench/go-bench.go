@@ -16,6 +16,7 @@ import (
 	"io"
 	"log"
 	"math/rand"
+	"net/http"
 	"os"
 	"sort"
 	"strconv"
@@ -38,6 +39,7 @@ const (
 	getsMax         = 20000
 	countedPuts     = 25
 	snapshots       = 6
+	remainsLists    = 20
 	valueOffsets    = 1 << 20
 	timeLimit       = 30 * time.Minute
 )
@@ -306,6 +308,24 @@ func getOnNewConnections() {
 	}
 }
 
+// postOnNewConnections does what a series of curl commands does, on each node in turn.
+func postOnNewConnections() {
+	nodes := strings.Split(*endpoints, ",")
+	web := http.Client{Transport: &http.Transport{TLSClientConfig: loadTLS(), DisableKeepAlives: true}}
+	request := must(json.Marshal(map[string][]byte{"key": []byte("/setting")}))
+	must(client.Put(ctx, "/setting", "value"))
+	items = *objects / 100
+	for i := 0; i < items; i++ {
+		url := "https://" + nodes[i%len(nodes)] + "/v3/kv/range"
+		response := must(web.Post(url, "application/json", bytes.NewReader(request)))
+		body := must(io.ReadAll(response.Body))
+		response.Body.Close()
+		var found struct{ Kvs []struct{ Value []byte } }
+		require(json.Unmarshal(body, &found) == nil && len(found.Kvs) == 1, "a wrong response: %s", body)
+		require(string(found.Kvs[0].Value) == "value", "a wrong value")
+	}
+}
+
 func putLarge() {
 	count := *objects / 200
 	parallel(4, count, func(i int) {
@@ -319,6 +339,30 @@ func putLarge() {
 func deleteObjects() {
 	deleted := must(client.Delete(ctx, root, clientv3.WithPrefix())).Deleted
 	require(int(deleted) == *objects && countKeys(root) == 0, "%d objects were deleted", deleted)
+}
+
+func deletedPerPrefix() int { return perPrefix() * 9 / 10 }
+
+// deleteMost deletes the first nine tenths of each prefix, and compacts the history.
+func deleteMost() {
+	var revision int64
+	for i := 0; i < prefixes; i++ {
+		end := clientv3.WithRange(keyOf(i*perPrefix() + deletedPerPrefix()))
+		revision = must(client.Delete(ctx, prefixOf(i), end)).Header.Revision
+	}
+	must(client.Compact(ctx, revision, clientv3.WithCompactPhysical()))
+}
+
+// listRemains lists the objects that deleteMost has left.
+func listRemains() {
+	left := perPrefix() - deletedPerPrefix()
+	for round := 0; round < remainsLists; round++ {
+		pairs := must(client.Get(ctx, root, clientv3.WithPrefix())).Kvs
+		require(len(pairs) == prefixes*left, "%d objects are left", len(pairs))
+		for i, pair := range pairs {
+			verify(pair.Key, pair.Value, i/left*perPrefix()+deletedPerPrefix()+i%left, overwritten)
+		}
+	}
 }
 
 func useLeases() {
@@ -422,12 +466,15 @@ var works = map[string]func(){
 	"catch-up":     catchUpPrefixes,
 	"gets":         getObjects,
 	"connections":  getOnNewConnections,
+	"json":         postOnNewConnections,
 	"receivers":    broadcast,
 	"leases":       useLeases,
 	"mutex":        useMutex,
 	"transactions": func() { putInTransactions(rewritten) },
 	"large-puts":   putLarge,
 	"delete":       deleteObjects,
+	"delete-most":  deleteMost,
+	"remains":      listRemains,
 	"queue":        func() { useQueue("/queue/", true) },
 	"unread-queue": func() { useQueue("/unread-queue/", false) },
 

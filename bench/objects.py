@@ -30,6 +30,8 @@ WRITES = {
     "large-puts": "puts of 1 MB",
     "delete": "delete all objects",
 }
+# This runs on clusters of its own, because the other rows need all objects.
+AFTER_DELETE = {"remains": "list what a large delete has left"}
 # These run on other clusters, with more and smaller objects.
 SMALL_READS = {
     "snapshot": "save a snapshot",
@@ -42,7 +44,7 @@ SMALL_WRITES = {
     "oldest": "the oldest key of a queue, by revision",
     "first": "the same by key",
 }
-ALL = READS | WRITES | SMALL_READS | SMALL_WRITES
+ALL = READS | WRITES | AFTER_DELETE | SMALL_READS | SMALL_WRITES
 DEFAULT_COUNT = 40000
 PREFIXES = 200  # as in go-bench.go
 OLD_REVISION = "old-revision"  # a file in a side's directory: the revision before the overwrites
@@ -71,6 +73,11 @@ def loaded(contender: Contender, options: Namespace, *how: str) -> Iterator[Side
             os.sync()  # writing the copy back would slow the first rows
             side.wait_until_idle()
         yield side
+
+
+def delete_most(side: Side) -> None:
+    go_bench.run(side, "delete-most")
+    side.wait_until_idle()
 
 
 def work_on_objects(side: Side, work: str) -> Result:
@@ -102,6 +109,9 @@ def profiled(side: Side, work: str) -> Iterator[None]:
 
 def compare_work(sides: list[Side], columns: Columns, work: str, rounds: int) -> None:
     writes = work in WRITES | SMALL_WRITES
+    if work in AFTER_DELETE:
+        for side in sides:
+            delete_most(side)
     with profiled(sides[-1], work):
         turns = [[measure(side, work, writes) for side in sides] for _ in range(rounds)]
     cells: list[str] = []
@@ -135,6 +145,7 @@ def run_rows(rows: dict[str, str], options: Namespace, *how: str) -> None:
 
 def run(options: Namespace) -> None:
     run_rows(READS | WRITES, options)
+    run_rows(AFTER_DELETE, options)
     groups = max(1, options.objects // PREFIXES // 4)  # groups of ten keys in each prefix
     small = {"objects": 10 * groups * PREFIXES, "object_size": options.object_size // 30}
     run_rows(SMALL_READS | SMALL_WRITES, Namespace(**vars(options) | small), "--in-transactions")

@@ -37,7 +37,7 @@ TABLES = {
         "kubernetes": [f"Kubernetes: {row}" for row in ("updates/s", "write to event, p99 ms", "memory, MiB")]
     },
     "CPU seconds": {"objects": [*objects.ALL.values()]},
-    "A get on a new connection, CPU ms": {name: [title] for name, (title, _) in connections.ALL.items()},
+    "A get on a new connection, CPU ms": {name: [row.title] for name, row in connections.ALL.items()},
     "Limited by the disk": {
         "large-values": ["puts/s, 16 KiB"],
         "queue": ["bytes written for an item of a queue", "the same without the read"],

@@ -22,7 +22,8 @@ def test_the_comparison_prints_its_rows_on_objects_and_storage(programs):
     """go-bench checks each response. The test's directory is no control group, so one part is skipped."""
     output = programs.run(
         REPOSITORY / "bench/compare", f"--build={BUILD}", "--sides=raftkv",
-        "--operations=objects,connections,rsa-connections,reading,slow-disk,queue,uncached-gets,quiet-events",
+        "--operations=objects,connections,json-connections,rsa-connections,reading,slow-disk,queue,"
+        "uncached-gets,quiet-events",
         f"--go-bench={build_go(programs, REPOSITORY / 'bench/go-bench.go')}",
         f"--cgroup={programs.directory}",
         "--objects=200", "--rounds=1", "--seconds=0.1", "--idle=0.05", PYTHONDONTWRITEBYTECODE="1",
@@ -31,5 +32,6 @@ def test_the_comparison_prints_its_rows_on_objects_and_storage(programs):
     for row in ("list in pages of 500", "delete all objects", "bytes of a backup", "slow disk", "of a queue"):
         assert row in output
     assert "count all keys after a write" in output and "put to event" in output
-    assert "ECDSA P-256" in output and "RSA 2048" in output
+    assert "a large delete has left" in output
+    assert "| ECDSA P-256 |" in output and "as JSON" in output and "RSA 2048" in output
     assert "with little memory" not in output
