@@ -29,47 +29,81 @@ static nghttp2_session *session_of(const struct http_client *client) {
     return ((struct http2 *)client->state)->session;
 }
 
-/* ---- responses ---- */
+/* ---- the queue of a stream ---- */
 
-/* Frees the stream's output buffer. Until it is freed, even the part that was sent counts as memory
- * in use. */
-static void drop_output(struct http_stream *stream) {
-    struct connection *connection = &stream->client->connection;
+/* The queue grows by adding blocks, because a growing buffer would copy its bytes repeatedly. */
+struct output_block {
+    struct output_block *next;
+    size_t capacity, size, sent;
+    uint8_t data[];
+};
 
-    connection_set_owner_output(connection, connection->owner_output - stream->output.size);
-    buffer_deinit(&stream->output);
-    stream->output = stream->later;
-    stream->later = BUFFER_NULL;
+/* A block is at least as large as the queue before it, up to a limit. Small messages thus need few
+ * allocations, and a short queue little memory. */
+static void add_block(struct http_stream *stream, size_t size) {
+    enum { BLOCK_MIN = 256, SHARED_BLOCK_MAX = 64 * 1024 };
+    size_t capacity = MAX(MAX(size, BLOCK_MIN), MIN(stream->queued, SHARED_BLOCK_MAX));
+    struct output_block *block = xmalloc(sizeof *block + capacity);
+
+    *block = (struct output_block){.capacity = capacity};
+    if (stream->last_block)
+        stream->last_block->next = block;
+    else
+        stream->first_block = block;
+    stream->last_block = block;
 }
 
-/* Removes bytes from the front of a stream's queue. */
-static void dequeue(struct http_stream *stream, size_t size) {
+/* Until a block is freed, even the part that was sent counts as memory in use. */
+static void drop_first_block(struct http_stream *stream) {
+    struct connection *connection = &stream->client->connection;
+    struct output_block *block = stream->first_block;
+
+    connection_set_owner_output(connection, connection->owner_output - block->size);
+    stream->first_block = block->next;
+    if (!block->next)
+        stream->last_block = NULL;
+    free(block);
+}
+
+/* Removes bytes from the front of a stream's queue, and copies them unless `to` is NULL. */
+static void dequeue(struct http_stream *stream, size_t size, uint8_t *to) {
     struct http_client *client = stream->client;
 
     if (stream->ended)
         client->complete_unsent -= size;
     stream->output_moved = http_now(client->server);
-    stream->output_start += size;
-    while (stream->output.size > 0 && stream->output_start >= stream->output.size) {
-        stream->output_start -= stream->output.size;
-        drop_output(stream);
+    stream->queued -= size;
+    for (size_t done = 0; done < size;) {
+        struct output_block *block = stream->first_block;
+        size_t part = MIN(size - done, block->size - block->sent);
+
+        if (to)
+            memcpy(to + done, block->data + block->sent, part);
+        done += part;
+        block->sent += part;
+        if (block->sent == block->size)
+            drop_first_block(stream);
     }
 }
 
 static uint8_t *append(struct http_stream *stream, size_t size) {
-    struct buffer *to = stream->output_start > 0 ? &stream->later : &stream->output;
     struct http_client *client = stream->client;
-    uint8_t *data;
+    struct output_block *block = stream->last_block;
 
     if (http_queued(stream) == 0) {
         stream->output_moved = http_now(client->server);
         nghttp2_session_resume_data(session_of(client), stream->id);
     }
-    data = buffer_reserve(to, size);
-    to->size += size;
+    if (!block || block->capacity - block->size < size)
+        add_block(stream, size);
+    block = stream->last_block;
+    block->size += size;
+    stream->queued += size;
     connection_set_owner_output(&client->connection, client->connection.owner_output + size);
-    return data;
+    return block->data + block->size - size;
 }
+
+/* ---- responses ---- */
 
 static nghttp2_nv make_pair(const char *name, const char *value) {
     return (nghttp2_nv){without_const(name), without_const(value), strlen(name), strlen(value),
@@ -97,7 +131,6 @@ static ssize_t offer_data(nghttp2_session *session, int32_t id, uint8_t *unused,
     if (stream->reset || (size == 0 && !stream->ended))
         return NGHTTP2_ERR_DEFERRED;
     *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
-    size_max = MIN(size_max, stream->output.size - stream->output_start);
     if (size > size_max)
         return (ssize_t)size_max;
     if (stream->ended)
@@ -124,9 +157,7 @@ static int send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8
         buffer_reserve(&connection->output, MIN(http_queued(stream), h->limit));
     to = connection_append(connection, FRAME_HEADER_BYTES + size);
     memcpy(to, header, FRAME_HEADER_BYTES);
-    if (size > 0)
-        memcpy(to + FRAME_HEADER_BYTES, stream->output.data + stream->output_start, size);
-    dequeue(stream, size);
+    dequeue(stream, size, to + FRAME_HEADER_BYTES);
     return connection_pending(connection) < h->limit ? 0 : NGHTTP2_ERR_PAUSE;
 }
 
@@ -177,7 +208,7 @@ static void end(struct http_stream *stream, const struct http_field *trailers) {
 
 static void reset(struct http_stream *stream) {
     stream->reset = true;
-    dequeue(stream, http_queued(stream));
+    dequeue(stream, http_queued(stream), NULL);
     nghttp2_submit_rst_stream(session_of(stream->client), 0, stream->id,
                               stream->unprocessed ? NGHTTP2_REFUSED_STREAM
                                                   : NGHTTP2_INTERNAL_ERROR);
@@ -339,7 +370,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 }
 
 static void close_stream(struct http_stream *stream) {
-    dequeue(stream, http_queued(stream));
+    dequeue(stream, http_queued(stream), NULL);
     http_stream_free(stream);
 }
 

@@ -85,10 +85,10 @@ struct http_stream {
     bool unprocessed;      /* its reset tells the client that it may retry */
     uint64_t received;     /* bytes of the body */
     size_t unacknowledged; /* bytes received while paused */
-    struct buffer output;  /* waits for the client's window */
-    size_t output_start;
-    struct buffer later;   /* output that is added after sending `output` has begun */
-    uint64_t output_moved; /* when `output` last shrank or was empty */
+    /* The output that waits for the client's window. */
+    struct output_block *first_block, *last_block;
+    size_t queued;         /* its bytes */
+    uint64_t output_moved; /* when it last shrank or was empty */
     struct http_field *trailers;
 
     struct arena arena;
@@ -125,7 +125,7 @@ static inline uint64_t http_now(const struct http_server *server) {
 }
 
 static inline size_t http_queued(const struct http_stream *stream) {
-    return stream->output.size - stream->output_start + stream->later.size;
+    return stream->queued;
 }
 
 /* ---- client.c ---- */

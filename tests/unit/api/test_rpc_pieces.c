@@ -125,10 +125,47 @@ static void a_wrong_size_fails_only_its_call(void **fixture) {
     assert_int_equal(respond_with_size_off_by(0), GRPC_OK);
 }
 
+/* A single buffer would be copied whenever it grows, and freed only at the end. */
+static void a_queue_of_many_pieces_is_freed_while_it_is_sent(void **fixture) {
+    static uint8_t value[VALUE_SIZE];
+    _cleanup_(buffer_deinit) struct buffer expected = BUFFER_NULL;
+    Etcd__RangeRequest request = ETCD__RANGE_REQUEST__INIT;
+    Etcd__KeyValue pieces[100];
+    const size_t count = sizeof pieces / sizeof *pieces;
+
+    (void)fixture;
+    for (size_t i = 0; i < sizeof value; i++)
+        value[i] = (uint8_t)(i % 251);
+    for (size_t i = 0; i < count; i++) {
+        size_t size;
+
+        etcd__key_value__init(&pieces[i]);
+        pieces[i].value = (ProtobufCBinaryData){1 + i * i * i % (sizeof value - i), value + i};
+        size = encoded_size(&pieces[i].base);
+        encode_into(&pieces[i].base, buffer_reserve(&expected, size), size);
+        expected.size += size;
+    }
+    test.code = UINT32_MAX;
+    assert_int_equal(grpc_call(test.client, "/u", 0, &request.base), 0);
+    exchange();
+    rpc_begin_pieces(test.call, expected.size);
+    for (size_t i = 0; i < count; i++)
+        rpc_send_piece(test.call, &pieces[i].base, i + 1 == count);
+    rpc_finish(test.call);
+    while (test.http.connection.owner_output > expected.size / 2)
+        assert_true(exchange());
+    assert_int_not_equal(test.http.connection.owner_output, 0);
+    while (exchange())
+        continue;
+    assert_int_equal(test.code, GRPC_OK);
+    assert_int_equal(bytes_compare(buffer_bytes(&test.response), buffer_bytes(&expected)), 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pieces_arrive_as_one_message),
         cmocka_unit_test(a_wrong_size_fails_only_its_call),
+        cmocka_unit_test(a_queue_of_many_pieces_is_freed_while_it_is_sent),
     };
 
     return cmocka_run_group_tests_name("rpc_pieces", tests, setup, NULL);
