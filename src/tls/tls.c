@@ -250,6 +250,15 @@ static void expect_host(SSL *ssl, const char *host) {
     SSL_set_tlsext_host_name(ssl, without_const(host)); /* optional; fails above 255 bytes */
 }
 
+/* OpenSSL completes a lone certificate with its issuers from the trusted CAs. A node has no use for
+ * a root that a client sends, and decoding it would take a fifth of the node's handshake. */
+static void omit_root(SSL *ssl, const struct trust *trust) {
+    for (int i = 0; i < sk_X509_num(trust->authorities); i++)
+        if (X509_self_signed(sk_X509_value(trust->authorities, i), 0) != 1)
+            return; /* the node may need this intermediate CA */
+    SSL_set_mode(ssl, SSL_MODE_NO_AUTO_CHAIN);
+}
+
 struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_options *options) {
     struct tls *tls = xcalloc(1, sizeof *tls);
     BIO *bio = new_bio(tls);
@@ -274,8 +283,11 @@ struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_
     tls->http = options->http;
     if (options->http && !tls->checks.like_etcd)
         check(SSL_set_min_proto_version(tls->ssl, TLS1_2_VERSION) == 1);
-    if (options->role == TLS_DIALS_HOST) /* only alternative names count, not the common name */
+    if (options->role == TLS_DIALS_HOST) {
+        /* Only alternative names count, not the common name. */
         SSL_set_hostflags(tls->ssl, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
+        omit_root(tls->ssl, &tls->trust);
+    }
     if (options->role == TLS_DIALS_HOST || (options->role == TLS_DIALS_ETCD && options->host)) {
         expect_host(tls->ssl, options->host);
         tls->host = xstrdup(options->host);

@@ -115,6 +115,12 @@ def test_an_intermediate_trust_anchor_excludes_its_siblings(node, secured, autho
         assert "does not trust the CA" in ask(node, user, "status").stderr
 
 
+def test_a_client_sends_an_intermediate_ca_that_only_its_ca_file_has(node, authority, directory):
+    files = Authority(directory, "middle", authority).sign(directory / "bob", "bob", "clientAuth")
+    append(files / "ca.crt", authority.certificate.read_text())
+    assert ask(node, files, "status").returncode == 0
+
+
 @pytest.mark.parametrize("short", ["root", "middle", None])
 def test_expiry_warnings_cover_the_chain_and_follow_the_lifetime(node, secured, authority, directory, short):
     root = Authority(directory, "root", days=1 if short == "root" else 365)

@@ -110,6 +110,31 @@ static void two_nodes_know_each_other(void **state) {
     }
 }
 
+/* Returns the size of the dialling side's second message, which has its certificates. */
+static size_t size_with_certificates(enum tls_role role) {
+    struct side dialling, accepting;
+    size_t size;
+
+    open_side(&dialling, ours, &node_a, role, 0, "localhost");
+    open_side(&accepting, ours, &node_b, TLS_ACCEPTS_CLIENT, TLS_REQUIRES_CERTIFICATE, NULL);
+    carry(&dialling, &accepting, 65536);
+    carry(&accepting, &dialling, 65536);
+    size = tls_output(dialling.tls)->size;
+    talk(&dialling, &accepting, 65536);
+    assert_string_equal(tls_peer_name(accepting.tls), "nodeA");
+    close_side(&dialling);
+    close_side(&accepting);
+    return size;
+}
+
+static void a_client_does_not_send_the_root_ca(void **state) {
+    enum { CERTIFICATE_SIZE_MIN = 200 };
+
+    (void)state;
+    assert_true(size_with_certificates(TLS_DIALS_HOST) + CERTIFICATE_SIZE_MIN <
+                size_with_certificates(TLS_DIALS_NODE));
+}
+
 static void much_is_sealed_at_once(void **state) {
     enum { SIZE = 9 * 1024 * 1024 + 1 };
     struct buffer data = BUFFER_NULL;
@@ -461,6 +486,7 @@ static void a_guest_trusts_only_a_valid_node_certificate_of_its_ca(void **state)
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(two_nodes_know_each_other),
+        cmocka_unit_test(a_client_does_not_send_the_root_ca),
         cmocka_unit_test(much_is_sealed_at_once),
         cmocka_unit_test(a_session_outlives_its_credentials),
         cmocka_unit_test(certificates_are_refused_with_a_reason),
