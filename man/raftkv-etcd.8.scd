@@ -113,6 +113,10 @@ _/var/lib/raftkv-etcd_. The package does not enable it.
 	Print the equivalent *raftkv.conf*(5) and exit. The messages about the settings are comments in it. *raftkvd --config*
 	takes the file unchanged, also with *--verify* and *--salvage*. Add *--bus=none* to run the same node.
 
+*--check-restart*
+	Predict whether the running node with the process ID *$MAINPID* would start again with these settings, as in *raftkvd*(8),
+	and exit. Upgrades use this.
+
 *--version*
 	Show the version of etcd's API that raftkv reports, and raftkv's own.
 

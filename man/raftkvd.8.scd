@@ -68,6 +68,12 @@ terminal and as a service.
 	that the configuration is valid. The TLS files are checked too. A certificate that lacks an address which the node advertises
 	to clients causes a warning. A node without any configuration file fails the check, unless it has always run without one.
 
+*--check-restart*
+	Predict whether the running node with the process ID *$MAINPID* would start again, and exit with 0 if so, or else with 78.
+	Unlike *--check-config*, this depends on the machine. Each listen address must resolve, belong to this machine, be allowed for
+	the user, and be free or held only by that node. The data directory must be the one that the node uses. Upgrades run this
+	check as the node's user and in its sandbox; see _reference/packages.md_.
+
 *--verify*
 	Read the entire data directory of a stopped node, print a summary or all problems found, and exit. The exit status is 0
 	only if the directory is intact and the member does not have the alarm _data-differs_. Progress is shown on a terminal.

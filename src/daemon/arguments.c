@@ -1,6 +1,7 @@
 #include "daemon/arguments.h"
 
 #include <db.h>
+#include <limits.h>
 #include <protobuf-c/protobuf-c.h>
 #include <raft.h>
 #include <stdio.h>
@@ -20,6 +21,7 @@ enum {
     CONFIG,
     BUS,
     CHECK_CONFIG,
+    CHECK_RESTART,
     VERIFY,
     RESTORE,
     UNTIL,
@@ -43,6 +45,9 @@ static const struct command_option options[OPTIONS_COUNT] = {
              .help = "D-Bus to connect to: system (default), session, an address, or none",
              .repeat = REPEAT_OVERRIDES},
     [CHECK_CONFIG] = {"check-config", .help = "Check the configuration and exit"},
+    [CHECK_RESTART] = {"check-restart",
+                       .help = "Predict whether the running node with the process ID $MAINPID would "
+                               "start again, and exit. Upgrades use this"},
     [VERIFY] = {"verify", .help = "Verify the data directory of a stopped node and exit"},
     [RESTORE] = {"restore", "PATH",
                  .help = "Restore a backup, an archive or a snapshot of etcd into an empty data "
@@ -141,11 +146,21 @@ static int name_parse(struct arguments *arguments, const char *name) {
 
 static int work_parse(struct arguments *arguments, enum work work) {
     if (arguments->work != WORK_RUN && arguments->work != work)
-        return wrong(
-            "only one of --check-config, --verify, --restore, --recover and --salvage is allowed",
-            NULL);
+        return wrong("only one of --check-config, --check-restart, --verify, --restore, --recover "
+                     "and --salvage is allowed",
+                     NULL);
     arguments->work = work;
     return -1;
+}
+
+static int check_restart_parse(struct arguments *arguments) {
+    const char *text = getenv("MAINPID") ?: "";
+    long pid = strtol(text, NULL, 10);
+
+    if (text[strspn(text, "0123456789")] || pid < 1 || pid > INT_MAX)
+        return wrong("--check-restart requires the process ID of the running node in $MAINPID", NULL);
+    arguments->running = (int)pid;
+    return work_parse(arguments, WORK_CHECK_RESTART);
 }
 
 static int backup_parse(struct arguments *arguments, enum work work, const char *file) {
@@ -200,7 +215,7 @@ static int check(const struct arguments *arguments) {
     if (arguments->yes && arguments->work != WORK_RECOVER)
         return wrong("--yes requires --recover", NULL);
     if (arguments->bus_required && arguments->bus && arguments->work != WORK_RUN &&
-        arguments->work != WORK_CHECK_CONFIG)
+        arguments->work != WORK_CHECK_CONFIG && arguments->work != WORK_CHECK_RESTART)
         fputs("raftkvd: warning: --bus has no effect unless the node is started.\n", stderr);
     if (!arguments->name && !arguments->config && !arguments->directory)
         return wrong("the NAME of the node is missing", NULL);
@@ -230,6 +245,9 @@ int arguments_parse(struct arguments *ret, int argc, char **argv) {
             break;
         case CHECK_CONFIG:
             status = work_parse(ret, WORK_CHECK_CONFIG);
+            break;
+        case CHECK_RESTART:
+            status = check_restart_parse(ret);
             break;
         case VERIFY:
             status = work_parse(ret, WORK_VERIFY);

@@ -9,7 +9,15 @@
 
 enum { EXIT_WRONG_USAGE = 2 }; /* EXIT_INVALIDARGUMENT of systemd */
 
-enum work { WORK_RUN, WORK_CHECK_CONFIG, WORK_VERIFY, WORK_RESTORE, WORK_RECOVER, WORK_SALVAGE };
+enum work {
+    WORK_RUN,
+    WORK_CHECK_CONFIG,
+    WORK_CHECK_RESTART,
+    WORK_VERIFY,
+    WORK_RESTORE,
+    WORK_RECOVER,
+    WORK_SALVAGE
+};
 
 struct arguments {
     const char *name;   /* of the node; NULL: the file of --config= says it */
@@ -17,6 +25,7 @@ struct arguments {
     const char *bus;    /* "system", "session" or an address; NULL: no bus */
     bool bus_required;  /* asked for with --bus= */
     enum work work;
+    int running;           /* WORK_CHECK_RESTART: the process ID of the node */
     const char *directory; /* WORK_VERIFY, WORK_SALVAGE: instead of a name and a configuration */
     const char *backup;    /* WORK_RESTORE: from this path; WORK_SALVAGE: to it */
     struct point until;    /* WORK_RESTORE */

@@ -14,6 +14,7 @@
 #include "daemon/ports/certificates.h"
 #include "daemon/daemon.h"
 #include "daemon/host/lanes.h"
+#include "daemon/restart_check.h"
 #include "daemon/source_record.h"
 #include "daemon/stray.h"
 #include "daemon/systemd/log_sink.h"
@@ -73,6 +74,15 @@ static int check_configuration(const struct arguments *arguments, const char *fi
         printf("%s does not exist; %s uses %s\n", file, options.name,
                options.source == SOURCE_NONE ? "the defaults" : "its drop-ins, which have no errors");
     return EXIT_SUCCESS;
+}
+
+static int check_restart(const struct options *options, const char *file, pid_t node) {
+    struct failure failure;
+
+    if (restart_check(options, file, node, &failure) == 0)
+        return EXIT_SUCCESS;
+    journal(LOG_ERR, "%s", failure.message);
+    return EX_CONFIG;
 }
 
 /* With EtcdLifecycle=yes, Name= may have changed since the node became a member. */
@@ -185,6 +195,8 @@ int main(int argc, char **argv) {
             notify_failed("Invalid configuration; see the journal", 0);
         return EX_CONFIG;
     }
+    if (arguments.work == WORK_CHECK_RESTART)
+        return check_restart(&options, file, arguments.running);
     if (arguments.work != WORK_RUN && options.etcd_lifecycle)
         take_stored_name(&options);
     if (arguments.work == WORK_VERIFY || arguments.work == WORK_SALVAGE)

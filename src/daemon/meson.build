@@ -43,7 +43,7 @@ daemon_dependencies = [dep_proto, node_dependencies, libuv, libsystemd]
 
 raftkvd = executable(
   'raftkvd',
-  ['arguments.c', 'main.c', 'stray.c'],
+  ['arguments.c', 'main.c', 'restart_check.c', 'stray.c'],
   link_with: [lib_tools, daemon_libraries],
   dependencies: daemon_dependencies,
   include_directories: includes,

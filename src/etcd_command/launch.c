@@ -91,9 +91,9 @@ int launch_recover(const struct launch *launch, struct failure *failure) {
     return 0;
 }
 
-int launch_node(const struct launch *launch, struct failure *failure) {
+int launch_node(const struct launch *launch, const char *option, struct failure *failure) {
     _cleanup_free_ char *daemon = find_daemon(), *config = xasprintf("--config=%s", launch->file);
 
-    execl(daemon, daemon, config, "--bus=none", (char *)NULL);
+    execl(daemon, daemon, config, "--bus=none", option, (char *)NULL);
     return failure_set(failure, ERROR_INTERNAL, "Cannot run %s: %s.", daemon, strerror(errno));
 }

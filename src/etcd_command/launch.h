@@ -15,5 +15,6 @@ int launch_prepare(struct launch *ret, const struct translation *translation,
 int launch_redirect_log(struct settings *settings, struct failure *failure);
 /* Runs raftkvd --recover, and waits for it. */
 int launch_recover(const struct launch *launch, struct failure *failure);
-/* Replaces this process with raftkvd. Returns only if that fails. */
-int launch_node(const struct launch *launch, struct failure *failure);
+/* Replaces this process with raftkvd, which also gets `option` unless that is NULL. Returns only if
+ * that fails. */
+int launch_node(const struct launch *launch, const char *option, struct failure *failure);

@@ -4,6 +4,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/version.h"
 #include "daemon/arguments.h"
 #include "base/escape.h"
@@ -60,6 +61,7 @@ static void print_etcd_help(void) {
          "variable: --data-dir is ETCD_DATA_DIR.\n\n"
          "Options:\n"
          "  --print-config\n      Print the equivalent raftkv.conf and exit\n"
+         "  --check-restart\n      Predict whether the running node $MAINPID would start again\n"
          "  --version\n      Show the versions of the API and of raftkv\n"
          "  --help\n      Show this help");
     print_settings(HONOURED, "Honoured, mostly as keys of raftkv.conf");
@@ -113,7 +115,19 @@ static int run_node(struct settings *settings, const struct translation *transla
         journal(settings->notes[i].priority, "%s", settings->notes[i].text);
     if (data_directory_create(translation, &failure) == 0 &&
         (!translation->recovers || launch_recover(launch, &failure) == 0))
-        launch_node(launch, &failure);
+        launch_node(launch, NULL, &failure);
+    return fail(&failure, EXIT_FAILURE);
+}
+
+/* Returns only if the log cannot be opened, or if raftkvd cannot be run. */
+static int check_restart(struct settings *settings, const struct launch *launch) {
+    _cleanup_close_ int errors = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0);
+    struct failure failure;
+
+    if (launch_redirect_log(settings, &failure) != 0)
+        return fail(&failure, EX_CONFIG);
+    dup2(errors, STDERR_FILENO); /* the result is for the caller, not for the node's log */
+    launch_node(launch, "--check-restart", &failure);
     return fail(&failure, EXIT_FAILURE);
 }
 
@@ -128,13 +142,13 @@ static int use_settings(struct settings *settings, enum action action) {
     substitute_names(settings);
     substitute_urls(settings);
     has_data = r == 0 && data_directory_read(settings, &stored);
-    if (r == 0 && action == ACTION_RUN)
+    if (r == 0 && action != ACTION_PRINT_CONFIG)
         r = data_directory_check(settings, &failure);
     if (r == 0)
         r = translate(settings, has_data ? &stored : NULL, &translation, &failure);
     if (r == 0)
         wildcards_extend(settings, &translation);
-    if (r == 0 && action == ACTION_RUN)
+    if (r == 0 && action != ACTION_PRINT_CONFIG)
         r = data_directory_check_start(
             settings, !has_data && translation.values[KEY_INITIAL_CLUSTER], &failure);
     if (r == 0)
@@ -143,6 +157,8 @@ static int use_settings(struct settings *settings, enum action action) {
         return fail(&failure, r == ERROR_INVALID_ARGUMENT ? EX_CONFIG : EXIT_FAILURE);
     if (action == ACTION_PRINT_CONFIG)
         return print_config(settings, &translation);
+    if (action == ACTION_CHECK_RESTART)
+        return check_restart(settings, &launch);
     return run_node(settings, &translation, &launch);
 }
 

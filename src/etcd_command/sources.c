@@ -35,6 +35,8 @@ static bool find_action(const char *name, enum action *ret) {
         *ret = ACTION_VERSION;
     else if (strcmp(name, "print-config") == 0)
         *ret = ACTION_PRINT_CONFIG;
+    else if (strcmp(name, "check-restart") == 0)
+        *ret = ACTION_CHECK_RESTART;
     else
         return false;
     return true;

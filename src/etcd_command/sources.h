@@ -3,7 +3,7 @@
 
 #include "etcd_command/settings.h"
 
-enum action { ACTION_RUN, ACTION_PRINT_CONFIG, ACTION_VERSION, ACTION_HELP };
+enum action { ACTION_RUN, ACTION_CHECK_RESTART, ACTION_PRINT_CONFIG, ACTION_VERSION, ACTION_HELP };
 
 enum { YAML_FILE_MAX = 256 * 1024 }; /* bytes */
 

@@ -12,6 +12,7 @@
 #include "base/journal.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "net/socket_address.h"
 
 static void on_closed(uv_handle_t *handle) {
     struct listener *listener = handle->data;
@@ -71,11 +72,6 @@ static void on_connection(uv_stream_t *stream, int status) {
     listener->incoming(listener);
 }
 
-static in_port_t *port_of(struct sockaddr_storage *address) {
-    return address->ss_family == AF_INET6 ? &((struct sockaddr_in6 *)address)->sin6_port
-                                          : &((struct sockaddr_in *)address)->sin_port;
-}
-
 bool listen_is_loopback(const struct sockaddr_storage *address) {
     const struct in6_addr *ipv6 = &((const struct sockaddr_in6 *)address)->sin6_addr;
 
@@ -111,21 +107,6 @@ static int bind_one(const struct sockaddr_storage *address, int *ret_fd) {
 static void close_all(struct listen_sockets *sockets) {
     while (sockets->count > 0)
         close(sockets->fds[--sockets->count]);
-}
-
-/* Whether a socket bound to `bound` receives the connections for `address`. */
-static bool covers(struct sockaddr_storage *bound, struct sockaddr_storage *address) {
-    const struct in6_addr *ipv6 = &((struct sockaddr_in6 *)bound)->sin6_addr;
-    in_addr_t ipv4 = ((struct sockaddr_in *)bound)->sin_addr.s_addr;
-
-    if (*port_of(bound) != *port_of(address))
-        return false;
-    if (bound->ss_family == AF_INET6)
-        return IN6_IS_ADDR_UNSPECIFIED(ipv6) ||
-               (address->ss_family == AF_INET6 &&
-                IN6_ARE_ADDR_EQUAL(ipv6, &((struct sockaddr_in6 *)address)->sin6_addr));
-    return address->ss_family == AF_INET &&
-           (ipv4 == htonl(INADDR_ANY) || ipv4 == ((struct sockaddr_in *)address)->sin_addr.s_addr);
 }
 
 static struct sockaddr_storage address_of(int fd) {

@@ -12,6 +12,8 @@ from lib.releases import LATEST, build_release
 from packages import Packages, in_directory
 from roots import libraft_package, pristine_root, suites
 
+HTTPS = "ETCD_LISTEN_CLIENT_URLS=https://127.0.0.1:2379\nETCD_ADVERTISE_CLIENT_URLS=https://127.0.0.1:2379\n"
+
 
 @pytest.fixture
 def make_host(work, bare_hosts):
@@ -141,23 +143,54 @@ def needrestart_restarts(host, unit):
     return not host.run("perl", "-e", rules, unit)
 
 
-def test_an_upgrade_leaves_a_node_running_that_would_not_start_again(host):
-    valid, invalid = Node("valid", host, clients=5711, peers=5712), Node("invalid", host, clients=6711, peers=6712)
-    for node in valid, invalid:
-        node.configure()
-        node.systemctl("start")
-    drop_in = "/etc/raftkv/invalid.conf.d/history.conf"
-    host.write(drop_in, "[Raft]\nHistorySec=one week\n")
+def assert_is_left_running(host, package, unit, reason):
+    process = host.show(unit, "MainPID")
+    said = host.complete("sh", f"/var/lib/dpkg/info/{package}.postinst", "configure", "0.9.0").stderr
+    assert host.show(unit, "MainPID") == process != "0", said
+    assert f"{unit} was not restarted" in said and reason in said, said
 
-    for fault, reason in ("644", "history.conf:2: HistorySec=one week is invalid"), ("600", ""):
-        host.run("chmod", fault, drop_in)
-        assert needrestart_restarts(host, valid.unit) and not needrestart_restarts(host, invalid.unit)
-        before = [valid.show("MainPID"), invalid.show("MainPID")]
-        said = host.complete("dpkg-reconfigure", "raftkv").stderr
-        assert valid.show("MainPID") not in (before[0], "0") and invalid.show("MainPID") == before[1]
-        assert f"{invalid.unit} was not restarted" in said and reason in said
-        host.write(drop_in, "[Raft]\nHistorySec=7d\n")  # only root can read it next
+
+def test_an_upgrade_leaves_a_node_running_that_would_not_start_again(make_host, released, packages):
+    host = make_host(released)
+    valid, invalid = Node("valid", host, clients=5711, peers=5712), Node("invalid", host, clients=6711, peers=443)
+    capability = "[Service]\nAmbientCapabilities=CAP_NET_BIND_SERVICE\nCapabilityBoundingSet=CAP_NET_BIND_SERVICE\n"
+    host.write(f"/etc/systemd/system/{invalid.unit}.d/port.conf", capability)
+    for node in valid, invalid:
+        node.configure("Bootstrap=yes")
+        node.systemctl("start")
+    drop_in = "/etc/raftkv/invalid.conf.d/new.conf"
+    host.write(drop_in, "[Node]\nListenMetrics=192.0.2.1:4713\n")
+    before = [valid.show("MainPID"), invalid.show("MainPID")]
+    said = packages.install(host)
+    assert valid.show("MainPID") not in (before[0], "0") and invalid.show("MainPID") == before[1], said
+    assert f"{invalid.unit} was not restarted" in said and "Cannot listen on 192.0.2.1:4713" in said
     wait_until("the journal has it", lambda: "was not restarted" in host.journal("--priority=err", "-t", "raftkv"))
+    assert needrestart_restarts(host, valid.unit) and not needrestart_restarts(host, invalid.unit)
+    invalid.systemctl("reload")
+
+    host.write("/etc/raftkv/valid.conf.d/new.conf", "[Node]\nListenMetrics=127.0.0.1:444\n")
+    assert_is_left_running(host, "raftkv", valid.unit, "127.0.0.1:444 (ListenMetrics=): Permission denied")
+    host.write(drop_in, "[Raft]\nHistorySec=one week\n")
+    assert_is_left_running(host, "raftkv", invalid.unit, "new.conf:2: HistorySec=one week is invalid")
+    host.write(drop_in, "[Raft]\nHistorySec=7d\n")
+    host.run("chmod", "600", drop_in)
+    assert_is_left_running(host, "raftkv", invalid.unit, "Permission denied")
+    host.run("rm", drop_in, "/etc/raftkv/valid.conf.d/new.conf")
+    restart_no_further_node_after_a_failure(host, invalid, valid)
+
+
+def restart_no_further_node_after_a_failure(host, first, second):
+    drop_in, process = f"/etc/systemd/system/{first.unit}.d/unforeseen.conf", second.show("MainPID")
+    host.write(drop_in, "[Service]\nExecStartPre=false\n")
+    said = host.complete("dpkg-reconfigure", "raftkv").stderr
+    failure = f"{first.unit} has failed to start again, and is down"
+    assert failure in said and second.show("MainPID") == process
+    wait_until("the journal has it", lambda: failure in host.journal("--priority=err", "-t", "raftkv"))
+    assert not needrestart_restarts(host, second.unit)
+    host.run("rm", drop_in)
+    host.run("systemctl", "daemon-reload")
+    first.systemctl("restart")
+    assert needrestart_restarts(host, second.unit)
 
 
 def test_a_unit_after_the_target_waits_for_the_nodes_at_boot(host):
@@ -259,12 +292,26 @@ def test_raftkv_etcd_runs_as_a_service_with_its_environment_file(make_host, pack
     assert host.show(unit, "MainPID") not in (process, "0")
     assert host.run(*client, "get", "key").strip() == "value"
 
-    process = host.show(unit, "MainPID")
     assert needrestart_restarts(host, unit)
-    host.write("/etc/default/raftkv-etcd", 'ETCD_NAME="etcd-1"\nETCD_HEARTBEAT_INTERVAL=soon\n')
+    for settings, reason in [
+        ("ETCD_HEARTBEAT_INTERVAL=soon", "soon"),
+        ("ETCD_DATA_DIR=/srv/other", "/srv/other/raftkv is not the data directory"),
+        ("ETCD_LOG_OUTPUTS=/var/log/etcd.log", "cannot open /var/log/etcd.log"),
+        (HTTPS + "ETCD_CERT_FILE=/etc/lost.crt\nETCD_KEY_FILE=/etc/lost.key", "Cannot read /etc/lost."),
+    ]:
+        host.write("/etc/default/raftkv-etcd", f'ETCD_NAME="etcd-1"\n{settings}\n')
+        assert_is_left_running(host, "raftkv-etcd", unit, reason)
     assert not needrestart_restarts(host, unit)
-    said = host.complete("dpkg-reconfigure", "raftkv-etcd").stderr
-    assert "was not restarted" in said and "soon" in said and host.show(unit, "MainPID") == process
+
+    # The check sees a changed command line and the unit's credentials.
+    drop_in = f"/etc/systemd/system/{unit}.d/file.conf"
+    host.write("/etc/etcd.yaml", "name: etcd-1\ndata-dir: /var/lib/raftkv-etcd\n")
+    command = "ExecStart=\nExecStart=/usr/bin/raftkv-etcd --config-file=${CREDENTIALS_DIRECTORY}/settings"
+    host.write(drop_in, f"[Service]\nLoadCredential=settings:/etc/etcd.yaml\n{command}\n")
+    host.run("systemctl", "daemon-reload")
+    host.run("systemctl", "restart", unit)
+    assert needrestart_restarts(host, unit)
+    host.run("rm", drop_in)
     host.write("/etc/default/raftkv-etcd", 'ETCD_NAME="etcd-1"\n')
 
     host.run("apt-get", "-y", "remove", "raftkv-etcd", limit=120)

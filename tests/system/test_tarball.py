@@ -97,18 +97,30 @@ def upgrade(host):
     before, obsolete = host.show(UNIT, "MainPID"), "/usr/local/bin/of-the-old-release"
     shell(host, f"touch {obsolete}; echo {obsolete} >> {OWN}/installed-files")
     host.write("/etc/sudoers.d/path", "Defaults secure_path = /sbin:/bin:/usr/sbin:/usr/bin\n")
-    assert "sudo -i" in follow(host, "## Install or upgrade")
+    said = follow(host, "## Install or upgrade")
+    assert "sudo -i" in said and "raftkv: " not in said
     assert host.show(UNIT, "MainPID") not in (before, "0")
     host.fails("test", "-e", obsolete)
     before, drop_in = host.show(UNIT, "MainPID"), "/etc/raftkv/conf.d/typo.conf"
-    host.write(drop_in, "[Raft]\nHistorySec=one week\n")
-    assert "typo.conf:2: HistorySec=one week is invalid" in follow(host, "## Install or upgrade")
+    host.write(drop_in, "[Node]\nDataDirectory=/srv/raftkv\n")
+    assert "/srv/raftkv is not the data directory" in follow(host, "## Install or upgrade")
     assert host.show(UNIT, "MainPID") == before
     host.run("rm", drop_in)
     assert_has_the_key(host)
 
 
-def test_the_archive_installs_upgrades_and_leaves_the_data(host):
+def change_to_the_packages(host, packages):
+    """The packages are only unpacked, because the host lacks their libraries."""
+    for file in packages.files:
+        host.copy_in(file, f"/root/{file.name}")
+    assert "archive is installed below /usr/local" in shell(host, "dpkg --unpack --force-depends raftkv*.deb")
+    assert "systemctl reenable" in follow(host, "## Remove")
+    host.run("test", "-s", "/usr/share/polkit-1/actions/org.raftkv1.policy")
+    host.run("test", "-s", "/etc/needrestart/conf.d/raftkv.conf")
+    assert host.run("find", "/usr/local", "/etc/dbus-1", "-path", "*raftkv*") == ""
+
+
+def test_the_archive_installs_upgrades_and_leaves_the_data(host, packages):
     follow(host, "## Install or upgrade")
     use_the_installation(host)
     use_the_wheel(host)
@@ -125,6 +137,7 @@ def test_the_archive_installs_upgrades_and_leaves_the_data(host):
     assert_has_the_key(host)
     token = host.run("raftkvctl", "invite", "second").strip()
     assert "is a voter" in host.run("raftkvctl", "join", "--port=4721", token)
+    change_to_the_packages(host, packages)
 
 
 def libraries_in(bill):

@@ -298,5 +298,6 @@ def test_the_package_waits_for_a_migration_and_stops_at_a_failed_one(directory, 
             else echo 'StatusText=migrating the state'; echo ActiveState=activating
             fi
         }}"""
-    run("sh", "-c", "\n".join([mocks, *functions, "restart_nodes"]), cwd=directory, check=True)
+    guard = 'guard() { [ "$1" = permit ] || systemctl show "$2" | grep -q =follower; }'
+    run("sh", "-c", "\n".join([mocks, *functions, guard, "restart_nodes"]), cwd=directory, check=True)
     assert (directory / "restarted").read_text().split() == restarted.split()

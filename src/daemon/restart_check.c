@@ -1,0 +1,264 @@
+#include "daemon/restart_check.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/address.h"
+#include "base/cleanup.h"
+#include "base/resolver.h"
+#include "daemon/ports/certificates.h"
+#include "daemon/source_record.h"
+#include "net/socket_address.h"
+#include "store/fs/files.h"
+#include "store/fs/owner.h"
+
+/* An address at which the restarted node would listen. */
+struct claim {
+    struct sockaddr_storage address;
+    const char *key;
+};
+
+struct survey {
+    pid_t node;
+    char descriptors[32]; /* /proc/PID/fd */
+    struct buffer files;  /* a struct stat for each descriptor of the node */
+    struct buffer claims; /* of struct claim */
+};
+
+static void survey_deinit(struct survey *survey) {
+    buffer_deinit(&survey->files);
+    buffer_deinit(&survey->claims);
+}
+
+/* ---- what the running node holds ---- */
+
+static int add_open_file(void *data, const char *name) {
+    struct survey *survey = data;
+    _cleanup_free_ char *path = xasprintf("%s/%s", survey->descriptors, name);
+    struct stat status;
+
+    if (stat(path, &status) < 0)
+        return errno == EACCES ? -EACCES : 0; /* or it has been closed meanwhile */
+    buffer_append(&survey->files, &status, sizeof status);
+    return 0;
+}
+
+static int find_open_files(struct survey *survey, struct failure *failure) {
+    int r;
+
+    snprintf(survey->descriptors, sizeof survey->descriptors, "/proc/%d/fd", (int)survey->node);
+    r = store_each_entry(survey->descriptors, add_open_file, survey);
+    if (r < 0)
+        return failure_set(failure, ERROR_UNAVAILABLE, "Cannot inspect the running node in %s: %s.",
+                           survey->descriptors, strerror(-r));
+    return 0;
+}
+
+static bool node_has_open(const struct survey *survey, dev_t device, ino_t inode) {
+    const struct stat *files = (const void *)survey->files.data;
+
+    for (size_t i = 0; i < survey->files.size / sizeof *files; i++)
+        if (files[i].st_dev == device && files[i].st_ino == inode)
+            return true;
+    return false;
+}
+
+/* Parses a line of /proc/net/tcp or tcp6; see proc(5). Returns false unless it is a listener's. */
+static bool parse_listener(const char *line, struct sockaddr_storage *ret, ino_t *ret_inode) {
+    enum { STATE_LISTEN = 10, WORD_DIGITS = 8 };
+    struct sockaddr_storage address = {0};
+    uint32_t words[4] = {0};
+    char host[4 * WORD_DIGITS + 1];
+    unsigned port, state;
+    uintmax_t inode;
+
+    /* NOLINTBEGIN(cert-err34-c): the kernel writes these numbers */
+    if (sscanf(line, "%*s %32[0-9A-F]:%x %*s %x %*s %*s %*s %*s %*s %ju", host, &port, &state,
+               &inode) != 4)
+        return false;
+    if (state != STATE_LISTEN)
+        return false;
+    if (sscanf(host, "%8x%8x%8x%8x", &words[0], &words[1], &words[2], &words[3]) == 1) {
+        address.ss_family = AF_INET;
+        ((struct sockaddr_in *)&address)->sin_addr.s_addr = words[0];
+    } else {
+        address.ss_family = AF_INET6;
+        memcpy(&((struct sockaddr_in6 *)&address)->sin6_addr, words, sizeof words);
+    }
+    /* NOLINTEND(cert-err34-c) */
+    *port_of(&address) = htons((uint16_t)port);
+    *ret = address;
+    *ret_inode = inode;
+    return true;
+}
+
+static bool overlap(struct sockaddr_storage *a, struct sockaddr_storage *b) {
+    return covers(a, b) || covers(b, a);
+}
+
+/* Whether an address that is in use becomes free when the node stops. `sockets` is the device that
+ * all sockets have. */
+static bool only_node_holds(const struct survey *survey, struct sockaddr_storage *address,
+                            dev_t sockets) {
+    static const char *const tables[] = {"/proc/self/net/tcp", "/proc/self/net/tcp6"};
+    bool by_node = false, by_other = false;
+
+    for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
+        _cleanup_fclose_ FILE *table = fopen(tables[i], "re");
+        struct sockaddr_storage bound;
+        char line[256];
+        ino_t inode;
+
+        while (table && fgets(line, sizeof line, table)) {
+            if (!parse_listener(line, &bound, &inode) || !overlap(&bound, address))
+                continue;
+            if (!node_has_open(survey, sockets, inode))
+                by_other = true;
+            else if (covers(&bound, address))
+                return true;
+            else
+                by_node = true;
+        }
+    }
+    return by_node && !by_other;
+}
+
+/* ---- listen addresses ---- */
+
+/* Binds as net/listen.c does, but does not listen, so that no client connects to the check. The
+ * kernel reports a missing address and a privileged port before a port that is in use. */
+static int try_bind(const struct survey *survey, struct sockaddr_storage *address) {
+    _cleanup_close_ int fd = socket(address->ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const int on = 1, off = 0;
+    struct stat status;
+
+    if (fd < 0 || fstat(fd, &status) < 0)
+        return -errno;
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
+    if (bind(fd, (struct sockaddr *)address, sizeof *address) == 0)
+        return 0;
+    if (errno != EADDRINUSE)
+        return -errno;
+    return only_node_holds(survey, address, status.st_dev) ? 0 : -EADDRINUSE;
+}
+
+/* Records the claim. Returns another key that claims the same address, or NULL. */
+static const char *add_claim(struct survey *survey, struct claim *claim) {
+    struct claim *claims = (void *)survey->claims.data;
+
+    if (*port_of(&claim->address) == 0)
+        return NULL;
+    for (size_t i = 0; i < survey->claims.size / sizeof *claims; i++)
+        if (strcmp(claims[i].key, claim->key) != 0 && overlap(&claims[i].address, &claim->address))
+            return claims[i].key;
+    buffer_append(&survey->claims, claim, sizeof *claim);
+    return NULL;
+}
+
+static int refuse_address(const char *key, const char *address, const char *reason,
+                          struct failure *failure) {
+    return failure_set(failure, ERROR_UNAVAILABLE, "Cannot listen on %s (%s=): %s.", address, key,
+                       reason);
+}
+
+/* As at a start, it is enough that this machine has one of the addresses of a name. */
+static int check_address(struct survey *survey, const char *key, const char *address,
+                         struct failure *failure) {
+    struct host_addresses found;
+    char host[ADDRESS_MAX + 1];
+    unsigned port;
+    bool any = false;
+
+    if (address_split(address, host, &port) < 0)
+        return refuse_address(key, address, strerror(EINVAL), failure);
+    resolve_host(host, &found);
+    if (found.error)
+        return refuse_address(key, address, gai_strerror(found.error), failure);
+    for (size_t i = 0; i < found.count; i++) {
+        struct claim claim = {found.addresses[i], key};
+        const char *rival;
+        int r;
+
+        *port_of(&claim.address) = htons((uint16_t)port);
+        r = try_bind(survey, &claim.address);
+        if (r == -EADDRNOTAVAIL || r == -EAFNOSUPPORT)
+            continue;
+        if (r < 0)
+            return refuse_address(key, address, strerror(-r), failure);
+        rival = add_claim(survey, &claim);
+        if (rival)
+            return failure_set(failure, ERROR_UNAVAILABLE,
+                               "Cannot listen on %s (%s=): %s= has the same port.", address, key,
+                               rival);
+        any = true;
+    }
+    return any ? 0 : refuse_address(key, address, strerror(EADDRNOTAVAIL), failure);
+}
+
+static int check_addresses(struct survey *survey, const struct options *options,
+                           struct failure *failure) {
+    const struct {
+        const char *key, *list;
+    } ports[] = {
+        {"ListenPeers", options->listen_peers},
+        {"ListenClients", options->clients_on_etcd_port ? "" : options->listen_clients},
+        {"ListenEtcd", options->listen_etcd},
+        {"ListenMetrics", options->listen_metrics},
+    };
+    char url[ADDRESS_MAX + 1];
+    int r = 0;
+
+    for (size_t i = 0; i < sizeof ports / sizeof *ports; i++)
+        for (const char *rest = ports[i].list; r == 0 && address_list_next(&rest, url);)
+            r = check_address(survey, ports[i].key, address_without_scheme(url, NULL), failure);
+    return r;
+}
+
+/* ---- files ---- */
+
+/* Any other directory is refused, even one with data: that is a copy, which lacks the writes that
+ * the node has acknowledged since. */
+static int check_same_directory(const struct survey *survey, const char *directory,
+                                struct failure *failure) {
+    _cleanup_free_ char *lock = xasprintf("%s/lock", directory);
+    struct stat status;
+    int r = stat(lock, &status);
+
+    if (r < 0 && errno != ENOENT)
+        return failure_set(failure, ERROR_UNAVAILABLE, "Cannot access %s: %s.", lock,
+                           strerror(errno));
+    if (r < 0 || !node_has_open(survey, status.st_dev, status.st_ino))
+        return failure_set(failure, ERROR_CONFIGURATION_CONFLICT,
+                           "%s is not the data directory that the running node uses.", directory);
+    return 0;
+}
+
+static int check_files(const struct options *options, const char *file, struct failure *failure) {
+    _cleanup_(certificates_release) struct certificates certificates = {0};
+    bool in_doubt;
+    int r = options->etcd_lifecycle ? owner_try_to_become(options->data_directory, failure)
+                                    : owner_become(options->data_directory, failure);
+
+    if (r == 0)
+        r = source_record_check(options, file, &in_doubt, failure);
+    if (r == 0)
+        r = certificates_open(&certificates, options, file, failure);
+    return r;
+}
+
+int restart_check(const struct options *options, const char *file, pid_t node,
+                  struct failure *failure) {
+    _cleanup_(survey_deinit) struct survey survey = {.node = node};
+    int r = find_open_files(&survey, failure);
+
+    if (r == 0)
+        r = check_same_directory(&survey, options->data_directory, failure);
+    if (r == 0)
+        r = check_files(options, file, failure);
+    if (r == 0)
+        r = check_addresses(&survey, options, failure);
+    return r;
+}
