@@ -177,6 +177,20 @@ def test_an_upgrade_leaves_a_node_running_that_would_not_start_again(make_host, 
     assert_is_left_running(host, "raftkv", invalid.unit, "Permission denied")
     host.run("rm", drop_in, "/etc/raftkv/valid.conf.d/new.conf")
     restart_no_further_node_after_a_failure(host, invalid, valid)
+    check_in_other_sandboxes(host, valid)
+
+
+def check_in_other_sandboxes(host, node):
+    """The check cannot run in the second sandbox, as in a container that forbids entering one."""
+    drop_in = f"/etc/raftkv/{node.name}.conf.d/new.conf"
+    for sandbox in "PrivateUsers=yes\nPrivatePIDs=yes", "NoExecPaths=/usr/bin/setpriv\nEnvironment=PRICE=5$":
+        host.write(f"/etc/systemd/system/{node.unit}.d/sandbox.conf", f"[Service]\n{sandbox}\n")
+        host.run("systemctl", "daemon-reload")
+        node.systemctl("restart")
+        assert needrestart_restarts(host, node.unit), sandbox
+        host.write(drop_in, "[Node]\nListenMetrics=127.0.0.1:444\n")
+        assert not needrestart_restarts(host, node.unit), sandbox
+        host.run("rm", drop_in)
 
 
 def restart_no_further_node_after_a_failure(host, first, second):
