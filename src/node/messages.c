@@ -118,6 +118,7 @@ static int dispatch(struct node *node, uint64_t from, Raftkv__V1__PeerMessage *m
                     const char **ret_reason) {
     int result = 0;
 
+    node_note_alive(node, from);
     note_link(node, from);
     switch (message->body_case) {
     case RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_REQUEST:
@@ -156,6 +157,7 @@ static bool is_taken_apart(unsigned body) {
 }
 
 void node_receive_part(struct node *node, uint64_t from) {
+    node_note_alive(node, from);
     member_receive_part(node->member, from);
 }
 

@@ -86,12 +86,9 @@ static void take_over(struct machine *copy, const struct machine *original) {
     copy->snapshot_chunk_bytes = original->snapshot_chunk_bytes;
 }
 
-void copies_start(struct machine *original) {
+static struct machine *make_copy(struct machine *original) {
     struct machine *copy = place();
 
-    if (copies.original || copies.planned || !machine_up(original) || original->dying_of ||
-        !is_reached_by_all(original) || !copies_need_others(original))
-        return;
     take_over(copy, original);
     advice_excuse(EXCUSE_SECOND_NODE);
     disk_copy(copy->disk, original->disk);
@@ -99,6 +96,24 @@ void copies_start(struct machine *original) {
     record("a copy of %s starts", original->name);
     copies.original = original;
     copies.count++;
+    return copy;
+}
+
+void copies_start_at_same_address(struct machine *original) {
+    struct machine *copy = make_copy(original);
+
+    strcpy(copy->address, original->address);
+    advice_excuse(EXCUSE_IMAGE); /* the copy looks like a machine that was restored in its place */
+    machine_start(copy);
+}
+
+void copies_start(struct machine *original) {
+    struct machine *copy;
+
+    if (copies.original || copies.planned || !machine_up(original) || original->dying_of ||
+        !is_reached_by_all(original) || !copies_need_others(original))
+        return;
+    copy = make_copy(original);
     copies.planned = true;
     world_after(chance_latency(100 * MS, 10 * SECOND), &copies.happening, end);
     machine_start(copy);

@@ -7,6 +7,9 @@
 
 /* Starts a copy, unless one is running. The original must be up, and reachable by all machines. */
 void copies_start(struct machine *original);
+/* Starts a copy that runs until it is stopped, and gets all new connections to the original's peer
+ * address. The original keeps its open connections. */
+void copies_start_at_same_address(struct machine *original);
 /* Stops the running copy, if there is one. */
 void copies_stop(void);
 /* Stops the running copy if it was made from `original`. Without the original beside it, a copy

@@ -44,7 +44,7 @@ bool machine_up(const struct machine *machine) {
 struct machine *machine_of_address(const char *address) {
     struct machine *spare = &machines[machine_count + 1];
 
-    if (spare->second_cluster && spare->node && strcmp(spare->address, address) == 0)
+    if (spare->node && strcmp(spare->address, address) == 0)
         return spare;
     for (unsigned i = 1; i <= MACHINES_MAX; i++)
         if (strcmp(machines[i].address, address) == 0)

@@ -143,6 +143,7 @@ scenarios = {
   'slow_follower': {'seeds': 1},
   'slow_leader': {'seeds': 12},
   'slow_links': {'seeds': 12},
+  'taken_addresses': {'seeds': 6},
 }
 foreach name, row : scenarios
   sources = ['scenarios' / name + '.c', row.get('sources', [])]

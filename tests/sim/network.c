@@ -328,6 +328,8 @@ static void check_liveness(struct connection *connection) {
     if (is_intact(connection) && !machine_paused(connection->to) &&
         !is_cut(connection->from, connection->to)) {
         connection->arrived_at = world_now();
+        node_note_alive(connection->to->node, connection->member_id);
+        node_note_alive(connection->from->node, link->peer.member_id);
         if (liveness->state != LIVENESS_CONFIRMED)
             liveness_confirm(liveness, now);
     }

@@ -24,6 +24,10 @@ static void peer_receive_part(void *data, uint64_t from) {
     node_receive_part(data, from);
 }
 
+static void peer_alive(void *data, uint64_t member_id) {
+    node_note_alive(data, member_id);
+}
+
 static void peer_link_failed(void *data, const struct peer *peer, const struct failure *failure) {
     node_link_failed(data, peer, failure);
 }
@@ -98,6 +102,7 @@ int ports_open(struct ports *ports, struct node *node, struct descriptor_shares 
                 .check_welcome = peer_check_welcome,
                 .receive = peer_receive,
                 .receive_part = peer_receive_part,
+                .alive = peer_alive,
                 .describe = peer_describe,
             },
         .rules = certificates_peer_rules(ports->certificates, options),

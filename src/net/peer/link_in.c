@@ -303,8 +303,10 @@ static void take_frame(struct link_in *link, const uint8_t *data, size_t size) {
         reject(link, reason);
         return;
     }
-    if (link->sends_receipts && frame->body_case == RAFTKV__V1__LINK_FRAME__BODY_PING)
+    if (link->sends_receipts && frame->body_case == RAFTKV__V1__LINK_FRAME__BODY_PING) {
+        links_note_alive(link->links, link->member_id);
         return; /* on_arrived() has answered it */
+    }
     if (link->state == LINK_IN_GREETING && frame->body_case == RAFTKV__V1__LINK_FRAME__BODY_HELLO)
         take_hello(link, frame->hello);
     else if (link->state == LINK_IN_UP && frame->body_case == RAFTKV__V1__LINK_FRAME__BODY_FRAGMENT)

@@ -169,7 +169,10 @@ static void on_unreachable(void *data) {
 }
 
 static void on_receipt(void *data) {
-    link_check_restart(((struct link_line *)data)->link);
+    struct link_out *link = ((struct link_line *)data)->link;
+
+    link_check_restart(link);
+    links_note_alive(link->links, link->peer.member_id);
 }
 
 static void on_failed(void *data, const struct failure *failure) {

@@ -179,6 +179,11 @@ void links_incoming_gone(struct links *links, uint64_t member_id) {
         link_out_close(outgoing);
 }
 
+void links_note_alive(const struct links *links, uint64_t member_id) {
+    if (links->handler.alive)
+        links->handler.alive(links->handler.data, member_id);
+}
+
 struct link_in *links_find_silent_incoming(const struct links *links, uint64_t member_id) {
     struct link_in *link = find_incoming(links, member_id, NULL);
 

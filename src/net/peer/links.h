@@ -37,6 +37,8 @@ struct links_handler {
                    const char **ret_reason);
     /* Bytes of an incomplete message have arrived. May be NULL. */
     void (*receive_part)(void *data, uint64_t from);
+    /* A ping or a receipt has arrived from the member. May be NULL. */
+    void (*alive)(void *data, uint64_t member_id);
     void (*describe)(void *data, uint64_t member_id, struct journal_event *event);
 };
 

@@ -33,6 +33,7 @@ const char *links_said_address(const struct links *links, uint64_t member_id);
 /* A link of this member was welcomed: replaces an older one, and is answered by dialling back. */
 void links_incoming_up(struct links *links, struct link_in *link);
 void links_incoming_gone(struct links *links, uint64_t member_id);
+void links_note_alive(const struct links *links, uint64_t member_id);
 /* NULL unless the member's link has missed a ping. */
 struct link_in *links_find_silent_incoming(const struct links *links, uint64_t member_id);
 /* A dial has shown that the member is not merely paused, so a silent link from it is dead. */

@@ -13,9 +13,13 @@
  *
  * The other members remember each member's latest incarnation, also across restarts
  * (incarnations.c). They admit a later one once the links to and from the previous one have closed.
- * While those are up, they probe the previous one: if it replies, the later one is a copy and stays
- * refused. An incarnation that does not descend from the previous one is refused, because it lacks
- * what the previous one has acknowledged. So is one whose log ends before an entry that an earlier
+ * While those are up, they probe the previous one's address. If it replies, the later one is a copy
+ * and stays refused. If another node replies, the previous one has ended only if its links are
+ * silent too, because a clone can take over a host name or an address. What arrives on those links
+ * may have been sent before a restart, so it delays the later one, but never marks it as a copy.
+ *
+ * An incarnation that does not descend from the previous one is refused, because it lacks what the
+ * previous one has acknowledged. So is one whose log ends before an entry that an earlier
  * incarnation acknowledged to this leader. The leader notifies the copy (announce_replies.c).
  * rollback.c has the exceptions for a cluster that was restored from disk images.
  *
@@ -26,7 +30,11 @@
 
 #include "node/peers/peers.h"
 
-enum { ANSWER_MS = 1500, PAUSE_MS = 1000 };
+enum {
+    ANSWER_MS = 1500,
+    PAUSE_MS = 1000,
+    SILENCE_MS = 3000, /* longer than an idle link waits between pings (net/peer/liveness.h) */
+};
 
 /* ---- other members ---- */
 
@@ -78,10 +86,16 @@ static bool is_known_copy(const struct known_member *known, const struct identit
     return false;
 }
 
+/* Whether the incarnation was overdue when the probe began, and has been silent since. If this node
+ * was paused, it has read its links during the probe. */
+static bool has_stayed_silent(const struct known_member *known, const struct copies *copies) {
+    return known->overdue_at != 0 && copies->probed_at >= known->overdue_at;
+}
+
 /*
  * Handles the reply to a probe of the member's last known incarnation. The member may have
- * restarted since the probe began. So the reply can end only the incarnation that was probed, and a
- * predecessor of the replying incarnation is not recorded as a copy.
+ * restarted since the probe began, so a predecessor of the replying incarnation is not recorded as
+ * a copy.
  */
 static void examined(void *data, const struct identity *there, const struct failure *failure) {
     struct node *node = data;
@@ -94,7 +108,7 @@ static void examined(void *data, const struct identity *there, const struct fail
     if (!there || !known)
         return;
     if (there->member_id != known->id || compare(known, there) != SAME_INCARNATION)
-        known->ended |= known->nonce == copies->probed_nonce;
+        known->ended |= has_stayed_silent(known, copies);
     else if (!descends_from(there, copies->examined_nonce))
         known->copies[known->copy_count++ % COPIES_KNOWN] = copies->examined_nonce;
 }
@@ -105,16 +119,19 @@ static int say_copy(const char *name, const char *where, struct failure *failure
 }
 
 /* Probes the last known incarnation, because another one claims to succeed it. */
-static void examine(struct node *node, const struct known_member *known,
-                    const struct identity *from) {
+static void examine(struct node *node, const struct identity *from) {
+    struct known_member *known = known_find(node, from->member_id);
     struct copies *copies = &node->peers->copies;
+    uint64_t now = node->host->now(node->host);
 
-    if (copies->examining || node->host->now(node->host) < copies->examine_at || node->stopping)
+    if (known->overdue_at == 0)
+        known->overdue_at = now + SILENCE_MS;
+    if (copies->examining || now < copies->examine_at || node->stopping)
         return;
     copies->examining = true;
     copies->examined_id = from->member_id;
     copies->examined_nonce = from->runs[0];
-    copies->probed_nonce = known->nonce;
+    copies->probed_at = now;
     node->host->identify(node->host, known->peer_address, ANSWER_MS, examined, node);
 }
 
@@ -174,7 +191,7 @@ int copies_check(struct node *node, const struct identity *from, struct failure 
     if (succession == SAME_INCARNATION || known->ended ||
         (!node->host->hears(node->host, known->id) && !node->host->linked(node->host, known->id)))
         return 0;
-    examine(node, known, from);
+    examine(node, from);
     return failure_set(
         failure, ERROR_BUSY,
         "Member %s is already connected from %s. If it was restarted, that connection closes in a "

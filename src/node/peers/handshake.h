@@ -23,6 +23,9 @@ int node_check_welcome(struct node *node, const struct identity *from, uint64_t 
 /* Records another node's standing. The links call it for a node that refuses this one; the other
  * functions of this header call it themselves. */
 void node_meet(struct node *node, const struct identity *other);
+/* Records a sign of life on a link to or from a member. The links call it for pings and receipts,
+ * which the node does not see. */
+void node_note_alive(struct node *node, uint64_t member_id);
 /* Reports that a link to a member was refused, or has failed in another way. */
 void node_link_failed(struct node *node, const struct peer *peer, const struct failure *failure);
 /* Adds the journal fields for a link: the term, and the member's id and name (empty if unknown). */

@@ -32,6 +32,15 @@ static struct known_member *oldest_outsider(struct node *node) {
     return oldest;
 }
 
+void node_note_alive(struct node *node, uint64_t member_id) {
+    struct known_member *known = known_find(node, member_id);
+
+    if (!known)
+        return;
+    known->overdue_at = 0;
+    known->ended = false;
+}
+
 void known_remember(struct node *node, const struct identity *from) {
     const struct known_member *found = find(node, from->member_id);
     struct known_member *known = &node->peers->known[0];
@@ -52,8 +61,8 @@ void known_remember(struct node *node, const struct identity *from) {
     if (!same_incarnation) {
         known->last_forward_id = 0;
         known->forwards_forgotten = replaced;
-        known->ended = false;
     }
+    node_note_alive(node, from->member_id);
     known->incarnation = from->incarnation;
     known->nonce = from->runs[0];
     known->cluster_id = from->cluster_id;

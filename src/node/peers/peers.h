@@ -30,6 +30,8 @@ struct known_member {
     bool has_new_link;        /* no message has arrived yet on its newest link to this node */
     bool forwards_forgotten;  /* last_forward_id may have been evicted from the full table */
     char peer_address[ADDRESS_MAX + 1];
+    /* Set when another incarnation appears, and cleared by any sign of life of this one. */
+    uint64_t overdue_at;
     bool ended;                    /* the incarnation is gone, even if its links are up */
     uint64_t copies[COPIES_KNOWN]; /* nonces of incarnations on copies; 0: none */
     unsigned copy_count;
@@ -104,7 +106,7 @@ struct copies {
     uint64_t examine_at;
     uint64_t examined_id;
     uint64_t examined_nonce; /* of the incarnation that has tried to connect */
-    uint64_t probed_nonce;   /* of the last known incarnation when the probe began */
+    uint64_t probed_at;      /* when the probe began */
 };
 
 /* An incarnation of another member, at that member's address, with an older data directory. */

@@ -85,3 +85,21 @@ def test_a_paused_member_is_not_replaced_by_its_copy(proxied, make_node, directo
     original.resume()
     assert copy.wait_for_exit() == EXIT_STATUS_COPY
     proxied.wait_until_it_works()
+
+
+def test_a_running_member_is_not_replaced_by_a_clone_that_takes_its_address(proxied, make_node, directory):
+    leader, original = proxied.cluster.leader(), proxied.cluster.followers()[0]
+    proxy = proxied.proxy_of(original)
+    clone = make_node(original.name, directory / "image")
+    clone.settings = (f"AdvertisePeers={proxy.address}",)
+    clone.write_configuration()
+    original.pause()
+    shutil.copytree(original.data, clone.data, ignore=shutil.ignore_patterns("ballast"))
+    original.resume()
+    proxy.target = clone.peer_port
+    clone.launch()
+    wait_until("the clone is refused", lambda: "is already connected" in clone.said())
+    proxied.wait_for_receipts([original], 4)  # a member that has restarted is admitted sooner
+    leader.kill()  # the links between the followers have carried only pings
+    with original.client() as client:
+        wait_until("the original takes a write", lambda: client.put(b"key", b"value"))

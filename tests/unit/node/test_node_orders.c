@@ -10,6 +10,7 @@
 #define OBSERVER_ELSEWHERE "192.0.2.2:4712"
 
 enum { LEADER = 1, FOLLOWER = 2, SUBJECT = 3, QUESTIONS_MAX = 6, LONG_PAUSE_MS = 3000 };
+enum { PING_INTERVAL_MS = 2500 }; /* of an idle link, at most */
 
 /* A question of the observer that has had no reply yet. */
 struct question {
@@ -23,6 +24,7 @@ static struct story {
     struct identity running, previous;
     uint64_t linked_nonce; /* of the incarnation whose links are up; 0: none */
     bool has_copy;         /* a copy of the running incarnation is at ELSEWHERE */
+    struct identity clone; /* has taken over the member's address; member_id 0: none has */
     bool was_elsewhere;    /* the member or its copy has been at ELSEWHERE */
     size_t question_count;
     struct question questions[QUESTIONS_MAX];
@@ -83,7 +85,9 @@ static void arrive(struct question *question) {
     if (question->has_arrived)
         return;
     question->has_arrived = true;
-    if (is_at(&story.running, strcmp(address, ALIAS) == 0 ? home_of(SUBJECT) : address))
+    if (story.clone.member_id != 0 && is_at(&story.clone, address))
+        question->reply = story.clone;
+    else if (is_at(&story.running, strcmp(address, ALIAS) == 0 ? home_of(SUBJECT) : address))
         question->reply = story.running;
     else if (story.has_copy && strcmp(address, ELSEWHERE) == 0)
         question->reply = next_incarnation(ELSEWHERE);
@@ -151,6 +155,7 @@ struct play {
 /* The state that the events change. It omits the witnesses and the raft member, because no check
  * depends on them. */
 struct moment {
+    uint64_t now;
     struct story story;
     char observer_address[ADDRESS_MAX + 1];
     struct known_member known[WORLD_NODES];
@@ -163,6 +168,7 @@ struct moment {
 static void save(struct moment *ret) {
     const struct peers *peers = observer->peers;
 
+    ret->now = world.now;
     ret->story = story;
     strcpy(ret->observer_address, observer->identity.peer_address);
     memcpy(ret->known, peers->known, sizeof ret->known);
@@ -175,6 +181,7 @@ static void save(struct moment *ret) {
 static void restore(const struct moment *moment) {
     struct peers *peers = observer->peers;
 
+    world.now = moment->now;
     story = moment->story;
     strcpy(observer->identity.peer_address, moment->observer_address);
     memcpy(peers->known, moment->known, sizeof moment->known);
@@ -264,6 +271,14 @@ static bool late_welcome_arrives(void) {
     return true;
 }
 
+/* A ping or a message arrives on the open links. Its sender may have ended since. */
+static bool link_shows_life(void) {
+    if (story.linked_nonce == 0)
+        return false;
+    node_note_alive(observer, story.running.member_id);
+    return true;
+}
+
 /* A copy sends a hello. This needs a link to the original, without which the copy would count as a
  * member that has moved. */
 static bool copy_greets(void) {
@@ -281,11 +296,12 @@ static void answer_all(void) {
         ;
 }
 
-/* The links to earlier incarnations stay open, as they do behind a proxy. */
+/* The links to earlier incarnations stay open, as they do behind a proxy. The first hello starts
+ * the wait for a sign of life on them, and the probe after the second one ends that wait. */
 static void finish_admission(void) {
     struct identity copy = next_incarnation(ELSEWHERE);
 
-    for (unsigned i = 0; i < 2; i++) {
+    for (unsigned i = 0; i < 3; i++) {
         answer_all();
         member_greets();
     }
@@ -299,15 +315,96 @@ static void finish_admission(void) {
 
 static void late_messages_neither_refuse_a_member_nor_admit_its_copy(void **state) {
     static const event events[] = {
-        member_restarts,    member_greets,        member_welcomes, member_announces_itself,
-        late_hello_arrives, late_welcome_arrives, copy_greets,     links_close,
-        reply_leaves,       reply_arrives,        no_reply_comes,  NULL,
+        member_restarts,
+        member_greets,
+        member_welcomes,
+        member_announces_itself,
+        late_hello_arrives,
+        late_welcome_arrives,
+        copy_greets,
+        links_close,
+        reply_leaves,
+        reply_arrives,
+        no_reply_comes,
+        link_shows_life,
+        NULL,
     };
 
     (void)state;
     member_greets();
     member_restarts();
     print_message("%u orders\n", explore(&(struct play){events, finish_admission}, 5));
+}
+
+/* ---- a clone at the member's address ---- */
+
+static bool clone_takes_address(void) {
+    if (story.clone.member_id != 0)
+        return false;
+    story.clone = next_incarnation(home_of(SUBJECT));
+    return true;
+}
+
+static bool clone_gives_address_back(void) {
+    if (story.clone.member_id == 0)
+        return false;
+    story.clone.member_id = 0;
+    return true;
+}
+
+static bool clone_greets(void) {
+    struct failure failure;
+
+    if (story.clone.member_id == 0)
+        return false;
+    assert_int_not_equal(node_admit(observer, &story.clone, 0, &failure), 0);
+    return true;
+}
+
+static bool clone_welcomes(void) {
+    struct failure failure;
+
+    if (story.clone.member_id == 0)
+        return false;
+    assert_int_not_equal(node_check_welcome(observer, &story.clone, 0, &failure), 0);
+    return true;
+}
+
+static bool next_ping_arrives(void) {
+    world.now += PING_INTERVAL_MS;
+    clone_greets(); /* at the end of the silence */
+    answer_all();
+    clone_greets();
+    return link_shows_life();
+}
+
+/* After its pause, the observer reads a hello before the pings that have arrived meanwhile. */
+static bool observer_is_paused(void) {
+    world.now += 2 * LONG_PAUSE_MS;
+    clone_greets();
+    return link_shows_life();
+}
+
+static void finish_with_clone(void) {
+    clone_takes_address();
+    for (unsigned i = 0; i < 4; i++) {
+        clone_welcomes();
+        next_ping_arrives();
+    }
+    assert_int_equal(greet(&story.running), 0);
+}
+
+static void a_clone_at_the_address_of_a_member_that_answers_is_refused(void **state) {
+    static const event events[] = {
+        clone_takes_address, clone_gives_address_back, clone_greets,  clone_welcomes,
+        next_ping_arrives,   observer_is_paused,       member_greets, reply_leaves,
+        reply_arrives,       no_reply_comes,           NULL,
+    };
+
+    (void)state;
+    member_greets();
+    clone_takes_address();
+    print_message("%u orders\n", explore(&(struct play){events, finish_with_clone}, 4));
 }
 
 /* ---- relocation ---- */
@@ -512,6 +609,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(late_messages_neither_refuse_a_member_nor_admit_its_copy, observe_from_follower),
         TEST(late_messages_neither_refuse_a_member_nor_admit_its_copy, observe_from_leader),
+        TEST(a_clone_at_the_address_of_a_member_that_answers_is_refused, observe_from_follower),
+        TEST(a_clone_at_the_address_of_a_member_that_answers_is_refused, observe_from_leader),
         TEST(only_moves_redirect_links_and_no_error_lasts, observe_from_follower),
         TEST(only_moves_redirect_links_and_no_error_lasts, observe_from_leader),
     };

@@ -17,6 +17,7 @@
 
 #include "base/memory.h"
 #include "net/peer/links.h"
+#include "net/peer/liveness.h"
 #include "tests/support/net/fake_network.h"
 
 enum {
@@ -32,6 +33,7 @@ struct node {
     struct identity identity;
     struct links *links;
     size_t received;
+    uint64_t alive_at; /* of the last ping or receipt */
 };
 
 static struct node observer, member;
@@ -59,6 +61,11 @@ static int on_receive(void *data, uint64_t from, const uint8_t *message, size_t 
     return 0;
 }
 
+static void on_alive(void *data, uint64_t member_id) {
+    (void)member_id;
+    ((struct node *)data)->alive_at = fake_network.now;
+}
+
 static void on_describe(void *data, uint64_t member_id, struct journal_event *event) {
     (void)data, (void)member_id, (void)event;
 }
@@ -71,6 +78,7 @@ static void start_node(struct node *node, unsigned number, const char *address) 
                     .admit = on_hello,
                     .check_welcome = on_hello,
                     .receive = on_receive,
+                    .alive = on_alive,
                     .describe = on_describe},
     };
     struct failure failure;
@@ -302,6 +310,23 @@ static void a_member_can_be_removed_while_it_is_probed(void **state) {
     run_seeds(lose_power_and_be_removed);
 }
 
+/* The member stops dialling, so it gets only pings, and the observer only receipts. */
+static void idle_in_one_direction(void) {
+    sends_heartbeats = false;
+    links_set_peers(member.links, NULL, 0);
+    run_for(SOON);
+    assert_false(links_hears(observer.links, member.identity.member_id));
+    for (uint64_t end = fake_network.now + SOON; fake_network.now < end; step()) {
+        assert_true(fake_network.now - observer.alive_at < PING_OVERDUE_MS);
+        assert_true(fake_network.now - member.alive_at < PING_OVERDUE_MS);
+    }
+}
+
+static void both_ends_of_an_idle_link_get_signs_of_life(void **state) {
+    (void)state;
+    run_seeds(idle_in_one_direction);
+}
+
 #define TEST(function) cmocka_unit_test_teardown(function, tear_down)
 
 int main(void) {
@@ -311,6 +336,7 @@ int main(void) {
         TEST(a_member_that_was_killed_while_it_hung_can_move),
         TEST(a_member_that_lost_power_while_it_hung_can_move),
         TEST(a_member_can_be_removed_while_it_is_probed),
+        TEST(both_ends_of_an_idle_link_get_signs_of_life),
     };
 
     journal_set_level(LOG_ERR);
