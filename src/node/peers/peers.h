@@ -166,6 +166,12 @@ struct redirection {
     char address[ADDRESS_MAX + 1]; /* empty: nowhere */
 };
 
+/* A probe of a redirected member's configured address. Another member may answer there. */
+struct address_review {
+    struct node *node;
+    uint64_t member_id;
+};
+
 struct relocation {
     char hints[JOIN_ADDRESSES_MAX][ADDRESS_MAX + 1]; /* where members may be */
     /* For each hint: whether a node of this cluster that is not in the configuration answers
@@ -179,6 +185,7 @@ struct relocation {
 
     struct redirection redirections[MEMBERS_MAX];
     size_t count;
+    struct address_review reviews[MEMBERS_MAX];
     uint64_t review_at; /* when to try the redirected members' configured addresses again */
     bool changed;       /* `redirections` has changed since the file was written */
 };

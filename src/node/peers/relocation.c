@@ -172,13 +172,18 @@ void relocation_update(struct node *node, const struct configuration *peers) {
 
 /* ---- the review ---- */
 
+static bool is_member(const struct node *node, const struct identity *there, uint64_t id) {
+    return there && there->member_id == id && there->cluster_id == node->identity.cluster_id;
+}
+
 static void reviewed(void *data, const struct identity *there, const struct failure *failure) {
-    struct node *node = data;
+    const struct address_review *review = data;
+    struct node *node = review->node;
     struct configuration members;
     const struct server *server;
 
     (void)failure;
-    if (!there || node->stopping || there->cluster_id != node->identity.cluster_id ||
+    if (node->stopping || !is_member(node, there, review->member_id) ||
         !standing_lists_address(&there->standing, &node->identity))
         return;
     member_peers(node->member, &members);
@@ -197,9 +202,13 @@ static void review(struct node *node) {
     struct relocation *relocation = &node->peers->relocation;
 
     relocation->review_at = node_now(node) + REVIEW_MS;
-    for (size_t i = 0; i < relocation->count; i++)
-        node->host->identify(node->host, relocation->redirections[i].configured, ANSWER_MS,
-                             reviewed, node);
+    for (size_t i = 0; i < relocation->count; i++) {
+        const struct redirection *each = &relocation->redirections[i];
+
+        relocation->reviews[i] = (struct address_review){.node = node, .member_id = each->id};
+        node->host->identify(node->host, each->configured, ANSWER_MS, reviewed,
+                             &relocation->reviews[i]);
+    }
 }
 
 /* ---- the search ---- */
@@ -241,10 +250,6 @@ static void abandon_unlisted(struct node *node, const struct configuration *memb
 
 static void end_question(struct node *node) {
     node->peers->relocation.ask_at = node->host->now(node->host) + PAUSE_MS;
-}
-
-static bool is_member(const struct node *node, const struct identity *there, uint64_t id) {
-    return there && there->member_id == id && there->cluster_id == node->identity.cluster_id;
 }
 
 /* Whether to keep the current link to the member instead of redirecting it. The node that was found

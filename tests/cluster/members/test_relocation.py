@@ -38,6 +38,12 @@ def stopped_cluster(make_cluster):
     return cluster
 
 
+def write_redirections(node, redirections):
+    """Each is a member's id, its configured address, and the address in use or "-"."""
+    lines = "".join("%016x=%s %s\n" % redirection for redirection in redirections).encode()
+    (node.data / "addresses").write_bytes(lines + b"checksum=%08x\n" % crc32c(lines))
+
+
 def test_the_cluster_returns_at_new_addresses(make_cluster):
     cluster = stopped_cluster(make_cluster)
     for node in cluster.nodes:
@@ -56,13 +62,40 @@ def test_members_that_have_abandoned_each_other_in_error_are_linked_again(make_c
     cluster.kill_all_at_once()
     first, *others = cluster.nodes
     for node, other in others, others[::-1]:
-        line = f"{ids[other]:016x}={other.peer_address} -\n".encode()
-        (node.data / "addresses").write_bytes(line + b"checksum=%08x\n" % crc32c(line))
+        write_redirections(node, [(ids[other], other.peer_address, "-")])
         node.settings = [f"Join={first.peer_address}", *QUICK]
         node.write_configuration()
         node.start()
     cluster.assert_serves()
     assert all("Found member" in node.said() for node in others)
+
+
+def test_a_member_at_the_former_address_of_another_stays_redirected(make_cluster):
+    """A node reviews its redirections when it starts. No leader is elected, so the configuration keeps the
+    former addresses."""
+    cluster = make_cluster(4, QUICK)
+    ids = {node: node.status().id for node in cluster.nodes}
+    cluster.wait_until_all_are_equal()
+    cluster.kill_all_at_once()
+    asking, gone, moved, abandoned = cluster.nodes
+    former = moved.peer_address
+    moved.peer_port = gone.peer_port
+    write_redirections(
+        asking,
+        [
+            (ids[gone], gone.peer_address, "-"),
+            (ids[moved], former, moved.peer_address),
+            (ids[abandoned], abandoned.peer_address, "-"),
+        ],
+    )
+    for node in moved, asking, abandoned:
+        node.bootstrap = False
+        node.settings = [f"Join={asking.peer_address}", "[Raft]", "ElectionTimeoutSec=1min"]
+        node.write_configuration()
+        node.launch()
+        node.wait_until_it_answers()
+    wait_until("the last member is found", lambda: f"Found member {abandoned.name}" in asking.said())
+    assert f"Found member {moved.name} at {former}" not in asking.said()
 
 
 def test_clones_stop_beside_their_originals_or_else_never_link_to_them(make_cluster):

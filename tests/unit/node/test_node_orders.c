@@ -15,6 +15,7 @@ enum { PING_INTERVAL_MS = 2500 }; /* of an idle link, at most */
 /* A question of the observer that has had no reply yet. */
 struct question {
     identify_cb callback;
+    void *data;
     char address[ADDRESS_MAX + 1];
     bool has_arrived;
     struct identity reply; /* member_id 0: no node was at the address */
@@ -72,9 +73,10 @@ static void host_ask(struct host *host, const char *address, uint64_t timeout_ms
                      identify_cb callback, void *data) {
     struct question *question = &story.questions[story.question_count];
 
-    (void)host, (void)timeout_ms, (void)data;
+    (void)host, (void)timeout_ms;
     assert_in_range(story.question_count++, 0, QUESTIONS_MAX - 1);
     question->callback = callback;
+    question->data = data;
     question->has_arrived = false;
     strcpy(question->address, address);
 }
@@ -110,9 +112,9 @@ static bool end_question(size_t place, bool is_answered) {
             (--story.question_count - place) * sizeof question);
     arrive(&question);
     if (is_answered && question.reply.member_id != 0)
-        question.callback(observer, &question.reply, NULL);
+        question.callback(question.data, &question.reply, NULL);
     else
-        question.callback(observer, NULL, &failure);
+        question.callback(question.data, NULL, &failure);
     return true;
 }
 
