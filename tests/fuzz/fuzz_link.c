@@ -124,6 +124,11 @@ void links_incoming_distrusted(struct links *links, uint64_t member_id) {
     links_incoming_gone(links, member_id);
 }
 
+void links_note_alive(const struct links *links, uint64_t member_id) {
+    (void)links;
+    check(member_id != 0);
+}
+
 int listener_accept(struct listener *listener, uv_tcp_t *to) {
     (void)listener;
     (void)to;
