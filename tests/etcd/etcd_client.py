@@ -95,7 +95,8 @@ class GrpcStream:
         self.method = method
         self.requests = queue.SimpleQueue()
         start = client.channel.stream_stream(method.path, None, method.response.FromString)
-        self.responses = start(iter(self.requests.get, None), timeout=LIMIT, metadata=client.metadata)
+        # gRPC's timeout covers the stream's whole life, which can include thousands of other calls.
+        self.responses = start(iter(self.requests.get, None), timeout=5 * LIMIT, metadata=client.metadata)
 
     def send(self, **fields):
         self.requests.put(self.method.request(**fields).SerializeToString())
