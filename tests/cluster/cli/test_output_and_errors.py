@@ -255,7 +255,8 @@ def test_without_a_leader_a_command_ends_at_its_timeout(make_cluster):
         if not node.is_running():
             node.start()
     cluster.leader()
-    healthy = parsed(raftkvctl("-o", "json", "health", endpoints=last.client_address))
+    health = lambda: raftkvctl("-o", "json", "health", endpoints=last.client_address)  # noqa: E731
+    healthy = parsed(wait_until("both followers answer", lambda: not (result := health()).stderr and result))
     assert healthy["healthy"] is True and healthy["leader"] == cluster.leader().name
     done(raftkvctl("put", "k", "v", endpoints=last.client_address))
 
