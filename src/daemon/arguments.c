@@ -47,7 +47,8 @@ static const struct command_option options[OPTIONS_COUNT] = {
     [CHECK_CONFIG] = {"check-config", .help = "Check the configuration and exit"},
     [CHECK_RESTART] = {"check-restart",
                        .help = "Predict whether the running node with the process ID $MAINPID would "
-                               "start again, and exit. Upgrades use this"},
+                               "start again, and exit. Upgrades use this",
+                       .exact = true},
     [VERIFY] = {"verify", .help = "Verify the data directory of a stopped node and exit"},
     [RESTORE] = {"restore", "PATH",
                  .help = "Restore a backup, an archive or a snapshot of etcd into an empty data "

@@ -81,3 +81,9 @@ def test_only_the_data_directory_of_the_running_node_passes(node, tmp_path):
 def test_the_check_needs_a_process_id(pid):
     result = run(RAFTKVD, "--check-restart", "nodeA", variables={"MAINPID": pid})
     assert result.returncode == 2 and "$MAINPID" in result.stderr
+
+
+@pytest.mark.parametrize("option", ["--ch", "--check", "--check-"])
+def test_released_abbreviations_still_mean_check_config(node, option):
+    result = run(*node.command(), option)
+    assert result.returncode == 0 and f"{option} is read as --check-config" in result.stderr
