@@ -102,6 +102,8 @@ def upgrade(host):
     assert host.show(UNIT, "MainPID") not in (before, "0")
     host.fails("test", "-e", obsolete)
     before, drop_in = host.show(UNIT, "MainPID"), "/etc/raftkv/conf.d/typo.conf"
+    host.write(drop_in, "[Raft]\nHistorySec=one week\n")
+    assert "typo.conf:2: HistorySec=one week is invalid" in follow(host, "## Install or upgrade")
     host.write(drop_in, "[Node]\nDataDirectory=/srv/raftkv\n")
     assert "/srv/raftkv is not the data directory" in follow(host, "## Install or upgrade")
     assert host.show(UNIT, "MainPID") == before
