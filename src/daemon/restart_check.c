@@ -10,6 +10,7 @@
 #include "base/resolver.h"
 #include "daemon/ports/certificates.h"
 #include "daemon/source_record.h"
+#include "net/listen.h"
 #include "net/socket_address.h"
 #include "store/fs/files.h"
 #include "store/fs/owner.h"
@@ -127,21 +128,18 @@ static bool only_node_holds(const struct survey *survey, struct sockaddr_storage
 
 /* ---- listen addresses ---- */
 
-/* Binds as net/listen.c does, but does not listen, so that no client connects to the check. The
- * kernel reports a missing address and a privileged port before a port that is in use. */
+/* Does not listen, so that no client connects to the check. The kernel reports a missing address
+ * and a privileged port before a port that is in use. */
 static int try_bind(const struct survey *survey, struct sockaddr_storage *address) {
     _cleanup_close_ int fd = socket(address->ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    const int on = 1, off = 0;
     struct stat status;
+    int r;
 
     if (fd < 0 || fstat(fd, &status) < 0)
         return -errno;
-    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-    if (bind(fd, (struct sockaddr *)address, sizeof *address) == 0)
-        return 0;
-    if (errno != EADDRINUSE)
-        return -errno;
+    r = listen_bind_socket(fd, address);
+    if (r != -EADDRINUSE)
+        return r;
     return only_node_holds(survey, address, status.st_dev) ? 0 : -EADDRINUSE;
 }
 

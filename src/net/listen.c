@@ -83,25 +83,33 @@ bool listen_is_loopback(const struct sockaddr_storage *address) {
 
 /* ---- binding ---- */
 
+int listen_bind_socket(int fd, const struct sockaddr_storage *address) {
+    const int on = 1, off = 0;
+
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) < 0)
+        return -errno;
+    /* The IPv6 wildcard takes IPv4 too. */
+    if (address->ss_family == AF_INET6 &&
+        setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) < 0)
+        return -errno;
+    return bind(fd, (const struct sockaddr *)address, sizeof *address) < 0 ? -errno : 0;
+}
+
 static int bind_one(const struct sockaddr_storage *address, int *ret_fd) {
-    int on = 1, off = 0;
     int fd, r;
 
     fd = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return -errno;
-    /* The IPv6 wildcard takes IPv4 too. */
-    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
-        (address->ss_family != AF_INET6 ||
-         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) == 0) &&
-        bind(fd, (const struct sockaddr *)address, sizeof *address) == 0 &&
-        listen(fd, LISTEN_BACKLOG) == 0) {
-        *ret_fd = fd;
-        return 0;
+    r = listen_bind_socket(fd, address);
+    if (r == 0 && listen(fd, LISTEN_BACKLOG) < 0)
+        r = -errno;
+    if (r < 0) {
+        close(fd);
+        return r;
     }
-    r = -errno;
-    close(fd);
-    return r;
+    *ret_fd = fd;
+    return 0;
 }
 
 static void close_all(struct listen_sockets *sockets) {

@@ -42,7 +42,9 @@ struct listener {
  * no socket is open then.
  */
 int listen_bind(const char *addresses, struct listen_sockets *ret, struct failure *failure);
-/* Takes connections from such sockets, which it takes over. */
+/* Binds one TCP socket as listen_bind() does, but does not listen. Returns 0 or a negative errno. */
+int listen_bind_socket(int fd, const struct sockaddr_storage *address);
+/* Takes connections from the sockets of listen_bind(), which it takes over. */
 void listener_open(struct listener *listener, struct network *network,
                    const struct listen_sockets *sockets,
                    void (*incoming)(struct listener *listener));
