@@ -33,9 +33,9 @@ static int read_keys(struct pull *pull) {
     return fail_call(pull->invocation, r, NULL, &failure);
 }
 
-/* Updates the directory once, and runs the user's command if the files have changed. The command
- * also runs if an earlier pull has changed the files without running it successfully, even if this
- * update fails. */
+/* Updates the directory once, and runs the user's command if the files have changed. An earlier
+ * pull may have changed the files without running the command successfully. In that case, the
+ * command runs even if this update fails or changes nothing. */
 static int pull_once(struct pull *pull) {
     int status = read_keys(pull), command_status;
 

@@ -1,5 +1,5 @@
-/* What pull tells its user: results on standard output, problems on standard error or in the
- * journal, and both in the status of its unit. */
+/* Pull's messages for the user. Results go to standard output, and problems go to standard error or
+ * the journal. Both also appear in the status of pull's systemd unit. */
 #pragma once
 
 #include "client/pull/update.h"
@@ -22,8 +22,9 @@ struct pull_report {
     char *status;                    /* the status that was last sent to systemd */
 
     /* Pull's result line must not mix with data that the user's command writes to standard output
-     * (job/shared_output.h). With `awaits_command`, the line is held back until the command has
-     * run. `command_has_written` then tells whether the line must avoid standard output. */
+     * (job/shared_output.h). If `awaits_command` is set, the line is held back until the command
+     * has run. If the command has written to standard output (`command_has_written`), the line is
+     * not printed there. */
     bool awaits_command, command_has_written;
     struct pull_result unprinted;
 };

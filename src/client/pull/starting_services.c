@@ -30,8 +30,8 @@ static int read_start_time(sd_bus *bus, const char *path, uint64_t *ret) {
                                        "InactiveExitTimestampMonotonic", NULL, 't', ret);
 }
 
-/* An activating service in the state "auto-restart" does not count, because it has read no file
- * yet. */
+/* Whether an activating service with this SubState is starting. A service in the state
+ * "auto-restart" is not, because it has read no file yet. */
 static bool is_starting(const char *sub_state) {
     return starts_with(sub_state, "start");
 }
@@ -65,8 +65,9 @@ static bool is_ordered_after(sd_bus *bus, const char *path, const char *unit) {
     return false;
 }
 
-/* A oneshot service without RemainAfterExit= counts as starting for as long as it runs. Pull does
- * not wait for it, because its next run reads the files again. */
+/* Whether the unit is a oneshot service without RemainAfterExit=. systemd reports such a service as
+ * starting for as long as it runs. Pull does not wait for it, because the service reads the files
+ * again on its next run. */
 static bool is_batch_job(sd_bus *bus, const char *path) {
     _cleanup_free_ char *type = NULL;
     int remains = false;

@@ -3,8 +3,8 @@
  * help: systemd merges the reload into the running start, and reports success. So pull waits for
  * such services before it runs the user's command.
  *
- * Pull considers a service if it is ordered after pull's unit, or if the command mentions its name.
- * Without systemd, no service is found.
+ * Pull waits only for services that are ordered after pull's unit, or whose names appear in the
+ * user's command. Without systemd, no service is found.
  */
 #pragma once
 
@@ -23,8 +23,8 @@ struct starting_services {
 enum start_state { START_REPLACED, START_FINISHED, START_RUNNING };
 
 void starting_services_find(struct starting_services *ret, char **command);
-/* Waits until the services have started, `limit_ms` has passed, or a signal ends pull. Removes the
- * services whose starts have ended from the list. */
+/* Waits until the services have started, `limit_ms` has passed, or a signal ends pull. A service is
+ * removed from the list once its start has ended. */
 void starting_services_wait(struct starting_services *services, uint64_t limit_ms,
                             struct job_background background);
 /* Asks systemd whether the service is still starting (START_RUNNING) or no longer is

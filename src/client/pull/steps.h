@@ -24,7 +24,8 @@ struct pull {
     /* A copy of the prefix's keys in memory. With --follow, it can change whenever `client`
      * processes events. */
     struct raftkv_mirror *mirror;
-    /* The revision of the mirror's last change, or 0 while the mirror is still loading the keys. */
+    /* The revision of the mirror's last change. It is 0 while the mirror is still loading the keys,
+     * or is in the middle of a change. */
     uint64_t revision;
     /* While keys keep changing, the update is delayed until this time at most. LOOP_NEVER if no
      * change is waiting to be installed. */
@@ -70,8 +71,9 @@ int pull_finish_command(struct pull *pull, struct failure *failure);
 /* Runs the command, and records and reports its result. After a failure, schedules it again. */
 int pull_run_command(struct pull *pull);
 
-/* Sets the state, the reason and the hook's output in `report`. That is either the machine's
- * regular report, or the one for its trial key. `reason` and `outcome` may be NULL. */
+/* Stores `state`, `reason` and the output of a failed hook (from `outcome`) in `report`. `report`
+ * is either the machine's regular report, or the report for its trial key. `reason` and `outcome`
+ * may be NULL. */
 void pull_describe(const struct pull *pull, struct rollout_report *report, enum machine_state state,
                    const char *reason, const struct job_outcome *outcome);
 

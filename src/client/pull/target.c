@@ -34,12 +34,12 @@
 /* The directory in which the next version is built. After it is swapped with the pulled directory,
  * this name holds the old files, which a service may still be reading. */
 #define CANDIDATE "candidate"
-/* An empty directory with the pulled directory's permissions, for creating it again if it is
- * deleted. */
+/* An empty directory that has the same permissions as the pulled directory. If the pulled directory
+ * is deleted, pull renames this directory to take its place. */
 #define PERMISSIONS "permissions"
 
-/* How long to wait for the work directory's lock. A killed pull holds it until its hooks have been
- * killed too. */
+/* How long to wait for the work directory's lock. When a pull is killed, the lock stays held until
+ * that pull's hooks have been killed too. */
 enum { LOCK_WAIT_MS = 5000, LOCK_POLL_MS = 20 };
 
 static int open_directory_at(int at, const char *name) {
@@ -485,10 +485,11 @@ static bool has_files_of(int at, const char *name, const struct pull_manifest *m
 }
 
 /* Prepares the previous files for a rollback. If someone has made an installed file more private
- * with chmod, its previous copy is restricted too, so that the rollback does not expose it.
+ * with chmod, the previous copy of that file is restricted too, so that the rollback does not
+ * expose it.
  *
- * A changed mode changes the directory's digest, so the manifest PREVIOUS must then be rewritten.
- * Otherwise nothing is written, so that a rollback also works on a full disk. */
+ * If this changes any mode, the manifest PREVIOUS is rewritten, because its digest covers the
+ * modes. If no mode changes, nothing is written, so that a rollback also works on a full disk. */
 static int restrict_previous(const struct pull_target *target, const struct pull_manifest *previous,
                              struct failure *failure) {
     _cleanup_(tree_listing_deinit) struct tree_listing files = {0};

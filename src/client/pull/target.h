@@ -1,7 +1,7 @@
 /*
- * The target is the directory that pull manages. Beside it, pull has a private work directory. That
- * holds pull's state and the candidate, a directory in which the next version is built. Functions
- * that return an int return 0, or nonzero with `failure` set.
+ * The target is the directory that pull manages. Next to the target, pull has a private work
+ * directory, which holds pull's state and the candidate. The candidate is the directory in which
+ * the next version is built. Functions that return an int return 0, or nonzero with `failure` set.
  */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* What a directory holds: the names, with a digest of each file's contents and permissions. */
+/* Lists the files in a directory tree, with a digest of each file's contents and permissions. */
 #pragma once
 
 #include <time.h>

@@ -51,8 +51,8 @@ struct settings_file {
     bool has_error;
 };
 
-/* Logs an error or a warning. `place` points into the text and gives the line number, or is
- * NULL. */
+/* Logs an error or a warning about the settings file. `place` points to the mistake in file->text,
+ * so that the message can give its line number. `place` may be NULL. */
 __attribute__((format(printf, 4, 5))) static void
 report_at(struct settings_file *file, const char *place, bool is_error, const char *format, ...) {
     char message[512], where[16] = "";

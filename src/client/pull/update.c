@@ -42,9 +42,9 @@ static int sync_entry(void *data, struct walk_entry *entry, struct failure *fail
     return fsync(fd) < 0 ? -errno : 0;
 }
 
-/* Syncs one file of the new version. If the file is unchanged, it first gets the modification time
- * of the installed copy. A hard link to that copy would keep the time too, but cron ignores files
- * with several links. */
+/* Syncs one file of the new version. If the file equals the installed copy, it first gets that
+ * copy's modification time. Hard-linking the installed copy would also keep the time, but cron
+ * ignores files with several links. */
 static int date_and_sync(void *data, struct walk_entry *entry, struct failure *failure) {
     struct pull_candidate *candidate = data;
     const struct listed_file *file = tree_listing_find(&candidate->files, entry->path);
@@ -101,8 +101,8 @@ static int prepare_candidate(struct pull_candidate *candidate, struct pull_updat
 }
 
 /* Whether the candidate equals the most recently installed version, and the directory still holds
- * that version. It is not enough that someone has edited the directory to match the candidate,
- * because the user's command has not run for such files. */
+ * that version. If someone has edited the directory to match the candidate, the result is false,
+ * because the user's command has not run for those files. */
 static bool is_installed(const struct pull_candidate *candidate) {
     const struct pull_target *target = candidate->target;
     const uint8_t *digest = candidate->files.digest;

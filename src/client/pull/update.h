@@ -6,8 +6,8 @@
 #include "client/pull/target.h"
 
 /* Optional callbacks that run during an update. A callback aborts the update by returning nonzero
- * with `failure` set. It may send requests to the cluster: that can change pull's copy of the keys,
- * but the new files are already written by then. */
+ * with `failure` set. A callback may send requests to the cluster, although that can change pull's
+ * copy of the keys. This is safe because the new files are already written by then. */
 struct update_guard {
     int (*before_prepare)(void *data, struct failure *failure);
     int (*before_switch)(void *data, const struct tree_listing *old_files, struct failure *failure);
@@ -22,8 +22,8 @@ struct pull_update {
     struct key_files keys; /* must have passed key_files_check() */
     uint64_t revision;
     struct update_guard guard;
-    /* Set it if the caller may roll this update back. pull_update_run() then leaves the call of
-     * key_files_note_pushed() to the caller, who makes it once the update is final. */
+    /* Set this if the caller may roll the update back. pull_update_run() then does not call
+     * key_files_note_pushed(). The caller must call that function once the update is final. */
     bool may_be_undone;
 
     bool changed;

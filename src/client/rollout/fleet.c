@@ -60,9 +60,9 @@ static int read_reports(struct fleet *fleet) {
     return r != 0 ? fail_call(fleet->invocation, r, NULL, &failure) : 0;
 }
 
-/* For a user who may not read the keys, takes their version from the newest record instead: a
- * machine's report, or the record of the last push. Returns an empty ID if all records are older
- * than the push that is being waited for. */
+/* Returns the ID of the keys' version according to the newest record, which is a machine's report
+ * or the record of the last push. This serves users who may not read the keys themselves. Returns
+ * an empty ID if all records are older than the push that the command is waiting for. */
 static struct version_id newest_reported(const struct fleet *fleet, const struct rollout *rollout) {
     struct version_id id = rollout->push.version;
     uint64_t newest = rollout->push.revision;

@@ -15,19 +15,20 @@ struct fleet {
     uint64_t revision;
     /* When waiting for a push: a revision from before the push changed the keys. Otherwise 0. */
     uint64_t changed_after;
-    /* Makes fleet_read() evaluate only the rollouts in which a machine is trying a version, or has
-     * failed with one. That saves reading the keys of the other rollouts. */
+    /* If set, fleet_read() evaluates only the rollouts in which a machine is trying a version, or
+     * has tried one and failed. That saves reading the keys of the other rollouts. */
     bool only_trials;
 
     struct rollout *rollouts;
     size_t count;
-    /* fleet_read() also reads the reports of enclosing prefixes, such as "a/" for "a/b/". This is
-     * the length of the longest one for which permission was denied, or 0. Later calls skip the
-     * prefixes up to this length. */
+    /* The length of the longest enclosing prefix whose reports the user may not read, or 0.
+     * fleet_read() also reads the reports of enclosing prefixes, such as "a/" for "a/b/". Later
+     * calls skip the prefixes up to this length. */
     size_t denied_size;
 
-    /* How many machines run a pull, how many of those have installed the version, and how many are
-     * still waiting or updating. The other running machines have failed or are blocked. */
+    /* Numbers of machines. `running` counts the machines that run a pull. Of these, `current` have
+     * installed the version, and `pending` are still waiting or updating. The rest have failed or
+     * are blocked. */
     size_t running, current, pending;
     size_t vanished;      /* machines that became absent while they were installing the push */
     const char *deserted; /* a prefix within `prefix` whose machines are all absent */

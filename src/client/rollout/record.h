@@ -14,16 +14,18 @@
 #define ROLLOUT_LAST "last/"
 /* The lock that a machine holds while it installs a version with --one-at-a-time. */
 #define ROLLOUT_QUEUE "queue"
-/* A "trial" is the report of a machine that is trying a new version, or has failed with it. */
+/* The trial keys. Each holds the report of a machine that is trying a new version, or has tried one
+ * and failed. */
 #define ROLLOUT_TRIALS "trial/"
-/* A machine's report, whose `held` names the last version that was rolled out completely. */
+/* Records the last version that was rolled out completely. The value is a copy of a machine's
+ * report, whose `held` names that version. */
 #define ROLLOUT_COMPLETED "completed"
-/* Who has pushed last, as a struct push_record. */
+/* Records who made the last push. The value is an encoded struct push_record. */
 #define ROLLOUT_PUSH "push"
 
 /* A trial key records that a machine is trying a change. TRIAL_VERSION is for a new version of the
- * pushed files. TRIAL_LEASED is for a change of the keys with a lease; only pulls of release 0.8.0
- * write and honour that kind. */
+ * pushed files. TRIAL_LEASED is for a change to keys that have a lease. Only pulls of release 0.8.0
+ * write and honour TRIAL_LEASED. */
 enum trial_kind { TRIAL_VERSION, TRIAL_LEASED, TRIAL_KIND_COUNT };
 
 /* Whether a machine tries a new version before or after the other machines. The numeric values are
@@ -39,7 +41,7 @@ enum machine_state {
     MACHINE_WAITING,
     MACHINE_UPDATING,
     MACHINE_CURRENT,
-    MACHINE_REJECTED, /* the update has failed before it installed the new files */
+    MACHINE_REJECTED, /* the update failed before the new files were installed */
     MACHINE_FAILED,   /* the command, or a later step of the update, has failed */
     MACHINE_DENIED,   /* the machine may not read the keys */
     /* The states from here on never appear in a machine's report. fleet_read() derives them from

@@ -1,5 +1,5 @@
-/* Publishes a pull's report, which says which version the machine has, as a key in the cluster. The
- * key is written only when the report changes. Only reporter_flush() blocks. */
+/* Publishes a pull's report as a key in the cluster. The report says which version the machine has.
+ * The key is written only when the report changes. Only reporter_flush() blocks. */
 #pragma once
 
 #include "client/rollout/record.h"

@@ -161,8 +161,8 @@ static void discard_failure(struct command_failure *failure) {
     *failure = (struct command_failure){.advice = failure->advice};
 }
 
-/* Tests whether the keys at `revision` were the last version whose rollout was completed. Returns
- * `revision` if so, and otherwise 0. */
+/* Returns `revision` if the keys at that revision match the last completely rolled-out version.
+ * Otherwise returns 0. */
 static uint64_t if_completed_at(const struct fleet *fleet, const struct rollout *rollout,
                                 uint64_t revision) {
     struct rollout_version version;
@@ -207,9 +207,10 @@ static uint64_t search_before_puts(const struct fleet *fleet, const struct rollo
     return 0;
 }
 
-/* Returns a revision at which the keys were the last completely rolled-out version, or 0. It first
- * tests the revisions that pushes have suggested for undoing them. The revision in the machines'
- * reports comes last, because it may be weeks old and already compacted. */
+/* Returns a revision at which the keys match the last completely rolled-out version, or 0. It first
+ * tests the undo revisions of pushes: `printed`, and those in the push records. It tests the
+ * revision in the machines' reports last, because that revision may be weeks old and already
+ * compacted. */
 static uint64_t find_completed_revision(const struct fleet *fleet, const struct rollout *stopped,
                                         uint64_t printed) {
     uint64_t revision = if_completed_at(fleet, stopped, printed);
@@ -271,8 +272,8 @@ static void advise_revert(const struct fleet *fleet, uint64_t printed) {
 
 /* ---- push ---- */
 
-/* Records who is pushing. Without access control the cluster knows no user, so the record names the
- * local account. */
+/* Stores the pushing user and host in `record`. Without access control the cluster knows no user,
+ * so the record names the local account. */
 static void describe_pusher(struct invocation *invocation, struct push_record *record) {
     Raftkv__V1__WhoAmIRequest body = RAFTKV__V1__WHO_AM_IREQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;

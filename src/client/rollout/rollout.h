@@ -14,9 +14,9 @@ int run_rollout(struct invocation *invocation, const struct arguments *arguments
 /* Call it before a push, so that "push --wait" fails without writing any key if the machines'
  * reports cannot be read. */
 int rollout_before_push(struct invocation *invocation, const char *prefix);
-/* A push prints a revert command for undoing it. If the prefix's rollout is stopped, that command
- * must not lead back to the version that has failed. In that case, this function returns a revision
- * with the last version whose rollout was completed. Otherwise it returns 0. */
+/* If the prefix's rollout is stopped, returns a revision that holds the last completely rolled-out
+ * version. Otherwise, or if there is no such revision, returns 0. A push needs this for the revert
+ * command that it prints, which must not lead back to the version that has failed. */
 uint64_t rollout_undo_revision(struct invocation *invocation, const char *prefix);
 
 struct push_revisions {

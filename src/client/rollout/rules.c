@@ -57,20 +57,21 @@ static bool takes_turns(const struct rollout_entry *machine) {
 /* The machine `holder` has installed a version. Returns whether the machine `other` must install it
  * too before the version's rollout counts as completed.
  *
- * The answer is always yes while `holder` is not in the state MACHINE_CURRENT, or while a bad
- * version has left `other` broken. In all other cases it is yes unless `other` has a local problem
- * or may not read the keys. */
+ * `other` is exempt only if it has a local problem or may not read the keys, and only while
+ * `holder` is in the state MACHINE_CURRENT. A machine that a bad version has left broken
+ * (PLACE_FIRST) is never exempt. */
 static bool is_awaited(const struct rollout_entry *other, const struct rollout_entry *holder) {
     if (holder->report.state != MACHINE_CURRENT || other->report.place == PLACE_FIRST)
         return true;
     return other->report.place != PLACE_LAST && other->report.state != MACHINE_DENIED;
 }
 
-/* Whether the rollout of `version` may have stopped. There is only one trial key, so a later trial
- * overwrites the record of a stop. While that key exists, any version may therefore have stopped.
- * No completed version is lost by this, because a pull records it before writing the key. Release
- * 0.8.0, whose reports have no ID, does not do so. Its key counts only against the version that it
- * names. */
+/* Whether the rollout of `version` may have stopped. A stop is recorded in the trial key, which a
+ * later trial overwrites. So while that key exists, any version may have stopped.
+ *
+ * This rule hides no completed version, because a pull records the completed version before it
+ * writes the trial key. Release 0.8.0 does not record it first. A trial key from that release,
+ * which has no machine ID, therefore counts only against the version that it names. */
 static bool may_have_stopped(const struct rollout *rollout, struct version_id version) {
     const struct rollout_report *trial = &rollout->trials[TRIAL_VERSION].report;
 

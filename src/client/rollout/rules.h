@@ -48,13 +48,14 @@ const struct rollout_report *rollout_completed(const struct rollout *rollout);
 
 /* Whether the current version is still unproven for `machine`. If so, the machine must write a
  * trial key before it installs the version, so that a failure stops the other machines. No trial is
- * needed for the version that the machine already has, for the last completed version, or if all
+ * needed if the machine already has the version, if it is the last completed version, or if all
  * keys have a lease. */
 bool rollout_needs_trial(const struct rollout *rollout, const struct rollout_report *machine);
 
 /* Whether the machine has reported that it cannot install the current version. */
 bool rollout_is_stuck(const struct rollout *rollout, const struct rollout_report *machine);
 
-/* Returns a running machine that must try the current version before this machine, or NULL. */
+/* Returns the report of a running machine that must try the current version before `machine` does,
+ * or NULL if there is none. */
 const struct rollout_report *rollout_find_earlier(const struct rollout *rollout,
                                                   const struct rollout_report *machine);

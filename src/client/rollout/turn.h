@@ -61,7 +61,7 @@ int turn_probe(struct rollout_turn *turn, struct raftkv_client *fresh, uint32_t 
 /* Releases the rollout's lock, or stops waiting for it. Also ends the watch of
  * turn_watch_records(). */
 void turn_leave(struct rollout_turn *turn);
-/* For a machine that must wait for others: starts a watch that sets `may_continue` when the wait
- * may be over. That happens when one of the rollout's records has been deleted since
- * turn_read_records(), such as the record of a failure, or a running machine's report. */
+/* Starts a watch for a machine that must wait for other machines. The watch sets `may_continue`
+ * when any of the rollout's records has been deleted since turn_read_records(), because the wait
+ * may then be over. Examples are the record of a failure, and a running machine's report. */
 void turn_watch_records(struct rollout_turn *turn);

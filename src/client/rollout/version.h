@@ -23,7 +23,8 @@ static inline bool version_equal(struct version_id a, struct version_id b) {
     return strcmp(a.text, b.text) == 0;
 }
 
-/* Computes a version from keys, which must be added in ascending order. It starts zeroed. */
+/* Computes a version from keys, which must be added in ascending order. Zero the struct before
+ * adding the first key. */
 struct version_builder {
     EVP_MD_CTX *digest;
     size_t key_count;

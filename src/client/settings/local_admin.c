@@ -22,14 +22,16 @@ enum { INTERVAL_MS = 10000 };
 
 static bool sign(const char *directory, struct buffer *text) {
     const struct subject identity = {CERTIFICATE_USER, .name = without_const(ADMINISTRATOR)};
-    /* Claim the latest possible time of issue, so that no revocation of admin's certificates covers
-     * this one. That must not lock out root, who has the CA's key anyway. */
+    /* Claim the latest possible time of issue, so that no revocation of admin's certificates
+     * applies to this certificate. A revocation must not lock out root, who has the CA's key
+     * anyway. */
     const struct terms terms = {.lifetime = CERTIFICATE_LIFETIME_DEFAULT,
                                 .first_issued = SERIAL_TIME_MAX};
     _cleanup_(authority_deinit) struct authority authority = {0};
     _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
     _cleanup_(certificate_free) X509 *certificate = NULL;
-    struct failure ignored; /* the node's refusal explains how to get a certificate */
+    /* If signing fails, the node's refusal explains how to get a certificate. */
+    struct failure ignored;
 
     if (authority_load(directory, &authority, &ignored) != 0 ||
         certificate_key_new(&key, &ignored) != 0 ||
@@ -53,9 +55,9 @@ static bool has_new_key(const char *authority) {
     return known != before;
 }
 
-/* Returns the descriptor of a file in memory that holds a recent certificate and its key, or -1. A
- * renewal keeps the descriptor's number, because all clients of the process refer to the file by
- * it. */
+/* Returns the descriptor of an in-memory file that holds a recent certificate and its key, or -1.
+ * The descriptor's number stays the same when the certificate is renewed, because all clients in
+ * the process refer to the file by that number. */
 static int current_file(const char *authority) {
     static int current = -1;
     static uint64_t next_at;

@@ -13,8 +13,9 @@ bool local_admin_is_available(void);
  * Checks whether root's admin certificate in `directory` is revoked or not valid yet. If so,
  * returns a phrase for a message, such as "has been revoked", and otherwise NULL.
  *
- * The check applies only on a member, to a certificate of that member's cluster in root's own
- * directory. In all other cases, including a NULL `directory`, the result is NULL.
+ * The check applies only if this machine is a member, `directory` is root's own, and the
+ * certificate is for that member's cluster. In all other cases, including a NULL `directory`, the
+ * result is NULL.
  */
 const char *local_admin_find_defect(const char *directory);
 

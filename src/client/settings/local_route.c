@@ -60,8 +60,9 @@ static bool listens_at_default(const struct local_node *node) {
     return false;
 }
 
-/* Returns how likely the node is to own the default endpoint, from 0 to 2. A node whose file has an
- * error ranks lower, because it may only seem to have the default address. */
+/* Returns how likely the node is to own the default endpoint, from 0 to 2. A node whose
+ * configuration file has an error ranks lower, because the address that was read from that file may
+ * be wrong. */
 static int rank(const struct local_node *node) {
     if (!listens_at_default(node))
         return 0;
@@ -74,8 +75,9 @@ static bool can_access(const char *directory, const char *name, int mode) {
     return access(path, mode) == 0;
 }
 
-/* Whether the caller is root, and the certificate in `directory` has expired. Other users keep
- * their expired certificate, because they get a clearer error over TCP than over D-Bus. */
+/* Whether the caller is root, and the certificate in `directory` has expired. For other users, the
+ * command still uses an expired certificate, because they get a clearer error over TCP than over
+ * D-Bus. */
 static bool is_expired_and_of_root(const char *directory) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
     struct failure ignored;
@@ -192,10 +194,12 @@ static void write_note(const char *directory) {
 }
 
 /*
- * Whether the default endpoint belongs to something other than the machine's only configured node,
- * even if that other server is down now. A tunnel or a node with --config= leaves no trace on the
- * machine, so this function saves a note when it sees one. The configured node itself may still
- * listen at the default endpoint, if its file has just been changed.
+ * Whether the default endpoint belongs to a server other than `node`, the machine's only configured
+ * node. That other server may be down now. A tunnel or a node started with --config= leaves no
+ * trace on the machine, so this function saves a note whenever it finds one running.
+ *
+ * `node` itself may still listen at the default endpoint, if its configuration file has just been
+ * changed. The result is then true, but no note is saved.
  */
 static bool default_is_taken(struct route *route, const struct local_node *node) {
     _cleanup_free_ char *directory = user_state_directory(), *other = local_node_without_file();
@@ -224,8 +228,8 @@ static bool default_is_taken(struct route *route, const struct local_node *node)
 
 /* ---- the choice ---- */
 
-/* Returns the only node of this rank that is on the bus, or NULL. Of several nodes that are
- * configured for the default endpoint, only one can be running there. */
+/* Returns the node with the rank `best_rank` that is on D-Bus, or NULL unless there is exactly one.
+ * Several nodes may be configured for the default endpoint, but only one can be running there. */
 static const struct local_node *find_running(const struct local_node *nodes, size_t count,
                                              int best_rank) {
     const struct local_node *running = NULL;
@@ -258,8 +262,9 @@ static const struct local_node *choose_node(const struct local_node *nodes, size
         return chosen;
     if (chosen && chosen->error.code == ERROR_OK)
         return chosen;
-    /* The files do not show which node has the default endpoint. Choose none if that port is
-     * closed, because D-Bus would also reach a node that listens somewhere else. */
+    /* The configuration files do not show which node has the default endpoint. If that port is
+     * closed, choose no node. Being on D-Bus would prove nothing then, because a node that listens
+     * elsewhere is on D-Bus too. */
     if (default_port_is_closed())
         return NULL;
     return chosen ?: find_running(nodes, count, best);
@@ -283,8 +288,8 @@ static char *members_file_of(const struct local_node *node) {
     return xasprintf(CONFIG_DIRECTORY "/%s/" SAVED_MEMBERS_FILE, node->name);
 }
 
-/* Adds the members' addresses from the caller's file `path`. Until that file has been written, uses
- * the one that join has saved in the node's directory. */
+/* Adds the members' addresses that are saved in the caller's file `path` to *list. If that file has
+ * not been written yet, uses the file that join has saved in the node's directory. */
 static void add_saved_members(char **list, const char *path, const struct local_node *node) {
     _cleanup_free_ char *of_node = members_file_of(node);
     _cleanup_free_ char *members =
@@ -303,8 +308,8 @@ char *local_node_addresses(const struct local_node *node, bool members) {
     return list;
 }
 
-/* Whether the user or the unit has chosen TLS files. Neither D-Bus nor a temporary certificate for
- * root may replace those. */
+/* Whether the user or the unit has chosen TLS files. If so, the command must use those files, and
+ * not D-Bus or a temporary certificate for root. */
 static bool has_chosen_tls(const struct route *route) {
     return tls_choice_is_made(&route->login.tls) || tls_directory_of_unit(OWN_ENVIRONMENT);
 }
@@ -339,14 +344,14 @@ static bool prefers_bus(const struct arguments *arguments, const struct route *r
            check_administrator(route, arguments->timeout_ms) != ACCEPTED;
 }
 
-/* Chooses a temporary certificate or D-Bus for a caller who lacks the TLS files that the node
- * requires. */
+/* Chooses how to authenticate a caller who lacks the TLS files that the node requires: with a
+ * temporary certificate, or over D-Bus. */
 static void choose_identity(const struct arguments *arguments, struct route *route,
                             const struct local_node *node) {
     bool needs_tcp = arguments->flags & COMMAND_NEEDS_TCP;
 
-    /* Sign with a CA that init or join has not set up only as a last resort, because its cluster
-     * may have no user admin. */
+    /* If the CA does not come from init or join, sign with it only as a last resort, because its
+     * cluster may have no user admin. */
     if (local_admin_is_available() || (geteuid() == 0 && needs_tcp && !route->login.user))
         local_admin_enable(&route->login, node->name);
     if (needs_tcp || route->login.user || !prefers_bus(arguments, route, node))
@@ -355,13 +360,14 @@ static void choose_identity(const struct arguments *arguments, struct route *rou
     route->node = xstrdup(node->name);
 }
 
-/* Whether the route can keep the default endpoint, for a node that listens there. */
+/* Whether the route can keep the default endpoint. `node` must be configured to listen there. */
 static bool default_will_do(const struct route *route, const struct local_node *node,
                             bool lacks_files) {
     if (!node->has_tls || (!lacks_files && strcmp(node->advertise_clients, ENDPOINT_DEFAULT) == 0))
         return true;
-    /* The node may still run without TLS, because it uses a new certificate only from its next
-     * start. So probe it, unless it is from init or join: such a node always has TLS. */
+    /* The node may still be running without TLS, because it uses a newly added certificate only
+     * after a restart. Probe the node to find out. A node from init or join needs no probe, because
+     * it always has TLS. */
     return !(lacks_files && local_admin_is_available()) && !default_refuses(route);
 }
 
@@ -387,8 +393,8 @@ static void route_to(const struct arguments *arguments, struct route *route,
         choose_identity(arguments, route, node);
 }
 
-/* The name (malloc'd) of a member whose NAME.conf is gone, or NULL. Only a member from init or join
- * is known to have had that file. */
+/* Returns the name (malloc'd) of a member whose NAME.conf is gone, or NULL. Only members from init
+ * or join count, because other nodes may never have had that file. */
 static char *find_member_that_lost_its_file(void) {
     _cleanup_free_ char *name = local_node_without_file();
     _cleanup_free_ char *directory = name ? xasprintf(CONFIG_DIRECTORY "/%s", name) : NULL;
@@ -413,8 +419,9 @@ static char *describe_lost_file(void) {
                 : NULL;
 }
 
-/* Lists the nodes that the command may use. Long-running and deploying commands skip a test restore
- * (a rehearsal). It would grant the real cluster's locks a second time, and serve old files. */
+/* Lists the nodes that the command may use. Long-running and deploying commands skip the node of a
+ * test restore (a rehearsal). Such a node would grant the real cluster's locks a second time, and
+ * serve old files. */
 static size_t list_candidates(const struct arguments *arguments, struct local_node **ret) {
     size_t count = list_nodes(ret), kept = 0;
 

@@ -5,8 +5,8 @@
  * The node is chosen from the files in /etc/raftkv, whether or not it is running. Otherwise, while
  * one node is stopped, a write could go to a second node that belongs to another cluster.
  *
- * The route keeps the default endpoint if that works. It also keeps it if something else, such as a
- * tunnel, is known to use that address.
+ * The route keeps the default endpoint in two cases: if the node can be used there, or if something
+ * else, such as a tunnel, is known to use that address.
  */
 #pragma once
 

@@ -13,7 +13,8 @@
 
 /* ---- another node ---- */
 
-/* Adds the numeric forms of an address. Loopback and wildcard addresses all count as one. */
+/* Resolves `address` (HOST:PORT), and adds each resulting IP address and port to *list. Loopback
+ * and wildcard addresses are all added as "localhost", so that they compare equal. */
 static void add_numeric(char **list, const char *address) {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     char host[ADDRESS_MAX + 1];
@@ -58,8 +59,8 @@ static bool names_file(const struct arguments *arguments) {
     return arguments->config && strcmp(arguments->config, CONFIG_NONE) != 0;
 }
 
-/* This function and selects_other_user() return the name of the variable that makes the selection,
- * or NULL. */
+/* Returns the name of an environment variable that selects endpoints other than those of `node`, or
+ * NULL. selects_other_user() does the same for a variable that selects another user. */
 static const char *selects_other_node(const struct arguments *arguments,
                                       const struct local_node *node) {
     _cleanup_free_ char *own = local_node_addresses(node, arguments->flags & COMMAND_OWN_CLUSTER);

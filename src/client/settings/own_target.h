@@ -1,7 +1,7 @@
 /* own_target: leave, recover and "certificate rotate" always act on this machine, so they refuse
  * options such as --endpoints= that select a connection. They also refuse the equivalent
- * environment variables, unless those point to this machine anyway, as they may in root's
- * profile. */
+ * environment variables. Variables that point to this machine anyway are accepted, because root's
+ * profile may set them. */
 #pragma once
 
 #include "client/core/invocation.h"

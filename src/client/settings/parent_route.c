@@ -15,10 +15,10 @@
 
 enum reason {
     KEPT,
-    /* The parent's value was meant for another cluster or user. A value that the user has exported
-     * is kept. */
+    /* The parent's value was meant for another cluster or user, and is dropped. If the user has
+     * exported the value, it is kept nonetheless. */
     UNSUITABLE,
-    REPLACED, /* the command's own file has that setting */
+    REPLACED, /* the command's own configuration file overrides the parent's value */
 };
 
 struct child {
@@ -26,8 +26,9 @@ struct child {
     struct route *route;
 };
 
-/* Marks an inherited variable as dropped, if `reason` applies to it, and then returns true. Also
- * clears *value if that came from the parent. */
+/* Drops the inherited environment `variable` if `reason` requires it, and returns whether it did.
+ * Dropping adds the name to route->dropped, and clears *value if that value came from the
+ * parent. */
 static bool drop(struct child child, const char *variable, const char **value,
                  enum setting_source *source, enum reason reason) {
     enum inheritance kind = inheritance_of(child.arguments->environment, variable);
@@ -53,7 +54,7 @@ static bool is_own(enum setting_source source) {
     return source >= SETTING_BY_VARIABLE;
 }
 
-/* NULL unless the parent has set the variable. */
+/* Returns the variable's value if the parent has set it, and otherwise NULL. */
 static const char *inherited_value(const struct arguments *arguments, const char *variable) {
     char *const *environment = arguments->environment;
 
@@ -72,7 +73,7 @@ static void drop_tls(struct child child, enum reason reason) {
         return;
     if (inherited_value(arguments, TLS_VARIABLE_KEY))
         text_join(&child.route->dropped, " ", TLS_VARIABLE_KEY);
-    /* A parent that is a watch passes the key's path in this variable. */
+    /* A parent "raftkvctl watch" passes the private key's path in this variable. */
     text_join(&child.route->dropped, " ", TLS_VARIABLE_KEY_FILE);
     tls->key = arguments->key;
 }

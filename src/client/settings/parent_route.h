@@ -1,12 +1,12 @@
-/* parent_route: a raftkvctl that runs below another one, as in "raftkvctl lock -- SCRIPT", inherits
- * its parent's route. These functions let the child's own settings take precedence. */
+/* parent_route: a raftkvctl inherits its parent's route if it runs under another raftkvctl, as in
+ * "raftkvctl lock -- SCRIPT". These functions let the child's own settings take precedence. */
 #pragma once
 
 #include "client/core/options.h"
 
-/* A script below a parent raftkvctl may select its own configuration directory, for example by
- * setting $XDG_CONFIG_HOME. In that case, this function makes the command use the files in that
- * directory instead of the parent's files. Call it before the configuration is read. */
+/* A script that a parent raftkvctl has started may select its own configuration directory, for
+ * example by setting $XDG_CONFIG_HOME. In that case, this function makes the command use the files
+ * in that directory instead of the parent's files. Call it before the configuration is read. */
 void parent_route_choose_files(struct arguments *arguments, struct route *route);
 
 /* Lets this command's own settings win over those that it has inherited from a parent raftkvctl.

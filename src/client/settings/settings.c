@@ -93,8 +93,9 @@ static int choose_user(struct invocation *invocation, const struct arguments *ar
     return invocation_read_password(invocation, user, route->password_file, &route->login.password);
 }
 
-/* Adds the members that a parent raftkvctl has passed on to the endpoints. A command about one
- * particular node gets them only if none of its own endpoints is a member. */
+/* Extends route->endpoints with the members' addresses that a parent raftkvctl has passed on. For a
+ * command that is about one particular node, this happens only if none of the command's endpoints
+ * is a member. */
 static void add_inherited_members(struct route *route, unsigned flags) {
     _cleanup_free_ char *members = inherited_members_read();
 
@@ -126,9 +127,10 @@ static void choose_endpoints(const struct arguments *arguments, struct route *ro
     }
 }
 
-/* Considers the client.conf in the TLS directory. As in libraftkv, its endpoints are appended to
- * the default one, which stays first because it may be a tunnel. Endpoints from any other source
- * are left alone, because they may have been chosen for another cluster with the same CA. */
+/* Reads the client.conf in the TLS directory. If the route has the default endpoint (`is_default`),
+ * the file's endpoints are appended, as in libraftkv. The default endpoint stays first, because it
+ * may be a tunnel. If the route's endpoints come from any other source, nothing is appended,
+ * because they may be for another cluster with the same CA. */
 static void consider_file_beside_tls(const char *directory, struct route *route, bool is_default) {
     _cleanup_free_ char *file = xasprintf("%s/" CONFIG_CLIENT_FILE, directory);
     _cleanup_(client_options_deinit) struct client_options beside = {0};
@@ -180,8 +182,8 @@ static int resolve(struct invocation *invocation, struct arguments *arguments,
         return 0;
     }
     status = read_files(invocation, arguments, route);
-    /* A command that renews a certificate logs in as no user, because only the certificate itself
-     * can prove the caller's identity. */
+    /* A command that renews a certificate does not log in with a user name, because only the
+     * certificate itself can prove the caller's identity. */
     if (status == 0 && !(arguments->flags & COMMAND_TLS_FILES))
         status = choose_user(invocation, arguments, route);
     if (status != 0)

@@ -13,8 +13,9 @@ static bool is_same_directory(const char *first, const char *second) {
            a.st_dev == b.st_dev && a.st_ino == b.st_ino;
 }
 
-/* Whether the endpoints lead to the cluster of a node on this machine. Host names cannot be
- * compared reliably, so default settings (`is_default`) are assumed to lead there. */
+/* Whether the endpoints lead to the cluster of a node on this machine. If they come from the
+ * default settings (`is_default`), that is assumed without a comparison, because host names cannot
+ * be compared reliably. */
 static bool leads_to_node(const char *endpoints, bool is_default) {
     _cleanup_free_ struct local_node *nodes = NULL;
     size_t count = local_nodes_list(&nodes);
@@ -49,8 +50,8 @@ bool unit_route_uses(char *const *environment, const char *directory, bool of_no
     tls = tls_directory_of_user(&route.login.tls);
     if (tls || tls_choice_is_made(&route.login.tls))
         return is_same_directory(tls, directory);
-    /* The unit has no certificate yet. Its raftkvctl would use the one that root gets, or sign one
-     * with the node's CA. */
+    /* The unit has no certificate yet. Its raftkvctl would use the certificate that root is going
+     * to get, or sign a temporary certificate with the node's CA. */
     is_default = !route.config && (!route.endpoints || route.endpoints_file);
     if (is_default && directory && (of_node || is_default_directory(environment, directory)))
         return true;

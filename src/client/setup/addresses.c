@@ -90,7 +90,7 @@ static void add_setting(struct node_addresses *addresses, const char *verb, cons
     text_join(&addresses->settings, "", line);
 }
 
-/* The value of Listen...=, malloc'd. */
+/* Returns the value of the port's Listen...= setting (malloc'd). */
 static char *list_listeners(const struct node_addresses *addresses, const struct port *port) {
     _cleanup_free_ char *copy = NULL;
     bool needs_loopback = port->on_loopback;
@@ -140,8 +140,8 @@ static bool is_free(const struct node_addresses *addresses, const struct port *p
     return true;
 }
 
-/* Adds a port that the cluster uses. If it is taken here, this only warns, because the user has not
- * asked for the port. */
+/* Adds a port that the cluster's members use. If the port is taken on this machine, the function
+ * only warns, because the user has not asked for that port. */
 static void inherit_port(struct node_addresses *addresses, struct port port) {
     if (port.number == 0 || port.number > UINT16_MAX)
         return;
@@ -208,8 +208,8 @@ static bool is_same_host(const char *a, const char *b) {
     return strcasecmp(a, b) == 0;
 }
 
-/* A wildcard in `wanted` matches any host, because release 0.3.0 wrote one of the machine's
- * addresses where a node now listens on all. */
+/* A wildcard in `wanted` matches any host. This accepts files from release 0.3.0, which configured
+ * one of the machine's addresses instead of the wildcard. */
 bool address_list_covers(const char *list, const char *wanted) {
     char url[ADDRESS_MAX + 1], host[ADDRESS_MAX + 1], wanted_host[ADDRESS_MAX + 1];
     unsigned port, wanted_port;

@@ -1,4 +1,5 @@
-/* addresses: where a new node listens, from the options and the machine's interfaces. */
+/* addresses: chooses where a new node listens, based on the options and on the machine's network
+ * interfaces. */
 #pragma once
 
 #include "client/setup/task.h"
@@ -24,7 +25,7 @@ int node_addresses_choose(struct task *task, const char *member, struct node_add
  * other ports. A port that is in use on this machine is left out, with a warning. */
 void node_addresses_inherit(struct task *task, struct node_addresses *addresses, unsigned etcd_port,
                             unsigned metrics_port);
-/* Whether a node with these options listens on all of the addresses. */
+/* Whether a node that is configured with `options` listens on all of `addresses`. */
 bool node_addresses_are_in(const struct node_addresses *addresses,
                            const struct setup_options *options);
 void node_addresses_deinit(struct node_addresses *addresses);

@@ -53,8 +53,8 @@ void client_unit_read_relation(sd_bus *bus, const char *unit, const char *proper
         string_list_add(units, name);
 }
 
-/* This parses the unit's status text, because a singleton of an earlier release publishes nothing
- * else while it stands by. */
+/* This parses the unit's status text, because a standby singleton of an earlier release publishes
+ * no other information. */
 bool client_unit_knows_holder(sd_bus *bus, const char *unit) {
     _cleanup_(sd_bus_message_unrefp) sd_bus_message *reply =
         get_property(bus, unit, SYSTEMD ".Service", "StatusText", "s");
@@ -116,7 +116,8 @@ static char *trim(char *text) {
     return text;
 }
 
-/* Takes a line such as NAME="VALUE". Escapes and continued lines are not interpreted. */
+/* Sets a variable in `variables` from a line such as NAME="VALUE", replacing any earlier value.
+ * Escapes and continued lines are not interpreted. */
 static void set_variable(struct string_list *variables, const char *line) {
     _cleanup_free_ char *copy = xstrdup(line), *variable = NULL;
     char *value = copy, *name = trim(strsep(&value, "="));

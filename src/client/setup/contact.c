@@ -57,9 +57,9 @@ static const char *choose_directory(const struct new_node *node) {
     return arguments->saved_authority ?: authority_directory(arguments);
 }
 
-/* Loads the credentials for contacting a member. If the machine has the CA, it signs a temporary
- * certificate. The one in the node's directory may have expired, because the node keeps its
- * renewals elsewhere. */
+/* Loads the credentials for contacting a member. If the machine has the CA, the function signs a
+ * temporary certificate with it. The certificate in the node's directory may have expired, because
+ * the node stores its renewed certificates elsewhere. */
 static int load_credentials(const struct new_node *node, const struct authority *spare,
                             struct tls_credentials **ret, struct failure *failure) {
     const char *directory = choose_directory(node);

@@ -10,7 +10,7 @@ struct contact {
     char name[MEMBER_NAME_MAX + 1]; /* the expected member; empty: any node is accepted */
     char address[ADDRESS_MAX + 1];  /* the member's client address */
     bool is_voter;
-    bool is_running; /* the last call has reached a server, even if TLS has failed */
+    bool is_running; /* the last call reached a server, even if TLS then failed */
     bool hangs;      /* the last call has timed out after its connection was accepted */
     /* The ID of the key in the member's certificate, recorded at the first TLS connection. Later
      * calls fail if the member presents a different key. */

@@ -160,8 +160,8 @@ int credentials_request(struct task *task, const struct invitation_token *token,
     if (r != 0)
         return r;
     r = use_invitation(task, token, marker->key, identity, peer_address, ret);
-    /* Remove the marker only if the token was certainly not used. After any other error it may have
-     * been, and then it works only with the key in the marker. */
+    /* Remove the marker only if the token was certainly not used. After any other error, the token
+     * may have been used, and a used token works again only with the key in the marker. */
     if (marker->left_by != SETUP_JOIN && (r < 0 || r == ERROR_PERMISSION_DENIED))
         marker_remove(task, marker, identity->kind);
     return r;
@@ -199,8 +199,8 @@ int credentials_install(struct task *task, const struct marker *marker, enum cer
         if (is_new)
             task_report(task, "Saved a copy of the cluster's CA in %s.", authority);
     }
-    /* With --force, replace the user's trusted CAs instead of adding to them, because they may
-     * include a stolen one. */
+    /* With --force, replace the user's trusted CAs instead of adding to them, because the existing
+     * list may include a stolen CA. */
     if (kind == CERTIFICATE_USER && task->arguments->force) {
         const struct buffer text = {.data = (uint8_t *)response->authorities,
                                     .size = strlen(response->authorities)};

@@ -8,8 +8,8 @@
 
 #define INVITE_AGAIN \
     "These users need \"raftkvctl invite --user=NAME\", and \"join --force\" on their machines: "
-/* Printed on standard error after INVITE_AGAIN. It is not part of that text, because scripts may
- * rely on the text of a step. */
+/* Printed on standard error after INVITE_AGAIN. It is a separate message because INVITE_AGAIN is
+ * reported as a step, and scripts may rely on the text of steps. */
 #define WHERE_TO_JOIN "Those users must join in the directory that they use for this cluster."
 #define SAVE_AUTHORITY \
     "Backups hold no CA. Keep a copy of /etc/raftkv/authority in a safe place, for a restore."

@@ -15,7 +15,7 @@
 
 #define PURGE_NOTE "/var/lib/misc/raftkv-purged" /* from debian/raftkv.postrm */
 
-/* Returns a malloc'd text, or NULL for an empty list. */
+/* Returns the units' names, separated by commas (malloc'd), or NULL for an empty list. */
 static char *join_names(const struct string_list *units) {
     char *text = NULL;
 
@@ -66,7 +66,8 @@ bool dependents_find(struct task *task, const char *directory, bool of_node) {
     for (size_t i = 0; i < units.count; i++) {
         if (unit_depends(bus, units.of[i], directory, of_node))
             string_list_add(&task->dependents, units.of[i]);
-        /* The unit may still use the node, if its endpoints have it under another name. */
+        /* The unit may use the node after all, if its endpoints refer to the node by another
+         * name. */
         else if (of_node)
             string_list_add(&task->other_clients, units.of[i]);
     }
@@ -109,8 +110,8 @@ static void list_covered(sd_bus *bus, const char *dependent, struct string_list 
     client_unit_read_relation(bus, unit, "Triggers", units);
 }
 
-/* Disables a unit that would start without its lock. This runs systemctl, which unlike systemd's
- * API also disables an init script. The links of such a script make Debian start the service when
+/* Disables a unit that would start without its lock. This runs systemctl, because systemd's API
+ * does not disable init scripts. If an init script stays enabled, Debian starts the service when
  * its package is upgraded. */
 static int keep_from_starting(struct task *task, sd_bus *bus, const char *unit) {
     _cleanup_(string_list_deinit) struct string_list starters = {0};
@@ -134,8 +135,8 @@ static int keep_from_starting(struct task *task, sd_bus *bus, const char *unit) 
     return 0;
 }
 
-/* Disables a singleton or pull. A singleton's units are disabled first, because only the singleton
- * keeps them from starting. */
+/* Disables a singleton or pull unit. The units that a singleton runs are disabled first, because
+ * without the singleton nothing would keep them from starting. */
 static int disable_one(struct task *task, const char *dependent) {
     _cleanup_(string_list_deinit) struct string_list covered = {0};
     _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;

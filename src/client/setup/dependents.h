@@ -15,18 +15,18 @@
 /*
  * Finds the singleton and pull units that a change of cluster affects, and stores them in
  * task->dependents. A unit is affected if it uses the certificate or settings in `directory`, which
- * may be NULL. If `of_node` is set, so is a unit that finds its cluster through this machine's
- * node. Returns whether any unit was found. The search needs systemd and root, and otherwise finds
- * nothing.
+ * may be NULL. If `of_node` is set, a unit is also affected if it finds its cluster through this
+ * machine's node. Returns whether any unit was found. The search needs systemd and root, and
+ * otherwise finds nothing.
  */
 bool dependents_find(struct task *task, const char *directory, bool of_node);
 /* Whether the machine has a node besides the one that the task works on. Units with no configured
  * endpoints could connect to that node. Removed nodes and test restores (rehearsal.h) do not
  * count. */
 bool dependents_have_other_node(const struct task *task);
-/* Guesses whether the units from dependents_find() have used a cluster before. Either of two signs
- * is enough: a singleton unit reports who holds its lock, or purging the package has deleted a node
- * on this machine. */
+/* Guesses whether the units from dependents_find() have used a cluster before. Returns true if a
+ * singleton unit reports who holds its lock, or if a node on this machine was deleted when the
+ * package was purged. */
 bool dependents_had_cluster(const struct task *task);
 
 /* Tells the user what dependents_disable() will do. */

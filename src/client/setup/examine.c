@@ -1,4 +1,5 @@
-/* Chooses the node of a command, and reads what this machine has of it. It changes nothing. */
+/* Chooses the node that a set-up command works on, and examines that node's files on this machine.
+ * It changes nothing. */
 #include <inttypes.h>
 
 #include "base/address.h"
@@ -35,7 +36,8 @@ static int is_of_node(const struct dirent *entry) {
            (member_name_valid(entry->d_name) && has_certificate_from_setup(directory));
 }
 
-/* These two return a malloc'd list with commas, or NULL. */
+/* list_directories() and list_configured() return node names, separated by commas, in a malloc'd
+ * string. They return NULL if there are none. */
 static char *list_directories(int (*filter)(const struct dirent *entry)) {
     struct dirent **entries = NULL;
     int count = scandir(CONFIG_DIRECTORY, &entries, filter, alphasort);
@@ -114,9 +116,10 @@ int new_node_examine_data(struct new_node *node) {
     return 0;
 }
 
-/* Finds out whether a set-up command has created the node's files. The certificate alone does not
- * tell, because it may have been replaced by hand. So the `author` of NAME.conf counts too, and so
- * does the marker of an interrupted command that may have removed both files. */
+/* Finds out whether a set-up command has created the node's files. The certificate alone cannot
+ * decide that, because it may have been replaced by hand. So two more signs count. One is `author`,
+ * the command that wrote NAME.conf. The other is the marker of an interrupted command, which may
+ * have removed both the certificate and NAME.conf. */
 static enum node_origin find_origin(const struct new_node *node, enum setup_command author) {
     enum setup_command unfinished = node->marker.left_by;
 

@@ -1,6 +1,7 @@
 /*
  * expired_authority: once the CA has expired, the members cannot connect to each other, and so
- * cannot replace it. Each member therefore first extends its own copy of the CA's certificate.
+ * cannot replace the CA. Each member therefore first extends the validity of its own copy of the
+ * CA's certificate.
  */
 #pragma once
 
@@ -9,8 +10,8 @@
 /* Extends the CA's certificate, and updates the TLS files of the CA, of this machine's nodes and of
  * root. `own_directory` has root's files, and may be NULL. */
 int expired_authority_extend(struct new_node *node, const char *own_directory);
-/* Call this after expired_authority_extend(). If the node does not answer, this restarts it, so
- * that it loads the extended CA. It then records in node->survey whether other members seem to
- * still have the expired CA. If the user has to restart the node, because it has no systemd unit,
- * this only sets task->awaits to the command to run. */
+/* Makes the node use the CA that expired_authority_extend() has extended, by restarting the node if
+ * it does not answer. Then records in node->survey whether other members seem to still have the
+ * expired CA. If the node has no systemd unit, the user has to restart it, and the function only
+ * sets task->awaits to the command to run. */
 int expired_authority_load(struct new_node *node);

@@ -21,8 +21,8 @@ enum {
     SPARE_BYTES = 64 * 1024 * 1024, /* must stay free after the copy, for the recovery */
 };
 
-/* A move or copy of files. In a data directory, root acts as its `owner`, because the node's user
- * controls that directory and its links. */
+/* A move or copy of files. Within a data directory, root works with the identity of the directory's
+ * `owner`, because the node's user controls that directory and the links in it. */
 struct transfer {
     struct task *task;
     struct stat owner;
@@ -31,7 +31,8 @@ struct transfer {
 
 typedef int name_filter(const struct dirent *entry);
 
-/* Runs a command with the names of the entries as its last arguments. */
+/* Runs `command` on the entries of the directory `from` that match `filter`. Their paths are
+ * appended as arguments. */
 static int run_on_entries(const struct transfer *transfer, const char *const *command,
                           const char *from, name_filter *filter) {
     struct dirent **entries = NULL;
@@ -114,9 +115,9 @@ static int is_moved(const struct dirent *entry) {
            strcmp(file->name, "ballast") != 0 && strcmp(file->name, DATA_FILE_FORMER) != 0;
 }
 
-/* Sets *ret to the subdirectory of "former" for the node's data. Its name changes only when the
- * node starts, so a repeated command continues in the same directory. A copy gets its own name,
- * because the same data may be moved later. */
+/* Sets *ret to the subdirectory of "former" that receives the node's data. For a member, the name
+ * changes only when the node starts, so a repeated command continues in the same directory. A copy
+ * gets a different name than a move, because the same data may be moved later. */
 static int choose_place(struct new_node *node, bool copies, char **ret) {
     const struct data_identity *data = &node->data;
     int r = new_node_examine_data(node);
@@ -130,9 +131,9 @@ static int choose_place(struct new_node *node, bool copies, char **ret) {
     return 0;
 }
 
-/* Moves or copies the node's data to `place`. The stores' directories stay, and only their contents
- * are transferred, because they may be mount points or links. The identity file goes last, because
- * it shows which node the other files belong to. */
+/* Moves or copies the node's data to `place`. The stores' directories may be mount points or links,
+ * so they stay in place, and only their contents are transferred. The identity file goes last,
+ * because it shows which node the other files belong to. */
 static int transfer_data(const struct transfer *transfer, const char *directory,
                          const char *place) {
     _cleanup_free_ char *ballast = xasprintf("%s/ballast", directory);
@@ -220,8 +221,8 @@ static int is_credential(const struct dirent *entry) {
     return false;
 }
 
-/* Copies under a temporary name first, so that an interrupted copy is not taken for a complete
- * one. */
+/* Copies the keys and certificates from `from` to `to`. The copy has a temporary name at first, so
+ * that an interrupted copy is not mistaken for a complete one. */
 static int copy_credentials(struct task *task, const char *from, const char *to) {
     _cleanup_free_ char *incomplete = xasprintf("%s.former-incomplete", from);
     int r =
@@ -271,8 +272,8 @@ int former_copy_credentials(struct task *task, const char *directory, char **ret
 
 /* ---- addresses ---- */
 
-/* Whether the caller's client.conf should be pointed to the new cluster. It should not if it is for
- * a cluster that this node had nothing to do with. */
+/* Whether to point the caller's client.conf at the new cluster. The file is left alone if it is for
+ * a cluster that is unrelated to this node. */
 static bool takes_caller_along(const struct new_node *node, const char *directory) {
     _cleanup_free_ char *endpoints = saved_endpoints_find(directory);
     struct task *task = node->task;
@@ -284,7 +285,8 @@ static bool takes_caller_along(const struct new_node *node, const char *director
             endpoint_list_has(endpoints, node->options.client_address));
 }
 
-/* A full home directory must not hold up a restore, so a failure is only a warning. */
+/* Replaces the endpoints in the caller's client.conf with `members`. A failure is only a warning,
+ * because a full home directory must not block a restore. */
 static void change_endpoints(struct task *task, const char *directory, const char *members) {
     _cleanup_free_ char *path = xasprintf("%s/" SAVED_ENDPOINTS_FILE, directory);
     _cleanup_free_ char *earlier = saved_endpoints_read(path);
@@ -308,8 +310,8 @@ int former_forget_members(const struct new_node *node, const char *own_directory
         return r;
     if (takes_caller_along(node, own_directory))
         change_endpoints(node->task, own_directory, members);
-    /* Delete the caller's list even if it may belong to the machine's other node. The next command
-     * saves that list again. */
+    /* Delete the caller's saved list of members, even if it may be for another node of this
+     * machine. The next command saves that list again. */
     return remove_saved_members(node->task, own_directory);
 }
 
@@ -325,8 +327,8 @@ void former_refuse_clusters(const struct new_node *node, const struct cluster_id
                 "cannot be recorded in your home directory.");
 }
 
-/* This only warns, and keeps the records of the replacement, because the token may have come from a
- * member of the old cluster by mistake. */
+/* The cluster stays recorded as replaced, because the user may have taken the token from a member
+ * of the old cluster by mistake. So this function only warns. */
 void former_warn_if_refused(uint64_t cluster_id, const char *directory, const char *own_directory) {
     const struct replaced_places places = {own_directory,
                                            .authority = replaced_authority_in(directory)};

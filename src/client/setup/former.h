@@ -34,9 +34,9 @@ int former_copy_credentials(struct task *task, const char *directory, char **ret
  */
 int former_forget_members(const struct new_node *node, const char *own_directory,
                           const char *members);
-/* Records in the calling user's files that the clusters in `replaced` have been replaced. The
- * user's commands then refuse those clusters, without first having to learn of the replacement from
- * the new cluster. */
+/* Records in the calling user's files that a restore or recovery has replaced the clusters listed
+ * in `replaced`. The user's commands then refuse those clusters, without first having to learn of
+ * the replacement from the new cluster. */
 void former_refuse_clusters(const struct new_node *node, const struct cluster_ids *replaced,
                             const char *own_directory);
 /* Call this after a join. If the user's files list the joined cluster as replaced by a restore or

@@ -39,7 +39,8 @@
 #define WARNS(command) [SETUP_##command] = {VERDICT_WARNS, NULL}
 #define ROW(id, name, code, text, ...) [HAZARD_##id] = {name, ERROR_##code, text, {__VA_ARGS__}}
 
-/* scripts/references lists these in the manual, each with its comment or else its message. */
+/* scripts/references copies these rows into the manual. It describes each hazard with the row's
+ * comment, or with the row's message if there is no comment. */
 const struct hazard_row hazard_table[HAZARD_COUNT] = {
     ROW(UNFINISHED, "unfinished", ALREADY_EXISTS, "Another command is not finished with {node}.",
         REFUSES(INIT, FINISH), REFUSES(RESTORE, FINISH), REFUSES(JOIN, FINISH)),

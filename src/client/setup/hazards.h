@@ -18,12 +18,12 @@ enum setup_command {
     SETUP_LEAVE,
     SETUP_RECOVER,
     SETUP_ROTATE,
-    SETUP_UNKNOWN, /* in a marker that is damaged, or from a later release */
+    SETUP_UNKNOWN, /* the marker file is damaged, or comes from a later release */
     SETUP_COMMAND_COUNT,
 };
 
-/* If several hazards stop a command, the first in this list decides the exit status. The order is
- * therefore part of the interface. */
+/* If several hazards stop a command, the one that comes first in this list decides the exit status.
+ * The order is therefore part of the interface. */
 enum hazard {
     /* on this machine */
     HAZARD_UNFINISHED,
@@ -127,6 +127,7 @@ hazard_set hazards_blocking(enum setup_command command, bool force);
 hazard_set hazards_announced(enum setup_command command, bool force);
 /* Returns the words that complete the sentence "With --force, ..." in a refusal. */
 const char *hazards_cost_of_force(enum setup_command command, hazard_set hazards);
-/* Returns "[NAME] TEXT ADVICE", malloc'd. With SETUP_NONE it has no advice. */
+/* Returns the hazard's message in the form "[NAME] TEXT ADVICE" (malloc'd). If `command` is
+ * SETUP_NONE, the advice is left out. */
 char *hazard_format(enum hazard hazard, enum setup_command command, const char *node,
                     const char *subject);

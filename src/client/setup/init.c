@@ -49,9 +49,9 @@ static int choose_name(struct task *task) {
 
 /* ---- the survey ---- */
 
-/* Waits briefly for a connection to the peer port, and returns the caller's IP address (malloc'd)
- * or NULL. A reinstalled machine has no trace of its cluster, but the other members keep dialling
- * it. */
+/* Waits briefly for a connection to the peer port, and returns the IP address (malloc'd) of the
+ * connecting machine, or NULL. This detects a reinstalled member: the machine has no trace of its
+ * cluster, but the other members keep connecting to it. */
 static char *await_caller(const struct new_node *node) {
     const char *advertised = node->addresses.peer_address, *hosts = node->addresses.listened_hosts;
     _cleanup_free_ char *address = NULL;
@@ -158,8 +158,8 @@ static int create_cluster(struct task *task, struct transport *transport) {
     int r = transport_call_checked(transport, request, &response, &task->failure);
     struct failure ignored;
 
-    /* If the answer was lost, repeat the request. AlreadyExists then counts too, because it does
-     * not matter which attempt has created the cluster. */
+    /* If the answer was lost, repeat the request. AlreadyExists then counts as success, because it
+     * does not matter which attempt has created the cluster. */
     if (r == ERROR_UNAVAILABLE && task->failure.outcome_unknown) {
         int again = transport_call_checked(transport, request, &response, &ignored);
 
@@ -171,9 +171,10 @@ static int create_cluster(struct task *task, struct transport *transport) {
     return r == ERROR_ALREADY_EXISTS ? 0 : r;
 }
 
-/* Creates the user admin and its role. The first role requires an administrator with a password, so
- * this generates one. Nobody needs to know it, because root can set another over D-Bus. A node that
- * cannot hash the password, as in FIPS mode, stores a locked password instead. */
+/* Creates the user admin and its role. Before the first role can be created, an administrator must
+ * have a password, so this function generates a password. Nobody needs to know it, because root can
+ * set another over D-Bus. A node that cannot hash the password, as in FIPS mode, stores a locked
+ * password instead. */
 static int create_administrator(struct task *task, struct transport *transport) {
     Raftkv__V1__SetUserRequest set_user;
     Raftkv__V1__SetRoleRequest set_role = RAFTKV__V1__SET_ROLE_REQUEST__INIT;

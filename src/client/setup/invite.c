@@ -34,7 +34,8 @@ static void warn_of_open_access(struct invocation *invocation) {
                 "obtain the CA's key. See \"raftkvctl help role\".");
 }
 
-/* Standard output has only the token, so that it can be piped into join. */
+/* Explains on standard error how to use the token. Standard output gets only the token itself, so
+ * that it can be piped into join. */
 static void explain_token(const Raftkv__V1__Invitation *invitation) {
     fprintf(stderr, "Run \"raftkvctl join TOKEN\" %s %s. The token works once, until %s.\n",
             invitation->kind == RAFTKV__V1__INVITATION_KIND__INVITATION_KIND_NODE

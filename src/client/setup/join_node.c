@@ -1,4 +1,5 @@
-/* join for a node: its certificate, a copy of the CA, its configuration, its unit, and its vote. */
+/* Implements join for a node. It sets up the node's certificate, a copy of the CA, the
+ * configuration and the systemd unit, and makes the node a voter. */
 #include <inttypes.h>
 #include <unistd.h>
 
@@ -17,8 +18,9 @@
 #include "library/internal.h"
 #include "tls/rotation/rotation.h"
 
-/* A note in the marker: this join may replace the machine's TLS files. A repeated join needs the
- * note, because the data that allowed the replacement has been moved by then. */
+/* A note in the marker, which says that this join may replace the machine's TLS files. The first
+ * run decides that from the node's data. A repeated join needs the note, because that data has been
+ * moved away by then. */
 #define REPLACES_FILES "replaces=yes\n"
 
 static bool has_other_authority(const char *directory, const struct invitation_token *token) {
@@ -27,8 +29,8 @@ static bool has_other_authority(const char *directory, const struct invitation_t
             certificate_file_refuse(directory, FILE_AUTHORITY_KEY, NULL) != 0);
 }
 
-/* Whether the machine already uses the token's cluster: a removed member returns, or a client's
- * machine becomes a member. */
+/* Whether the machine already uses the token's cluster. That is the case when a removed member
+ * returns, or when a client's machine becomes a member. */
 static bool keeps_cluster(const struct survey *survey, const struct invitation_token *token,
                           const char *own_directory) {
     if (survey->data != DATA_NONE)
@@ -68,9 +70,9 @@ static int examine(struct new_node *node, const struct invitation_token *token,
     return new_node_choose_addresses(node, token->addresses[0]);
 }
 
-/* Moves the node's old data away, and the TLS files if they are outdated. That includes those of a
- * node that has missed the end of a CA rotation: it has the right CA, but trusts the old one
- * too. */
+/* Moves the node's old data away. Also moves the TLS files away if they are outdated. They count as
+ * outdated even with the right CA if the node has missed the end of a CA rotation, because it then
+ * still trusts the old CA too. */
 static int set_aside(struct new_node *node, const struct invitation_token *token) {
     _cleanup_(rotation_deinit) struct rotation rotation = {0};
     struct task *task = node->task;
@@ -87,8 +89,8 @@ static int set_aside(struct new_node *node, const struct invitation_token *token
     return r == 0 && is_outdated ? former_move_credentials(task, directory) : r;
 }
 
-/* Fails if the member's peer port cannot be reached. If its client port cannot be reached either,
- * the member is probably down, which is no error unless it is the leader. */
+/* Fails if the member's peer port cannot be reached. A member whose client port cannot be reached
+ * either is probably down. That is an error only if the member is the leader. */
 static int check_peer_port(const Raftkv__V1__Member *member, struct failure *failure) {
     struct failure reason, ignored;
 
@@ -111,7 +113,8 @@ static int check_peer_ports(struct new_node *node,
 
     for (size_t i = 0; i < cluster->n_members && r == 0; i++)
         r = check_peer_port(cluster->members[i], &task->failure);
-    /* Without systemd the first run only writes files, for example to prepare an image. */
+    /* Without systemd, an unreachable port is only a warning in the first run. That run just writes
+     * files, for example to prepare an image. */
     if (r == 0 || node->survey.has_file || units_are_available())
         return r;
     warning("%s", task->failure.message);
@@ -218,8 +221,9 @@ static int replace_leftover(struct new_node *node, const char *directory) {
     return former_move_credentials(node->task, directory) ?: certify_root(node, directory);
 }
 
-/* Makes sure that root can reach the new node. Without a certificate, root uses D-Bus, or gets a
- * certificate if the node is not on the bus. A certificate for another cluster causes a warning. */
+/* Makes sure that root can reach the new node. If root has no certificate, it can use D-Bus. If the
+ * node is not on D-Bus either, root gets a certificate. If root has a certificate for another
+ * cluster, the function warns. */
 static int admit_root(struct new_node *node, const char *directory,
                       const struct invitation_token *token) {
     if (certificate_file_refuse(directory, FILE_CERTIFICATE, NULL) == 0)

@@ -1,4 +1,5 @@
-/* join for a user or an application: its certificate, and a client.conf next to it. */
+/* Implements join for a user or an application. It writes the certificate, and a client.conf next
+ * to it. */
 #include <grp.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -72,8 +73,8 @@ static struct plan make_plan(struct task *task, const struct invitation_token *t
     return plan_make(SETUP_JOIN, &survey);
 }
 
-/* Installs the new certificate, and then revokes the old one. The revocation disconnects running
- * programs, which by then find the new files. */
+/* Installs the new certificate, and then revokes the old one. The order matters: the revocation
+ * disconnects running programs, which need the new files to reconnect. */
 static int replace_credentials(struct task *task, const struct invitation_token *token,
                                const struct marker *marker,
                                const Raftkv__V1__UseInvitationResponse *response,
@@ -155,8 +156,9 @@ static bool administers(const Raftkv__V1__AccessResponse *access, const char *na
     return !roles_are_enforced(access);
 }
 
-/* Refuses, or warns of, a join that makes root on a member a user who is not an administrator.
- * Root's commands and backup jobs would run as that user from then on. */
+/* On a member, checks whether this join would give root the identity of a user who is not an
+ * administrator. If so, it refuses or warns, because root's commands and backup jobs would run as
+ * that user from then on. */
 static int check_root_stays_administrator(struct task *task, const struct invitation_token *token,
                                           const char *directory) {
     _cleanup_(local_cluster_close) struct local_cluster cluster = {0};
@@ -188,8 +190,9 @@ static int finish(struct task *task, const struct invitation_token *token, struc
     return marker_remove(task, marker, CERTIFICATE_USER);
 }
 
-/* Root may set up the directory of an application, which must be able to read its key. Acting as
- * the owner also keeps that user's symbolic links from redirecting what root reads and writes. */
+/* Runs `step` as the owner of the TLS directory if the caller is root. Root may be setting up the
+ * directory of an application, which must be able to read its key. Acting as the owner also keeps
+ * that user's symbolic links from redirecting what root reads and writes. */
 static int run_as_owner(directory_step *step, struct task *task,
                         const struct invitation_token *token, struct marker *marker) {
     const gid_t group = getegid();

@@ -1,7 +1,7 @@
 /*
- * leave: undoes init or join on this machine. It examines everything and asks before it changes
- * anything. The node then leaves the cluster and stops. The marker is created before the first file
- * is deleted and removed after the last, so the command can be repeated.
+ * leave: undoes init or join on this machine. It examines the machine and asks for confirmation
+ * before it changes anything. The node then leaves the cluster and stops. The marker is created
+ * before the first file is deleted and removed after the last, so the command can be repeated.
  */
 #include <errno.h>
 #include <unistd.h>
@@ -152,8 +152,8 @@ static void ask_node(struct leaving *leaving) {
         node->survey.cluster = CLUSTER_ALONE;
 }
 
-/* Returns whether the node at this address has the CA's key. Also adds the members that this node
- * knows to leaving->members. */
+/* Asks the node at `contact` whether it has the CA's key. Also adds the members that the contacted
+ * node knows to leaving->members. */
 static enum evidence ask_for_key(struct leaving *leaving, struct contact *contact) {
     Raftkv__V1__RotateAuthorityRequest body = RAFTKV__V1__ROTATE_AUTHORITY_REQUEST__INIT;
     struct new_node *node = &leaving->node;
@@ -171,7 +171,8 @@ static enum evidence ask_for_key(struct leaving *leaving, struct contact *contac
             endpoint_list_merge(&leaving->members, status->status->members[i]->client_address);
     r = contact_call(node, NULL, contact, REQUEST_OF(ROTATE_AUTHORITY, rotate_authority, &body),
                      &response, &ignored);
-    /* A release before 0.5.0 cannot report whether it has the key, but join has given it one. */
+    /* A node of a release before 0.5.0 cannot report whether it has the key. Assume that it does,
+     * because join has given it a copy. */
     if (r != 0)
         return r == ERROR_UNSUPPORTED ? EVIDENCE_FOR : EVIDENCE_MISSING;
     return response->rotate_authority->authority.len > 0 ? EVIDENCE_FOR : EVIDENCE_AGAINST;
@@ -252,7 +253,8 @@ static bool is_only_for(const struct new_node *node, const char *directory) {
     for (size_t i = 0; i < count; i++) {
         _cleanup_free_ char *other = xasprintf(CONFIG_DIRECTORY "/%s", nodes[i].name);
 
-        /* Ignore a rehearsal, which only borrows a member's files, and would never delete them. */
+        /* Ignore a rehearsal, which only borrows a member's files. Ending the rehearsal would never
+         * delete those files. */
         if (nodes[i].is_rehearsal && !node->survey.was_rehearsal)
             continue;
         if (strcmp(nodes[i].name, node->task->name) != 0 && trust_same_authority(other, directory))
@@ -318,8 +320,8 @@ static int stop_units(struct task *task) {
     return r;
 }
 
-/* The node's ca.crt is deleted after the other directories' files, because it shows which of them
- * belong to its cluster. */
+/* Deletes the files of the leaving node. The node's ca.crt is deleted after the files in other
+ * directories, because it is needed to tell which of those belong to the node's cluster. */
 static int delete_files(struct leaving *leaving) {
     struct new_node *node = &leaving->node;
     struct task *task = node->task;
@@ -368,8 +370,8 @@ static int decide(struct leaving *leaving) {
     survey->has_former_data = last_copies;
     hazard_set_subject(node->task, HAZARD_FORMER_DATA, "%s", last_copies ?: "");
     survey->owns_authority = is_only_for(node, authority);
-    /* First move root's certificate to the current CA. With a replaced CA, root's files would look
-     * like those of another cluster. */
+    /* First update root's certificate to the current CA. If root's files still had a CA that has
+     * been replaced, they would look like those of another cluster. */
     if (leaving->own_directory && !survey->was_rehearsal)
         new_authority_take_local(leaving->own_directory);
     survey->owns_certificate = leaving->own_directory && is_only_for(node, leaving->own_directory);
@@ -452,8 +454,8 @@ int run_leave(struct invocation *invocation, const struct arguments *arguments) 
     r = is_about_user(arguments) ? 0 : new_node_choose(&task);
     if (r != 0)
         return task_end(&task, r);
-    /* An error here does not matter when a node leaves. That needs no directory of the user, and
-     * the account may have no home directory. */
+    /* Ignore an error here if a node is leaving. The node can leave without the user's TLS
+     * directory, and the account may have no home directory. */
     r = certificate_directory(arguments, &user, &own_directory, &task.failure);
     leaving.own_directory = own_directory;
     if (task.name)

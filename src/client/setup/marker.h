@@ -31,9 +31,9 @@ int marker_load(struct task *task, const char *directory, struct marker *marker)
 int marker_create(struct task *task, struct marker *marker, enum certificate_kind kind);
 /* Writes an existing marker again, with its current notes. */
 int marker_save(struct task *task, const struct marker *marker);
-/* Whether the private key in the marker file has been written to tls.key. The node cannot start
- * with its new files before that. So if this is false, any data of the node is older than the
- * set-up command. */
+/* Whether the private key in the marker file has been written to tls.key. Until then, the node
+ * cannot start with its new files. So if the result is false, any data that the node has was
+ * written before the set-up command began. */
 bool marker_key_is_installed(const struct marker *marker);
 /* Removes the marker. The directory of a node is removed too, if it is then empty. */
 int marker_remove(struct task *task, struct marker *marker, enum certificate_kind kind);

@@ -39,7 +39,8 @@ int new_node_check_name(const char *name, struct failure *failure) {
 
 /* ---- the running node ---- */
 
-/* Frees the transport. Returns NULL if there is no answer. */
+/* Requests the node's status over `transport`, and frees the transport. Returns NULL if there is no
+ * answer. */
 static Response *ask_status(struct transport *transport) {
     Response *response = NULL;
 
@@ -68,7 +69,8 @@ static Response *ask_over_bus(const struct new_node *node) {
     return ask_status(transport_bus_new("system", node->task->name, 0));
 }
 
-/* Status needs no user, so the node's own certificate will do. */
+/* Requests the node's status over TLS. That request needs no user, so the node's own certificate is
+ * enough. */
 static Response *ask_over_tls(const struct new_node *node) {
     return ask_status(new_node_connect(node, node->marker.directory));
 }
@@ -79,9 +81,9 @@ bool new_node_is_on_bus(const struct new_node *node) {
     return response;
 }
 
-/* Whether the node's endpoint leads to another machine, as on a clone, where the original answers.
- * Behind NAT, this machine lacks the address too, but there the running node holds the lock on its
- * data directory. */
+/* Whether the node's endpoint leads to another machine, as it does on a clone of a member. It is
+ * not enough that this machine lacks the endpoint's address, because that also happens behind NAT.
+ * So the function also checks that no running node holds the lock on the data directory. */
 static bool endpoint_is_of_other_machine(const struct new_node *node) {
     _cleanup_close_ int lock = -1;
 
@@ -168,7 +170,7 @@ int new_node_decide(struct new_node *node, int examined) {
 
 /* ---- the configuration ---- */
 
-/* Whether a listener is this address, or the wildcard with its port. */
+/* Whether `listener` equals `address`, or is the wildcard address with the same port. */
 static bool covers(const char *listener, const char *address) {
     return strcmp(listener, address) == 0 || strcmp(listener, strchr(address, ':')) == 0;
 }

@@ -3,7 +3,7 @@
  *
  * A node's files are written in this order: the file "unfinished" (marker.h), the TLS files, and
  * NAME.conf. Because NAME.conf requires TLS, the node never listens on the network without TLS. If
- * NAME.conf already exists, it keeps all its lines.
+ * NAME.conf already exists, none of its lines are changed or removed.
  */
 #pragma once
 
@@ -47,7 +47,8 @@ int new_node_check_name(const char *name, struct failure *failure);
 char *new_node_find_waiting(void);
 
 /* Sets task->name to the node that the command works on: the value of --name=, or else the name of
- * the machine's only node. The name stays unset if the machine has no node. */
+ * the machine's only node. The name stays unset if the machine has no node. If the machine has
+ * several nodes, the name stays unset for init and restore, and other commands get an error. */
 int new_node_choose(struct task *task);
 /* Initializes `node`, and fills node->survey from the node's existing files. Changes nothing on
  * disk. Call new_node_deinit() afterwards, even after an error. */
@@ -72,10 +73,10 @@ int new_node_decide(struct new_node *node, int examined);
  * checks instead that the command line agrees with that file. `member` is the client address of a
  * member of the cluster to join, or NULL for a cluster's first node. */
 int new_node_choose_addresses(struct new_node *node, const char *member);
-/* Writes NAME.conf unless it exists, and gives it the cluster's shared settings. */
+/* Creates NAME.conf if it is missing, and adds the cluster's shared settings to that file. */
 int new_node_configure(struct new_node *node, const struct inheritance *inheritance);
-/* Starts the node's unit. Without systemd, the user must start the node: unless it is already
- * running, this sets the task's `awaits` to the command to run. */
+/* Starts the node's systemd unit. Without systemd, the user must start the node. In that case, the
+ * function sets task->awaits to the command to run, unless the node is already running. */
 int new_node_start(struct new_node *node);
 
 /* Returns a new transport to the node, which uses the TLS files in `directory`. */

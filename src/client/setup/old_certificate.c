@@ -91,8 +91,8 @@ void old_certificate_warn_of_clones(const char *directory) {
                 "original's host name, answer no and change that name first.");
 }
 
-/* Fails if this machine looks like the clone of a member. A clone may have kept the host name, but
- * cannot have the member's address. */
+/* Fails if this machine looks like the clone of a member. A clone may have kept the member's host
+ * name, but cannot have the member's address. */
 static int check_local_nodes(const Raftkv__V1__MembersResponse *cluster, struct failure *failure) {
     _cleanup_free_ struct local_node *nodes = NULL;
     size_t count = local_nodes_list(&nodes);
@@ -141,7 +141,7 @@ void old_certificate_open(struct old_certificate *old, const char *directory, co
     endpoints = find_endpoints(directory, members);
     old->transport = transport_tcp_new_with(endpoints, (struct tls_choice){.directory = directory},
                                             transport_now() + TIMEOUT_MS);
-    /* This request finds a member that has a leader. */
+    /* Requesting the list of members also connects the transport to a member that has a leader. */
     old->result = transport_call_checked(old->transport, REQUEST_OF(MEMBERS, members, &body),
                                          &response, &old->failure);
     if (old->result == 0)

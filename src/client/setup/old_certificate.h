@@ -7,8 +7,8 @@
  * that.
  *
  * The host name must match. The cluster records that name for each certificate from an invitation.
- * The file KEY_HOST_FILE beside the key records it too, and is the only record for root's
- * certificate.
+ * The file KEY_HOST_FILE, next to the key, records the name too. For root's certificate, that file
+ * is the only record.
  *
  * The IP address must match as well, because a clone often keeps the host name. KEY_HOST_FILE
  * records the address. If the file or the address is missing, the leader compares this machine's

@@ -11,7 +11,8 @@ static char *origin_path(const struct new_node *node) {
     return xasprintf("%s/" ORIGIN_FILE, node->marker.directory);
 }
 
-/* Up to release 0.6.0, only a comment in NAME.conf recorded which command had written it. */
+/* Finds out from a comment in NAME.conf which command has written that file. Releases up to 0.6.0
+ * recorded this nowhere else. */
 static int load_from_comment(const struct new_node *node, enum setup_command *ret) {
     _cleanup_free_ char *text = NULL;
     int r = task_read(node->task, node->file, &text);

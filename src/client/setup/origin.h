@@ -1,6 +1,7 @@
 /*
- * origin: a file in a node's directory that records whether init or join has written NAME.conf. A
- * comment in NAME.conf would not last, because administrators and their tools rewrite that file.
+ * origin: a file in a node's directory that records which command, init or join, has written
+ * NAME.conf. A comment in NAME.conf would not last, because administrators and their tools rewrite
+ * that file.
  */
 #pragma once
 
@@ -9,7 +10,8 @@
 /* Sets *ret to the command that has written NAME.conf: SETUP_INIT, SETUP_JOIN, or SETUP_NONE for
  * neither. The survey's `has_file` must be set first. */
 int origin_load(const struct new_node *node, enum setup_command *ret);
-/* Records in the file "origin" whether init or join is creating NAME.conf. Call it before NAME.conf
- * is written. If NAME.conf already exists, the command that created it is recorded instead. */
+/* Records in the file "origin" which command, init or join, is creating NAME.conf. Call it before
+ * NAME.conf is written. If NAME.conf already exists, the command that created it is recorded
+ * instead. */
 int origin_save(const struct new_node *node);
 int origin_remove(const struct new_node *node);

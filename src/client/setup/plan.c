@@ -14,8 +14,8 @@ static bool is_set_up(const struct survey *survey) {
 /* ---- a new node ---- */
 
 /* Returns the hazard UNFINISHED if another command was interrupted. An unfinished recovery blocks
- * only init: a recovery of damaged data never finishes, and the way out is a command that sets that
- * data aside. */
+ * only init. The other commands must stay possible, because a recovery of damaged data never
+ * finishes, and the user then needs a command that sets that data aside. */
 static hazard_set of_marker(enum setup_command command, const struct survey *survey) {
     bool takes_over = survey->unfinished == SETUP_RECOVER && command != SETUP_INIT;
 
@@ -78,9 +78,9 @@ static bool has_clients(const struct survey *survey) {
     return survey->is_client || survey->own != OWN_NONE || survey->has_other_node;
 }
 
-/* Whether the restore is only a test. A copy of a cluster counts as one if the machine has clients,
- * which the copy must not take over. On a machine without clients, the copy may be meant to
- * stay. */
+/* Whether the restore is only a test (a rehearsal). Restoring a copy of a cluster counts as a test
+ * if the machine has clients, because the copy must not take over those clients. On a machine
+ * without clients, the copy may be meant to be permanent. */
 static bool is_rehearsal(const struct survey *survey) {
     bool is_used = has_clients(survey) || survey->was_rehearsal;
 
@@ -94,9 +94,11 @@ static bool is_rehearsal(const struct survey *survey) {
     return (is_used || survey->authority > CA_EMPTY) && !survey->is_called && !survey->has_moved;
 }
 
-/* Returns the additional steps of a test restore. A spare machine, which has only the CA, gets the
- * usual ports and certificate, because scripts for 0.6.0 expect them. A CA that the machine already
- * had is not installed again, because the machine may need its own CRL and stage of rotation. */
+/* Returns the additional steps of a test restore.
+ *
+ * A spare machine, which has nothing but the CA, gets the usual ports and certificate, because
+ * scripts written for release 0.6.0 expect them. If the machine already had the CA, the CA is not
+ * installed again. The machine may still need its own CRL and its own state of a CA rotation. */
 static unsigned steps_of_rehearsal(const struct survey *survey) {
     bool is_spare = !survey->has_file && !has_clients(survey) && survey->intent != INTENT_REHEARSE;
     bool had_ca = survey->authority == CA_SAME && !survey->rehearsal_has_ca;
@@ -126,7 +128,7 @@ static struct plan plan_restore(const struct survey *survey) {
      * identity file, which a restore does not replace. */
     plan.steps |= STEP_IF(MOVE_DATA, !survey->data_is_new) |
                   STEP_IF(WRITE_DATA, !survey->data_is_new || survey->data == DATA_HALF_WRITTEN);
-    /* A copy may have a CA of its own. */
+    /* Skip the hazards about the CA, because a copy need not use the original cluster's CA. */
     if (survey->intent == INTENT_COPY && !survey->names_authority)
         plan.hazards &= ~(HAZARD(REPLACED_CA) | HAZARD(UNVERIFIED_CA));
     if (is_rehearsal(survey)) {
@@ -145,9 +147,10 @@ static struct plan plan_restore(const struct survey *survey) {
     return plan;
 }
 
-/* Returns the hazards of joining with a node that has data. A token from the node's own cluster
- * shows that the node was removed. A token with the same CA shows that the cluster was recovered or
- * restored. That may have been a test, so the node stays in its old cluster if that still runs. */
+/* Returns the hazards of a join by a node that already has data. If the token comes from the node's
+ * own cluster, the node must have been removed from it. If the token comes from another cluster
+ * with the same CA, the node's cluster must have been recovered or restored. That may have been
+ * only a test, so the node stays in its old cluster if the old cluster still runs. */
 static hazard_set of_leaving_data(const struct survey *survey) {
     if (!is_set_up(survey))
         return HAZARD(DATA);
@@ -157,8 +160,8 @@ static hazard_set of_leaving_data(const struct survey *survey) {
            HAZARD_IF(MAJORITY, survey->cluster >= CLUSTER_ALONE);
 }
 
-/* Plans the join of a node. A node that joins its own cluster again keeps its configuration. It may
- * replace the machine's CA, because the cluster may have a new one by now. */
+/* Plans the join of a node. A node that joins its own cluster again keeps its configuration. Such a
+ * join may replace the machine's CA, because the cluster may have a new CA by now. */
 static struct plan plan_join(const struct survey *survey) {
     bool is_new = survey->unfinished != SETUP_JOIN;
     bool replaces = survey->is_of_token || survey->was_replacing;
@@ -190,9 +193,10 @@ static struct plan plan_join_user(const struct survey *survey) {
     };
 }
 
-/* Adds the hazard DEPENDENT_UNITS, but only if there is a sign that the old cluster of the
- * singleton or pull units still runs. Such units may be enabled before their machine has any
- * cluster, and are meant to follow a cluster that replaces a lost one. */
+/* Adds the hazard DEPENDENT_UNITS if the machine has singleton or pull units, and there is a sign
+ * that their old cluster still runs. Without such a sign, the units are no hazard. They may have
+ * been enabled before the machine had any cluster, and they are meant to switch to a cluster that
+ * replaces a lost one. */
 static struct plan with_dependents(struct plan plan, enum setup_command command,
                                    const struct survey *survey) {
     const hazard_set signs = HAZARD(ORIGINAL_RUNNING) | HAZARD(SECOND_CLUSTER) | HAZARD(CALLED) |
@@ -232,8 +236,8 @@ static struct plan plan_leave(const struct survey *survey) {
     if (survey->origin != NODE_FROM_SETUP)
         return (struct plan){0, HAZARD(NO_NODE) |
                                     HAZARD_IF(UNMANAGED_DATA, survey->data != DATA_NONE)};
-    /* No member has confirmed that it has the CA's key. If this node is already removed, the
-     * cluster may no longer exist, so that is a separate hazard. */
+    /* Handle the case that no other member has confirmed having the CA's key. If this node is
+     * already removed, the cluster may no longer exist, so that case has its own hazard. */
     if (survey->owns_authority && survey->key_copy == EVIDENCE_MISSING && !is_unused)
         plan.hazards |=
             plan.steps & STEP_REMOVE_MEMBER ? HAZARD(LAST_CA_KEY) : HAZARD(UNCONFIRMED_CA_KEY);
@@ -251,7 +255,7 @@ static struct plan plan_leave(const struct survey *survey) {
 }
 
 /* Whether the recovery only makes a copy, because the original cluster still serves without this
- * node. Clients must not refuse the original then. */
+ * node. In that case, clients must not be told to refuse the original cluster. */
 static bool recovers_copy(const struct survey *survey) {
     return survey->original_serves && !survey->has_moved && survey->cluster <= CLUSTER_SILENT;
 }

@@ -34,7 +34,7 @@ enum own_certificate {
     OWN_FOREIGN,
 };
 
-/* The state of the existing cluster of which this machine's node is a member. */
+/* The state of the cluster that this machine's node already belongs to. */
 enum old_cluster {
     CLUSTER_UNKNOWN,
     CLUSTER_SILENT,   /* no majority answers */
@@ -54,9 +54,9 @@ enum rotated_ca { ROTATED_CA_VALID, ROTATED_CA_EXTERNAL, ROTATED_CA_EXPIRED, ROT
 enum rotation_origin {
     ROTATION_NEW,   /* this run has created the rotation, and has not saved it yet */
     ROTATION_SAVED, /* an earlier run on this machine has created the rotation */
-    /* A rotation is unfinished, and its new CA key cannot be trusted to be secret. Either it was
-     * not saved by a command on this machine, or it began without --stolen and that option is given
-     * now. The command finishes that rotation, and then rotates again. */
+    /* A rotation is unfinished, and its new CA key cannot be trusted to be secret. Either no
+     * command on this machine has saved that rotation, or the rotation began without --stolen and
+     * that option is given now. The command finishes that rotation, and then rotates again. */
     ROTATION_FOREIGN,
 };
 
@@ -109,8 +109,8 @@ struct survey {
     bool has_moved, has_unverified;
     bool has_vanished; /* a member has stopped since the command began */
     bool others_run;   /* at least one node other than this machine's has answered */
-    /* A majority of the voters of the original cluster, from which the data to restore or recover
-     * comes, still answers. */
+    /* A majority of the original cluster's voters still answers. The original cluster is the source
+     * of the data that is being restored or recovered. */
     bool original_serves;
     /* The original cluster may still be running: a server answers at a member's address, but cannot
      * be identified. */
@@ -125,7 +125,7 @@ struct survey {
      * --etcd-port=, --metrics-port= and --lifetime= was not given. */
     bool omits_settings;
     enum intent intent;
-    /* If an interrupted restore has already written the data: the mode that it used, INTENT_REPLACE
+    /* The mode in which an interrupted restore has already written the data, if any: INTENT_REPLACE
      * or INTENT_COPY. A test restore (--rehearse) counts as INTENT_COPY. */
     enum intent written_as;
     /* Whether the command line has --authority=, and whether it has --directory=. */

@@ -10,8 +10,8 @@
 
 #include "base/without_const.h"
 
-/* Executes the program in the child process. Its standard output is discarded, because that has
- * advice for people who run the program by hand. */
+/* Executes the program in the child process. The program's standard output is discarded, because it
+ * contains advice that is meant for people who run the program by hand. */
 static _Noreturn void execute(const char *const *words, const struct stat *owned) {
     bool switches = owned && geteuid() == 0 && owned->st_uid != 0;
     int null = open("/dev/null", O_WRONLY | O_CLOEXEC);

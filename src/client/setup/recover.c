@@ -2,14 +2,15 @@
  * recover: makes this machine's node the only member of a new cluster, after the loss of a
  * majority.
  *
- * 1. Asks all members, then the operator, and then the members again.
- * 2. Writes the old cluster's id and members to the marker, which a repeated command goes by.
+ * 1. Queries all members, asks the operator for confirmation, and queries the members again.
+ * 2. Saves the old cluster's id and members in the marker, for use if the command is repeated.
  * 3. Stops the node, copies its data aside, and runs "raftkvd --recover".
  * 4. Starts the node, and invites the other members.
  *
- * Without a majority, two survivors cannot agree which of them recovers. But each stops its own
- * node before it looks at the others again, so at least one of them sees that the other has gone.
- * To notice a recovery that begins later, each also looks before and after it starts its node.
+ * Without a majority, two survivors cannot agree on which of them recovers. So the command stops
+ * its own node, and then queries the other members again. If two recoveries run at once, at least
+ * one of them then sees that the other's node has stopped. To notice a recovery that begins later,
+ * the command also queries the members before and after it starts its node.
  */
 #include <inttypes.h>
 
@@ -196,7 +197,8 @@ static void invite_others(struct recovery *recovery) {
             warning("Cannot invite %s: %s", members->list[i].name, task->failure.message);
 }
 
-/* Returns NULL if no member is known. raftkvd then asks the members that are listed in the data. */
+/* Returns the --replaces= option for raftkvd (malloc'd). Returns NULL if no member is known.
+ * Without the option, raftkvd itself asks the members that are listed in the data. */
 static char *format_replaces_option(const struct recovery *recovery) {
     struct cluster_ids replaced = recovery->node.data.replaces;
 

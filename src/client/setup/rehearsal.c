@@ -54,8 +54,9 @@ static bool has_tls_files(const char *directory) {
     return false;
 }
 
-/* Returns the directory (malloc'd) in which an earlier run has put TLS files, or else `directory`
- * if it has none yet. Otherwise returns NULL. */
+/* Chooses the directory in which the rehearsal may put the TLS files for `key`. That is the
+ * directory that an earlier run has recorded, or else `directory`, provided that it has no TLS
+ * files yet. Returns a malloc'd path, or NULL if neither applies. */
 static char *claim(const struct new_node *node, const char *key, const char *directory) {
     char *earlier = find_created(node, key);
 

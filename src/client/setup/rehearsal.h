@@ -10,8 +10,8 @@
 
 #include "client/setup/new_node.h"
 
-/* Records in node->survey the facts from which plan_make() decides whether a restore is only a test
- * (a rehearsal), such as whether the machine is set up as a client. */
+/* Records facts about the machine in node->survey, such as whether it is set up as a client.
+ * plan_make() uses them to decide whether a restore is only a test (a rehearsal). */
 void rehearsal_examine(struct new_node *node);
 
 /* Creates the rehearsal's directory, which marks the node as a rehearsal, and lists there the other

@@ -179,8 +179,8 @@ static int remove_own_files(struct task *task, const char *directory) {
     return r ?: remove_own_file(task, directory, identity);
 }
 
-/* A node with another DataDirectory= leaves a record in the default directory, which says that the
- * node needs its configuration file. This function deletes that record. */
+/* Deletes a node's record in the default data directory. A node with another DataDirectory= leaves
+ * that record to say that it needs its configuration file. */
 static void remove_source_record(const char *name) {
     _cleanup_free_ char *usual = xasprintf(CONFIG_DATA_DIRECTORY "/%s", name);
     _cleanup_free_ char *record = xasprintf("%s/" CONFIG_SOURCE_RECORD, usual);

@@ -25,5 +25,6 @@ char *list_last_copies(const char *directory);
  * only if the user has been warned of that (HAZARD_FORMER_DATA). The data directory itself stays if
  * it is a mount point, or has other files. */
 int remove_data(const struct new_node *node);
-/* Deletes the addresses of members that raftkvctl has saved beside a certificate. */
+/* Deletes the list of members' addresses that raftkvctl has saved in the TLS directory
+ * `directory`. */
 int remove_saved_members(struct task *task, const char *directory);

@@ -16,15 +16,15 @@
 #include "tls/rotation/replaced.h"
 #include "tls/rotation/stages.h"
 
-/* A note in the marker: this restore creates a new CA. A repeated command would otherwise take that
- * CA for one that existed before. */
+/* A note in the marker: this restore creates a new CA. Without the note, a repeated command would
+ * assume that this CA existed before the restore. */
 #define CREATES_AUTHORITY "authority=new\n"
 /* A note in the marker: the backup has access control on. A repeated command needs the note,
  * because it might not read the backup again. */
 #define HAS_ROLES "roles=enforced\n"
 #define NO_ORIGINAL "cluster=0\n" /* in the marker, for data from etcd */
-/* The users need new directories, because their usual ones hold their certificates for the original
- * cluster, which they must keep. */
+/* The users need new TLS directories for a copy of the cluster. Their usual directories hold their
+ * certificates for the original cluster, which they must keep. */
 #define INVITE_TO_COPY                                                                \
     "To use the copy, these users need \"raftkvctl invite --user=NAME\", and \"join " \
     "--directory=DIR\" with a new directory: "
@@ -41,8 +41,8 @@ void restore_deinit(struct restore *restore) {
     restored_access_deinit(&restore->access);
 }
 
-/* Whether the directory has a ca.crt that lacks `authority`. If `authority` is NULL, any ca.crt
- * counts. */
+/* Whether the directory has a ca.crt that does not contain the CA `authority`. If `authority` is
+ * NULL, returns whether there is any ca.crt. */
 static bool is_of_other_authority(const char *directory, const X509 *authority) {
     _cleanup_free_ char *path = certificate_path(directory, FILE_AUTHORITIES);
     _cleanup_(certificates_free) STACK_OF(X509) *known = NULL;
@@ -111,7 +111,7 @@ static int check_source(struct restore *restore, char **ret_contents) {
     struct task *task = restore->node->task;
     const char *path = task->arguments->restore;
     const struct backup_source_options options = {
-        /* For any other source, raftkvd prints the warnings. */
+        /* Print warnings only for a stream. For any other source, raftkvd prints them. */
         .context.warn = restore->is_stream ? warn_of_source : NULL,
         .until = task->arguments->restore_until,
     };
@@ -133,7 +133,8 @@ static int check_source(struct restore *restore, char **ret_contents) {
             ?: restored_access_read(&restore->access, &source, &task->failure);
     if (r != 0)
         return in_file(restore->label, r, &task->failure);
-    /* A pipe can be read only once, so raftkvd inherits the verified copy, which has no name. */
+    /* A pipe can be read only once. So the verified copy of its data, an unnamed file, becomes the
+     * standard input that raftkvd inherits. */
     if (restore->is_stream &&
         (dup2(source.keys.fd, STDIN_FILENO) < 0 || lseek(STDIN_FILENO, 0, SEEK_SET) < 0))
         return task_fail_errno(task, restore->label);
@@ -177,8 +178,8 @@ static int note_source(struct restore *restore, bool creates_authority) {
 }
 
 /* When a restore is repeated, checks that its source is the same as in the first run. Even --force
- * does not restart the restore: that option is often part of the repeated command, and the node may
- * have served clients since. */
+ * does not start the restore over with a different source. Users often repeat that option along
+ * with the command, and the node may have served clients since the first run. */
 static int compare_source(struct restore *restore) {
     struct new_node *node = restore->node;
     struct task *task = node->task;
@@ -191,8 +192,8 @@ static int compare_source(struct restore *restore) {
     hazard_set_subject(task, HAZARD_OTHER_BACKUP, "%" PRIu64, revision);
     if (!has_note(node, NO_ORIGINAL))
         node->survey.written_as = node->data.replaces.count > 0 ? INTENT_REPLACE : INTENT_COPY;
-    /* If the arguments are the same, do not read a source that is gone by now, or an archive, which
-     * may have grown. */
+    /* If the arguments are the same as in the first run, skip the comparison in two cases: the
+     * source no longer exists, or it is an archive, which may have grown since. */
     if (!restore->is_stream && has_note(node, request) &&
         (stat(task->arguments->restore, &status) < 0 || S_ISDIR(status.st_mode)))
         return 0;
@@ -231,8 +232,8 @@ static bool is_recorded(const struct backup_settings *settings, const X509 *auth
     return memcmp(fingerprint, settings->authority, sizeof fingerprint) == 0;
 }
 
-/* Whether the CA in this directory has replaced the backup's CA, or is being replaced by the
- * backup's CA. */
+/* Whether a rotation connects the CA in `directory` with the backup's CA. Either it has replaced
+ * the backup's CA, or an unfinished rotation is replacing it with the backup's CA. */
 static bool is_linked_by_rotation(const struct backup_settings *settings, const char *directory) {
     _cleanup_(rotation_deinit) struct rotation rotation = {0};
     _cleanup_(trust_deinit) struct trust replaced = {0};
@@ -327,8 +328,8 @@ int restore_examine_source(struct restore *restore) {
 
 /* ---- the old cluster ---- */
 
-/* Lists the client addresses of the backup's other members, and returns whether this node is among
- * them. */
+/* Adds the client addresses of the members in the backup to *list, except this node's. Returns
+ * whether the backup lists this node as a member. */
 static bool list_members(const struct restore *restore, char **list) {
     struct backup_member members[MEMBERS_MAX];
     size_t count = backup_members(&restore->summary.header, members);
@@ -426,8 +427,8 @@ static void report_guess(const struct new_node *node) {
 void restore_begin(const struct restore *restore) {
     const struct new_node *node = restore->node;
     struct task *task = node->task;
-    /* A rehearsal or copy gets no such warnings, because the commands that they advise would go to
-     * the real cluster. */
+    /* A rehearsal or copy gets no warnings about what the restore undoes. The commands that those
+     * warnings recommend would go to the real cluster. */
     bool warns = !(node->plan.steps & STEP_REHEARSE) && node->survey.intent != INTENT_COPY;
 
     if (node->survey.intent == INTENT_UNKNOWN && !has_note(node, NO_ORIGINAL))
@@ -462,9 +463,9 @@ void restore_inherit_settings(const struct restore *restore, struct inheritance 
 
     inheritance->settings = header->shared_settings;
     inheritance->only_compares = node->survey.has_file;
-    /* Do not inherit the TLS settings in two cases. Without roles, only the requirement of a
-     * certificate keeps strangers out. And a cluster without a CA from init has used certificates
-     * in another way, or not at all. */
+    /* Do not inherit the TLS settings in two cases. First, if the backup has no roles, because then
+     * only the requirement of a certificate keeps strangers out. Second, if the cluster had no CA
+     * from init, because it then used certificates in another way, or not at all. */
     inheritance->omits_tls = !settings->is_known || !node->survey.has_roles;
     if (!settings->is_known || node->survey.has_file)
         return;
@@ -479,8 +480,8 @@ void restore_inherit_settings(const struct restore *restore, struct inheritance 
         notice("hint: This backup is too old to hold the cluster's settings. " COPY_SETTINGS);
 }
 
-/* If the CA from --authority= was being replaced, installs the state of that rotation too. Some
- * users may already have certificates from the new CA. */
+/* If a rotation of the CA from --authority= was in progress, installs the state of that rotation
+ * too. Some users may already have certificates from the new CA. */
 static int install_rotation(struct task *task, const X509 *authority) {
     _cleanup_(rotation_deinit) struct rotation rotation = {0};
     int r = rotation_load(&rotation, task->arguments->saved_authority, &task->failure);
@@ -579,7 +580,8 @@ static void report_users_to_invite(struct new_node *node, const char *reason, co
         notice(WHERE_TO_JOIN);
 }
 
-/* Users and roles stay as they were saved, because applications depend on them. */
+/* This only reports, and leaves the restored users and roles unchanged, because applications depend
+ * on them. */
 int restore_report(struct new_node *node, const char *own_directory) {
     Raftkv__V1__AccessRequest body = access_request_for_all();
     _cleanup_(response_free) Response *response = NULL;

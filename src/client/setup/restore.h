@@ -32,8 +32,8 @@ int restore_examine_source(struct restore *restore);
 void restore_examine_cluster(struct restore *restore, const char *own_directory,
                              const char *caller);
 /*
- * Checks whether this machine is a clone of another running machine, which is its cluster's only
- * voter.
+ * Checks whether this machine is a clone of a running machine that is the only voter of its
+ * cluster.
  *
  * A node that advertises an address that this machine does not have is either a clone or behind
  * NAT. To tell which, this function stops the local node, as the restore would do anyway. If the
@@ -41,8 +41,8 @@ void restore_examine_cluster(struct restore *restore, const char *own_directory,
  * node->plan with the result.
  */
 int restore_rule_out_clone(struct restore *restore, const char *own_directory);
-/* Once the plan is accepted: reports the backup's contents, cluster and date, and warns of later
- * changes that the restore undoes. */
+/* Reports the backup's contents, cluster and date, and warns of later changes that the restore
+ * undoes. Call it once the plan is accepted. */
 void restore_begin(const struct restore *restore);
 /* Fills `inheritance` with the backup's settings. If NAME.conf does not exist yet, it also adds the
  * backup's etcd and metrics ports to the node's addresses. */
@@ -53,5 +53,6 @@ void restore_inherit_settings(const struct restore *restore, struct inheritance 
 int restore_prepare_files(struct new_node *node);
 /* Runs "raftkvd --restore=" to write the node's data. */
 int restore_data(const struct restore *restore);
-/* Once the node runs: reports whether the users keep their certificates or need invitations. */
+/* Reports whether the users keep their certificates or need new invitations. Call it once the node
+ * is running. */
 int restore_report(struct new_node *node, const char *own_directory);

@@ -1,5 +1,5 @@
-/* restored_access: reads the users and roles of a backup, in order to warn that a restore gives
- * back access that has been withdrawn since. */
+/* restored_access: reads the users and roles in a backup. They are needed to warn that a restore
+ * brings back access that was revoked after the backup. */
 #pragma once
 
 #include "backup/backup_source.h"

@@ -12,7 +12,8 @@
 /* ---- the survey ---- */
 
 /* Classifies the machine's CA. A CA that cannot be read counts as valid, because its files do not
- * match while they are being switched, and only a new rotation needs them. */
+ * match each other while a rotation is switching them. Only starting a new rotation needs those
+ * files. */
 static enum rotated_ca examine_authority(const struct new_node *node) {
     _cleanup_(authority_deinit) struct authority current = {0};
     struct failure ignored;
@@ -45,8 +46,9 @@ static int create_rotation(struct rotate *rotate) {
                                   rotate->node.options.lifetime_ms, failure);
 }
 
-/* Whether the rotation that this command has saved still has to be continued. Other members may be
- * in that rotation even if this node has not seen it yet, or has finished it. */
+/* Whether the rotation `saved`, which an earlier run of this command has saved, still has to be
+ * continued. `of_node` is the rotation that this machine's node has recorded. Even if this node has
+ * not started `saved` yet, or has finished it, other members may be in the middle of it. */
 static bool is_current(const struct rotation *saved, const struct rotation *of_node) {
     _cleanup_(authority_deinit) struct authority current = {0};
     struct failure ignored;
@@ -168,8 +170,8 @@ static int move_users(struct rotate *rotate, struct rotate_users *users) {
     return r;
 }
 
-/* Revokes all invitations, whatever their state, because one that counts as closed may open
- * again. */
+/* Revokes all invitations, whatever their state, because an invitation that counts as closed may
+ * become usable again. */
 static int revoke_invitations(struct rotate *rotate) {
     Raftkv__V1__RevokeInvitationRequest revoke = RAFTKV__V1__REVOKE_INVITATION_REQUEST__INIT;
     Raftkv__V1__InvitationsRequest list = RAFTKV__V1__INVITATIONS_REQUEST__INIT;

@@ -33,8 +33,8 @@ int rotate_check(struct rotate *rotate) {
     return task_check(rotate->node.task, plan_make(SETUP_ROTATE, &rotate->node.survey).hazards);
 }
 
-/* Sets *finding, and appends the text to the hazard's subject, because several members can have the
- * same hazard. */
+/* Records a hazard of one member: sets *finding, and appends the formatted text to the hazard's
+ * subject. The text is appended because several members can have the same hazard. */
 __attribute__((format(printf, 4, 5))) static void
 found(struct rotate *rotate, bool *finding, enum hazard hazard, const char *format, ...) {
     _cleanup_free_ char *text = NULL;
@@ -69,8 +69,8 @@ static bool is_in(const Answer *answer, const struct rotation *rotation) {
     return strcmp(answer->new_certificate, rotation->message->new_certificate) == 0;
 }
 
-/* Whether the member signs with this CA. A matching key is enough, because after an expired CA was
- * extended, each member has its own certificate for the same key. */
+/* Whether the member signs with this CA. A matching key is enough, because the certificates may
+ * differ: each member that extends an expired CA creates its own certificate for the same key. */
 static bool signs_with(const Answer *answer, const X509 *authority) {
     uint8_t fingerprint[SIGNER_HASH_SIZE];
 
@@ -97,8 +97,9 @@ static bool is_linked(const struct rotate *rotate, const char *name) {
     return false;
 }
 
-/* Stops waiting for a member. It counts as down only if this machine's node has no link to it
- * either. If only this command cannot reach it, the fault may well be on this machine. */
+/* Stops waiting for a member, and records the hazard. The member counts as down only if this
+ * machine's node has no link to it either. If the node has a link, and only this command cannot
+ * reach the member, the fault may well be on this machine. */
 static void give_up(struct rotate *rotate, struct participant *member, const char *reason) {
     struct rotation_survey *survey = &rotate->node.survey.rotation;
     const char *name = member->contact.name;
@@ -117,7 +118,9 @@ static void give_up(struct rotate *rotate, struct participant *member, const cha
               "Still waiting for member %s. %.*s.", name, length, reason);
 }
 
-/* Repeats the request until it has had its effect, or the member is left out. */
+/* Asks the member repeatedly until it has reached the stage in `rotation`. If `rotation` is NULL,
+ * any successful answer is enough. Sets member->is_left_out if the member is too old, or if the
+ * deadline passes. */
 static int await(struct rotate *rotate, struct participant *member,
                  Raftkv__V1__Rotation *rotation) {
     struct task *task = rotate->node.task;
@@ -148,8 +151,8 @@ static int await(struct rotate *rotate, struct participant *member,
                   "%s runs a release before 0.5.0. Upgrade all members first.", name);
             return 0;
         }
-        /* Name this machine if no connection was made, because the error is then about its own
-         * files. */
+        /* If no connection was made, the error is about this machine's own files. The message then
+         * names this machine instead of the member. */
         if (r > 0 && r != ERROR_BUSY && r != ERROR_UNAVAILABLE && r != ERROR_TIMEOUT)
             return failure_set(&task->failure, member->failure.code, "%s: %.400s",
                                member->contact.is_running ? name : task->name,
@@ -275,8 +278,8 @@ int rotate_remove_left_out(struct rotate *rotate) {
     return r;
 }
 
-/* Every machine asks the members in the same order. If two commands run at once, the first member
- * therefore decides which one continues. */
+/* Every machine asks the members in the same order. If two rotate commands run at once, the first
+ * member in that order therefore decides which command continues. */
 int rotate_reach(struct rotate *rotate, Raftkv__V1__RotationStage stage) {
     rotate->rotation.message->stage = stage;
     FOR_EACH_MEMBER(member, rotate) {
@@ -328,7 +331,7 @@ void rotate_compare_revocations(struct rotate *rotate) {
     bool *differ = &rotate->node.survey.rotation.crls_differ;
     const char *first = NULL;
     /* Whether all members enforce the revocations that the cluster stores. If so, their CRLs need
-     * not list those. */
+     * not list those revocations. */
     bool all_enforce = true;
 
     *differ = false;

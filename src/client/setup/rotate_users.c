@@ -15,14 +15,17 @@
 enum {
     POLL_INTERVAL_US = 500 * 1000,
     TIMEOUT_MS = 60 * 1000, /* unless --timeout= is given */
-    /* The shortest wait, so that each raftkv-renew@.service, including root's, has asked a node. */
+    /* The minimum time to wait. It lets each raftkv-renew@.service, including root's, contact a
+     * node. */
     UNITS_MS = 6 * 1000,
-    /* An additional wait, until the nodes know that an old certificate is out of use. */
+    /* The extra time to wait for the nodes to notice that an old certificate is no longer in
+     * use. */
     SETTLING_MS = 15 * 1000,
-    /* A certificate that has been idle for longer is not waited for. It may have been given up. */
+    /* The rotation does not wait for a certificate that has been unused for longer than this,
+     * because its user may have abandoned it. */
     IN_USE_S = 24 * 3600,
-    /* If a certificate has moved to the new CA at one address, its copy at another address is
-     * waited for only if that copy has been idle for less than this. */
+    /* Several machines may use copies of one certificate. Once one copy has moved to the new CA,
+     * the rotation waits for a copy at another address only if it was used within this time. */
     COPY_IN_USE_MS = 120000,
 };
 
@@ -31,10 +34,10 @@ typedef Raftkv__V1__ClientMachine Machine;
 struct renewing_user {
     const char *name;
     const Raftkv__V1__User *record;
-    /* The certificate from an invitation that was used before this time is revoked or replaced. */
+    /* If an invitation was used before this time, its certificate has been revoked or replaced. */
     int64_t valid_from;
     bool is_certified;
-    /* From the latest responses: */
+    /* The remaining fields come from the members' latest responses. */
     bool has_new, presents_old;
     char straggler[64]; /* a machine without the new CA; empty: none */
 };
@@ -135,7 +138,8 @@ int rotate_find_users(struct rotate *rotate, struct rotate_users *users) {
 /* ---- what the members have seen ---- */
 
 /* Whether any member has seen this certificate in use with the new CA. An empty address matches any
- * address, because the other members see a member's own machine at a different address. */
+ * address. That is needed for a client on a member's own machine, which the other members see at a
+ * different address. */
 static bool has_moved(const struct rotate *rotate, const char *user, uint64_t invitation,
                       const char *address) {
     for (size_t i = 0; i < rotate->count; i++) {

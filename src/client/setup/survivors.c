@@ -16,7 +16,7 @@ struct log_end {
     uint64_t term, index;
 };
 
-/* One round of questions. */
+/* The state of one pass in which each member and address is asked for its status. */
 struct search {
     struct survivors *survivors;
     struct new_node *node;
@@ -47,7 +47,8 @@ void survivors_add_saved(char **list, const struct new_node *node, const char *o
         add_saved_in(list, own_directory);
 }
 
-/* The name is not enough: a rehearsal on another machine may use it too. */
+/* A matching name alone is not enough, because a rehearsal on another machine may have the same
+ * name. */
 bool survivors_is_this_node(const struct new_node *node, const char *name, const char *address) {
     const char *own = node->addresses.peer_address ?: node->options.peer_address;
     char host[ADDRESS_MAX + 1];
@@ -97,7 +98,8 @@ static void found(struct search *search, bool *finding, enum hazard hazard, cons
     hazard_set_subject(search->node->task, hazard, "%s", subject);
 }
 
-/* `member` is NULL if there was no response. */
+/* Derives the state of the member at `contact` from its status, `member`. `member` is NULL if there
+ * was no response. */
 static enum survivor_state classify(const struct search *search, const struct contact *contact,
                                     const MemberStatus *member) {
     if (!member)
@@ -147,8 +149,8 @@ static void note_log(struct search *search, const char *name, const MemberStatus
 
 /* ---- all members ---- */
 
-/* Takes the role from the member's latest configuration. After a restart without a leader,
- * member->role is still the role at its last snapshot. */
+/* Whether the member is a voter in its latest configuration. member->role may be outdated: after a
+ * restart without a leader, it is still the role from the member's last snapshot. */
 static bool is_voter(const MemberStatus *member) {
     for (size_t i = 0; i < member->n_latest_members; i++)
         if (strcmp(member->latest_members[i]->name, member->name) == 0)
@@ -176,8 +178,9 @@ static const MemberStatus *find_linked(const Raftkv__V1__StatusResponse *status,
     return strcmp(status->self->name, name) == 0 ? status->self : NULL;
 }
 
-/* Finds out the state of one member. If `listing` has no link to it, the member is asked directly:
- * it may still answer on its client port, and know of a leader. */
+/* Finds out the state of one member. `listing` is another node's status response, or NULL. If that
+ * node has no link to the member, the member is asked directly, because it may still answer on its
+ * client port, and know of a leader. */
 static enum survivor_state ask_member(struct search *search, struct contact *contact,
                                       const Response *listing) {
     const MemberStatus *member = listing ? find_linked(listing->status, contact->name) : NULL;
@@ -305,8 +308,8 @@ static void ask_addresses(struct search *search, const char *list, bool are_peer
     }
 }
 
-/* If this machine is a clone, asks the original. A clone's configuration still has the original's
- * address, and the original may be the only member. */
+/* If this machine is a clone, requests the status of the original machine. A clone's configuration
+ * still has the original's address, and the original may be the cluster's only member. */
 static void ask_original(struct search *search) {
     _cleanup_(response_free) Response *response = NULL;
     struct new_node *node = search->node;
@@ -323,7 +326,8 @@ static void ask_original(struct search *search) {
     ask_members(search, response);
 }
 
-/* Returns whether a voter knows of a leader. */
+/* Asks all members and addresses once, and updates node->survey. Returns whether any voter knows of
+ * a leader. */
 static bool search_once(struct survivors *survivors, struct new_node *node) {
     struct search search = {.survivors = survivors, .node = node};
     struct contact self = contact_of_node(node);
@@ -356,8 +360,9 @@ static bool search_once(struct survivors *survivors, struct new_node *node) {
     return search.has_leader;
 }
 
-/* A voter remembers a lost leader for a while. If a leader is still reported at the time limit, it
- * must have its majority among members that this machine cannot reach. */
+/* The search may be repeated because a voter remembers a lost leader for a while. If a leader is
+ * still reported at the time limit, that leader must have a majority among members that this
+ * machine cannot reach. */
 void survivors_find(struct survivors *survivors, struct new_node *node) {
     bool has_leader = search_once(survivors, node);
     uint64_t deadline = task_deadline(node->task);

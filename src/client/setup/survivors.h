@@ -1,5 +1,5 @@
-/* survivors: finds out which members of a node's cluster still run. A recovery or a restore beside
- * running members would create a second cluster. */
+/* survivors: finds out which members of a node's cluster still run. A recovery or a restore would
+ * create a second cluster if members are still running. */
 #pragma once
 
 #include "client/setup/contact.h"
@@ -30,9 +30,9 @@ struct survivors {
     /* The names of the other members that any search so far has found running. If a later search
      * cannot reach one of them, it sets node->survey.has_vanished. */
     char *seen;
-    /* Makes survivors_find() wait out contradictory answers. A voter may report a leader although
-     * no majority answers, because it remembers a lost leader for a while. The search is then
-     * repeated until that changes, or until the task's time limit. */
+    /* If set, survivors_find() waits until the answers stop contradicting each other. A voter may
+     * report a leader although no majority answers, because it remembers a lost leader for a while.
+     * The search is then repeated until that changes, or until the task's time limit. */
     bool settles;
 };
 

@@ -73,7 +73,8 @@ int task_check(struct task *task, hazard_set hazards) {
     return 0;
 }
 
-/* Returns the lines of a refusal that follow the message about the first hazard (malloc'd). */
+/* Formats the rest of a refusal, which follows the message about the first hazard. Returns those
+ * lines in a malloc'd string. */
 static char *format_refusal(const struct task *task) {
     hazard_set rest = task->refused & ~HAZARD_BIT(first_of(select_blocking(task, task->refused)));
     hazard_set firm = task->refused & hazards_blocking(task->command, true);

@@ -65,7 +65,7 @@ int task_ask(struct task *task);
 int task_require_terminal(struct invocation *invocation, const char *command);
 /* Reports that a system call has failed for a path. Returns -errno. */
 int task_fail_errno(struct task *task, const char *path);
-/* The end of the time limit for a step that starts now. */
+/* Returns the deadline for a step that starts now. */
 uint64_t task_deadline(const struct task *task);
 
 /* Creates the directory if necessary, and locks it against other set-up commands until task_end().

@@ -97,7 +97,7 @@ int unit_disable_and_stop(const char *unit, struct failure *failure) {
     if (r < 0)
         return failure_set(failure, ERROR_UNAVAILABLE, "Cannot disable and stop %s: %s", unit,
                            error.message ? error.message : strerror(-r));
-    /* This fails if systemd has already unloaded the unit. */
+    /* Ignore errors, because the call fails if systemd has already unloaded the unit. */
     (void)sd_bus_call_method(bus, MANAGER, "ResetFailedUnit", NULL, NULL, "s", unit);
     return 0;
 }

@@ -5,7 +5,8 @@
 
 enum {
     STABLE_MS = 3000, /* how long a unit must stay up after a crash to count as stable */
-    /* A process that a oneshot unit leaves running for longer than this counts as its daemon. */
+    /* If a oneshot unit leaves a process running for longer than this, that process counts as the
+     * unit's daemon. */
     DAEMON_MS = 5000,
     RETRY_MS = 5000,
 };

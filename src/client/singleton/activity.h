@@ -1,7 +1,7 @@
 /* activity: tracks whether the singleton's unit is up while this machine holds the lock. The state
  * is shown in the singleton's status text and in the journal. For the overview of all singletons,
  * it is also written to the lock's key. That key's value is "HOST PID UNIT", followed by a space
- * and the name of the state unless that is "active". */
+ * and the name of the state. The state "active" is left out. */
 #pragma once
 
 #include "client/lock/contender.h"

@@ -38,12 +38,13 @@ static bool is_in_unit_directories(const char *subdirectory, const char *name) {
 /* Each find_*() function returns a message about what it has found (malloc'd), or NULL. */
 
 /*
- * Finds another service that does the work of `service`, but has no lock of its own. That is one
- * which `service` pulls in, and which has PartOf= or BindsTo= on `service`. Other dependencies are
- * meant to run on each machine.
+ * Finds another service that does the work of `service`, but has no lock of its own. A service
+ * counts if `service` pulls it in, and if it has PartOf= or BindsTo= on `service`. Other
+ * dependencies are meant to run on each machine.
  *
- * If `service` only runs `true`, it is a mere wrapper, and PartOf= or BindsTo= alone is enough. If
- * no unit has those, any service that the wrapper pulls in counts.
+ * If `service` only runs the program `true`, it is a mere wrapper, and PartOf= or BindsTo= alone is
+ * enough. If no unit has either setting on the wrapper, any service that the wrapper pulls in
+ * counts.
  */
 static char *find_wrapped(const struct unit *service) {
     const struct unit_state *state = &service->state;
@@ -152,8 +153,9 @@ static char *find_enabled(const struct manager *manager) {
     return NULL;
 }
 
-/* Detects that the unit now triggers another service. The generator follows a changed Unit= at
- * once, but the supervisor and the guard do not. */
+/* Detects that the unit's Unit= setting has changed, so that it triggers another service.
+ * raftkv-singleton-generator applies such a change at once, but the supervisor and the guard do
+ * not. */
 static char *find_new_service(const struct manager *manager) {
     const struct unit *unit = &manager->units[0];
 

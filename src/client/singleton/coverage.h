@@ -1,5 +1,5 @@
 /* coverage: finds the ways in which a unit's work can escape the singleton's lock, such as
- * processes outside the unit. It only reads the states of units, and files. */
+ * processes outside the unit. It only reads files and the states of units, and changes nothing. */
 #pragma once
 
 #include "client/singleton/manager.h"

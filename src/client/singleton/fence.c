@@ -27,8 +27,8 @@ bool fence_is_done(const struct manager *manager) {
 
 /* ---- the stop job ---- */
 
-/* Whether the stop must be requested again. A start request replaces a stop job, and "systemctl
- * daemon-reexec" drops calls. */
+/* Whether the stop must be requested again. A stop can get lost in two ways: a start request
+ * replaces the stop job, or "systemctl daemon-reexec" drops the call. */
 static bool is_stop_lost(const struct fence *fence, const struct manager *manager) {
     if (fence->losses != manager->losses)
         return true;
@@ -55,7 +55,8 @@ static void request_stop(struct fence *fence, struct manager *manager, bool is_u
 
 /* Requests the stop, and repeats the request if it was lost. Returns the time for the next call. */
 static uint64_t keep_stopping(struct fence *fence, struct manager *manager, bool is_urgent) {
-    /* Wait for the unit's properties, because it may trigger another unit. */
+    /* Wait until the unit's properties are known, because they tell whether it triggers a service
+     * that must be stopped too. */
     if (manager->full_answers == 0)
         return LOOP_NEVER;
     if (fence->requested_at > 0 && (fence->is_urgent || !is_urgent)) {
@@ -86,9 +87,9 @@ static void kill_through_systemd(struct manager *manager, struct kill_result res
         manager_ask(manager, QUERY_ALL);
 }
 
-/* Whether the service's ExecStop= command may be killed too. For a daemon, that command has nothing
- * left to do after the kill, and only delays ExecStopPost=. For any other unit, it undoes
- * something, and must run. */
+/* Whether the service's ExecStop= command may be killed too. If the service is a daemon, that
+ * command has nothing left to do after the kill, and only delays ExecStopPost=. For any other
+ * service, ExecStop= undoes the effects of the start, and must run. */
 static bool may_kill_exec_stop(const struct fence *fence, const struct unit_state *service) {
     return *service->stop_program &&
            (!service->remains || (fence->has_killed && !unit_is_oneshot(service)));
@@ -109,8 +110,8 @@ static void kill_overdue(struct fence *fence, struct manager *manager, struct de
         kill_through_systemd(manager, result);
     fence->is_overdue = true;
 
-    /* Only systemd can tell whether the spared command is ExecStop= or ExecStopPost=. Ask it once
-     * for each slow command. */
+    /* Only systemd can tell whether the spared command is ExecStop= or ExecStopPost=. Ask systemd
+     * once for each command that is still running after STOP_COMMAND_MS. */
     if (result.spared != fence->spared) {
         fence->spared = result.spared;
         fence->spared_until = loop_now() + STOP_COMMAND_MS;
@@ -128,7 +129,7 @@ static uint64_t keep_killing(struct fence *fence, struct manager *manager,
     if (now < fence->kill_again_at)
         return fence->kill_again_at;
     if (have_ended(manager))
-        processes_kill(manager, NULL); /* what KillMode= or a login session has left behind */
+        processes_kill(manager, NULL); /* kill what KillMode= or a login session has left behind */
     else if (now >= deadlines.kill_at)
         kill_overdue(fence, manager, deadlines);
     else

@@ -1,5 +1,6 @@
-/* fence: stops a singleton's unit before the lock's lease expires, by force if necessary. Both of
- * the singleton's processes, the supervisor and the guard (singleton.h), may do so at once. */
+/* fence: stops a singleton's unit before the lock's lease expires, by force if necessary. The
+ * singleton's two processes, the supervisor and the guard (singleton.h), may both do so at the same
+ * time. */
 #pragma once
 
 #include <sys/types.h>

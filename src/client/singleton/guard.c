@@ -16,7 +16,7 @@ enum { HEAD_START_MS = 100 };
 struct guard {
     struct manager manager;
     struct fence fence;
-    uint64_t stop_at; /* the deadline of the lease for which `fence` was begun */
+    uint64_t stop_at; /* the lease's stop deadline at the time when `fence` was started */
 };
 
 /* Returns the time at which the guard starts to stop the unit. That is after the supervisor's own

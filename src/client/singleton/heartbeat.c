@@ -50,7 +50,7 @@ void heartbeat_set_warning(struct heartbeat *heartbeat, const char *warning) {
 }
 
 /* Returns the interval between notifications. It is as long as the watchdog allows, because systemd
- * handles notifications before it runs its jobs. */
+ * handles notifications before it runs its jobs, so frequent notifications would delay the jobs. */
 static uint64_t interval_ms(void) {
     uint64_t watchdog_us;
 

@@ -1,6 +1,6 @@
 /* heartbeat: reports readiness, the status text and signs of life to systemd. sd_notify(3) would
- * block once a few messages are unread, as during a slow reload of systemd. This module drops such
- * a message instead, and a later message makes up for it. */
+ * block once a few messages are unread, as during a slow reload of systemd. This module drops the
+ * message instead of blocking, and a later message makes up for it. */
 #pragma once
 
 #include <stdbool.h>

@@ -32,16 +32,17 @@ void manager_ask(struct manager *manager, enum query query) {
 }
 
 static void mark_outdated(struct manager *manager) {
-    /* Query all properties unless only results matter. After a summary, query_after() would not
-     * notice that the other properties have changed. */
+    /* Query all properties, except with INTEREST_RESULTS. A summary is not enough: it updates the
+     * fields that query_after() compares, so a change of the other properties would go
+     * unnoticed. */
     manager_ask(manager, manager->interest == INTEREST_RESULTS ? QUERY_SUMMARY : QUERY_ALL);
 }
 
 /* ---- signals ---- */
 
 static enum query query_after(const struct unit *unit, const struct unit_state *signalled) {
-    /* Any signal is news while a query is in flight, because its answer may be older than the
-     * signal. */
+    /* While a query is in flight, treat every signal as a change, because the query's answer may be
+     * older than the signal. */
     bool is_news = unit->sent || strcmp(signalled->sub, unit->state.sub) != 0 ||
                    signalled->has_job != unit->state.has_job;
 
@@ -66,8 +67,8 @@ static void take_change(struct unit *unit, sd_bus_message *message) {
         strcmp(interface, SYSTEMD ".Unit") != 0 || unit_state_read(message, &signalled) < 0)
         return;
     need(unit, query_after(unit, &signalled));
-    /* Forget the state, so that the next start causes a query. The unit may then be in another
-     * slice. */
+    /* Forget the state, so that the next start causes a query. By then the unit may be in another
+     * slice, and so have another cgroup. */
     if (unit->manager->interest == INTEREST_STARTS && unit_has_ended(&signalled))
         unit->state.sub[0] = '\0';
 }

@@ -4,9 +4,9 @@
  * meanwhile.
  *
  * Calls and queries use a direct connection to systemd, so that a stop does not depend on the D-Bus
- * daemon. That connection is closed once all calls are answered, unless there is no system bus to
- * deliver the signals. A signal does not update the state, but only prompts a query. Queries must
- * be rare, because systemd runs its jobs only while it has no request to answer.
+ * daemon. That connection is closed once all calls are answered. Without a system bus, it stays
+ * open to receive the signals. A signal does not update the state, but only prompts a query.
+ * Queries must be rare, because systemd runs its jobs only while it has no request to answer.
  */
 #pragma once
 
@@ -61,8 +61,9 @@ struct manager {
 void manager_init(struct manager *manager, const char *unit);
 void manager_deinit(struct manager *manager);
 
-/* Waits for a message from systemd, for `fd` or `other_fd` (-1: none), or until the time `until` of
- * loop_now(), but at most for MANAGER_TICK_MS. Then updates the units' states. */
+/* Waits until systemd sends a message, `fd` or `other_fd` is ready, or loop_now() reaches `until`.
+ * Then updates the units' states. The wait lasts at most MANAGER_TICK_MS. Pass -1 for an unused
+ * descriptor. */
 void manager_wait(struct manager *manager, int fd, int other_fd, uint64_t until);
 /* Asks systemd for the units' states, without blocking. The states count as outdated until
  * manager_wait() has received the answers. */

@@ -1,4 +1,5 @@
-/* Lists the singletons: those in the queues of the locks, and those that are enabled here. */
+/* Lists the singletons that hold or wait for a lock in the cluster, and those that are enabled on
+ * this machine. */
 #include <glob.h>
 
 #include "client/output/json.h"
@@ -43,7 +44,8 @@ static char *printable(const char *text) {
                                                                          : text_cell(text);
 }
 
-/* Adds the place that a key below locks/ stands for. activity.h describes the key's value. */
+/* Adds the queue entry that `item`, a key below locks/, represents. activity.h describes the key's
+ * value. */
 static void add_key(struct places *places, const Raftkv__V1__KeyValue *item) {
     _cleanup_free_ char *key = xasprintf("%.*s", (int)item->key.len, (const char *)item->key.data);
     _cleanup_free_ char *value =
@@ -85,8 +87,8 @@ static int add_queues(struct places *places, struct invocation *invocation) {
     return 0;
 }
 
-/* Adds the singletons that are enabled here, because the cluster has no trace of one that is
- * stopped on all machines. */
+/* Adds the singletons that are enabled on this machine. The cluster has no record of a singleton
+ * that is stopped on all machines. */
 static void add_enabled(struct places *places) {
     _cleanup_(globfree) glob_t links = {0};
 

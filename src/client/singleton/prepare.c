@@ -34,7 +34,8 @@ static bool is_enabled(const struct unit_state *state) {
     return strcmp(state->file, "enabled") == 0 || strcmp(state->file, "enabled-runtime") == 0;
 }
 
-/* The state is empty if systemd does not answer. */
+/* Returns the state of the unit TEMPLATE@INSTANCE.service. The state is empty if systemd does not
+ * answer. */
 static struct unit_state state_of(const char *template, const char *instance) {
     _cleanup_free_ char *name = xasprintf("%s@%s.service", template, instance);
     _cleanup_(manager_deinit) struct manager manager = {0};
@@ -179,7 +180,8 @@ static int check_guard(struct invocation *invocation) {
     return fail_local(invocation, "raftkv-guard@%s.service is not running.", instance);
 }
 
-/* systemd may still have the drop-in of an earlier singleton of the same service. */
+/* Whether systemd has loaded the unit's drop-in, and that drop-in is up to date. systemd may still
+ * have the drop-in of an earlier singleton of the same service. */
 static bool has_current_drop_in(const struct unit *unit) {
     return unit->state.has_drop_in && !unit->state.needs_reload;
 }
@@ -197,8 +199,8 @@ int prepare_unit(struct invocation *invocation, struct manager *manager) {
         status = write_files(invocation, manager);
     if (status == 0)
         status = refresh(invocation, manager);
-    /* Reload systemd only if it has not seen the drop-ins yet. It reads the files of an unused unit
-     * at each query, so a reload is often unnecessary. */
+    /* Reload systemd only if it has not seen the drop-ins yet. A reload is often unnecessary,
+     * because systemd reads the files of an unused unit again at each query. */
     if (status != 0 ||
         (has_current_drop_in(&manager->units[0]) && has_current_drop_in(manager_service(manager))))
         return status;

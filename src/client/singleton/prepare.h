@@ -1,5 +1,5 @@
 /* prepare: checks that a unit can be run as a singleton, and installs the systemd drop-in that
- * keeps the unit from starting on standby. */
+ * keeps the unit from starting while this machine does not hold the lock. */
 #pragma once
 
 #include "client/core/invocation.h"

@@ -33,7 +33,7 @@ static void pids_deinit(struct pids *pids) {
 
 /* ---- one process ---- */
 
-/* Returns 0 if the process is gone. */
+/* Returns the field `number` of /proc/PID/stat, or 0 if the process is gone. */
 static uint64_t stat_field(pid_t pid, int number) {
     _cleanup_free_ char *path = xasprintf("/proc/%d/stat", pid);
     _cleanup_buffer_ struct buffer text = BUFFER_NULL;
@@ -66,7 +66,7 @@ static void environment_read(pid_t pid, struct environment *ret) {
     ret->text[ret->size] = '\0';
 }
 
-/* `name` ends with "=". Returns NULL if the variable is not set. */
+/* Returns the value of a variable, or NULL if it is not set. `name` must end with "=". */
 static const char *environment_get(const struct environment *environment, const char *name) {
     const char *end = environment->text + environment->size;
 
@@ -134,8 +134,9 @@ static void add_cgroup(struct pids *pids, const char *cgroup) {
     }
 }
 
-/* Whether the login session has a service's process with this lock key. $INVOCATION_ID is required
- * too, to leave out a shell in which an administrator has set the lock's variables. */
+/* Whether the login session at `cgroup` has a process whose $RAFTKV_LOCK_KEY is `key`. The process
+ * must also have $INVOCATION_ID, which marks it as coming from a service. That excludes a shell in
+ * which an administrator has set the lock's variables. */
 static bool session_has_key(const char *cgroup, const char *key) {
     _cleanup_(pids_deinit) struct pids pids = {0};
 
@@ -152,7 +153,8 @@ static bool session_has_key(const char *cgroup, const char *key) {
 }
 
 /* Adds the processes of the login sessions that the unit has opened. pam_systemd moves a process
- * out of its unit's cgroup, but the process keeps its variables, which identify it. */
+ * out of its unit's cgroup, but the process keeps its environment variables, which identify the
+ * unit. */
 static void add_sessions(struct pids *pids, const struct manager *manager) {
     _cleanup_free_ char *key = variables_load_key(manager->units[0].name);
     _cleanup_(globfree) glob_t sessions = {0};
@@ -192,7 +194,7 @@ bool processes_exist(const struct manager *manager) {
         char events[256] = "";
 
         if (is_shortage(fd))
-            return true; /* the lock must not be released on a guess */
+            return true; /* the answer is unknown, so the lock must not be released */
         if (fd >= 0 && read(fd, events, sizeof events - 1) > 0 && strstr(events, "populated 1"))
             return true;
     }

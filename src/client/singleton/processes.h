@@ -1,6 +1,7 @@
 /*
- * processes: finds and kills the processes of a singleton's service, without systemd's help. They
- * are those in its cgroup, and in the login sessions that it has opened. It needs cgroup v2.
+ * processes: finds and kills the processes of a singleton's service, without systemd's help. That
+ * covers the processes in the service's cgroup, and in the login sessions that the service has
+ * opened. This module needs cgroup v2.
  */
 #pragma once
 

@@ -5,8 +5,8 @@
  *   UNIT.standby   while it exists, systemd refuses to start the unit
  *   UNIT.env       the unit's variables, such as the fencing token
  *   UNIT.lock      locked by the supervisor, so that the unit gets no second supervisor
- *   UNIT.claim     the same kind of lock for the service that the singleton runs; it keeps, for
- *                  example, a timer and its service from being two singletons
+ *   UNIT.claim     the same kind of lock, but for the service that the singleton runs; it prevents,
+ *                  for example, separate singletons for a timer and for the timer's service
  *
  * raftkv-singleton-generator makes the unit of an enabled singleton require UNIT.lease as well.
  * Functions return 0 or a negative errno.

@@ -21,8 +21,9 @@
 enum {
     READY_MS = 3000,     /* "systemctl start" waits this long for the cluster to accept or refuse */
     PAUSE_MS = 5000,     /* how long a machine waits to queue again after its unit has ended */
-    SETTINGS_MS = 30000, /* how long to try settings that have never worked */
-    /* After systemd reloads, a singleton waits once to twice this long to read its units again. */
+    SETTINGS_MS = 30000, /* how long to keep trying connection settings that have never worked */
+    /* After systemd reloads, a singleton waits between REREAD_MS and 2 * REREAD_MS before it reads
+     * its units again. */
     REREAD_MS = 4000,
     /* How long after its start a unit is watched closely for login sessions. */
     SESSION_MS = 2000,
@@ -42,7 +43,7 @@ struct singleton {
     struct activity activity;
     struct fence fence;
 
-    uint64_t reviewed; /* the manager's `full_answers` at the last review */
+    uint64_t reviewed; /* the value of manager->full_answers when review() last checked the unit */
     uint64_t find_session_at;
     bool has_session;
 
@@ -219,8 +220,8 @@ static int stand_by(struct singleton *s) {
         status = contender_stay_in_queue(&s->contender);
         if (status != 0 || (contender_has_acquired(&s->contender) && fence_is_done(s->manager)))
             return status;
-        /* Exit if the settings have never worked. systemd then restarts the singleton, and the
-         * machine may have joined its cluster by then. */
+        /* Exit if the connection settings have not worked once within SETTINGS_MS. systemd then
+         * restarts the singleton, and the machine may have joined its cluster by then. */
         s->is_ending = !s->contender.had_lease && !s->contender.lease &&
                        loop_now() >= s->started_at + SETTINGS_MS;
         show_standby(s);
@@ -232,7 +233,8 @@ static int stand_by(struct singleton *s) {
 
 /* ---- running the unit ---- */
 
-/* The guard gets the deadlines before anything can start the unit. */
+/* Asks systemd to start the unit. The deadlines are published first, so that the guard has them
+ * before anything can start the unit. */
 static int start_unit(struct singleton *s) {
     const struct raftkv_lock *lock = s->contender.lock;
     int r = variables_publish(s->unit, raftkv_lock_token(lock), raftkv_lock_key(lock));
@@ -362,8 +364,8 @@ static int run_prepared(struct invocation *invocation, struct manager *manager) 
     if (s.contender.lease)
         contender_release(&s.contender);
     contender_leave(&s.contender);
-    /* Remove the standby file only if the singleton is disabled. One that is merely stopped still
-     * keeps the unit from being started by hand. */
+    /* Remove the standby file only if the singleton is disabled. If the singleton is merely
+     * stopped, the file must still keep the unit from being started by hand. */
     if (singleton_is_disabled(invocation->arguments->positional[0]))
         run_file_remove(unit, "standby");
     return status;

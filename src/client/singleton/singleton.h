@@ -11,8 +11,8 @@
 
 #include "client/core/invocation.h"
 
-/* Runs "raftkvctl singleton" as the supervisor, the guard or the overview, as the arguments
- * select. */
+/* Runs "raftkvctl singleton". Depending on the arguments, it acts as the supervisor or the guard,
+ * or prints the overview of all singletons. */
 int run_singleton(struct invocation *invocation, const struct arguments *arguments);
 
 int guard_run(struct invocation *invocation);

@@ -27,7 +27,7 @@ static int subscribe(struct subscription *subscription) {
 }
 
 /* Subscribes again when systemd reloads or is executed again. systemd saves and restores its
- * subscribers then, but if that failed, the singleton would miss the end of its unit. */
+ * subscribers then, but if that failed, the singleton would not notice when its unit ends. */
 static int on_reloading(sd_bus_message *message, void *data, sd_bus_error *unused) {
     int begins = 0;
 
@@ -46,7 +46,8 @@ static int on_owner(sd_bus_message *message, void *data, sd_bus_error *unused) {
     return subscribe(subscription);
 }
 
-/* sd-bus closes the connection if the bus refuses a match. */
+/* Adds a match rule without waiting for the result. If the bus refuses the rule, sd-bus closes the
+ * connection. */
 static int match(struct subscription *subscription, const char *rule,
                  sd_bus_message_handler_t handler) {
     return sd_bus_add_match_async(subscription->bus, NULL, rule, handler, NULL, subscription);

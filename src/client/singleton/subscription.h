@@ -1,7 +1,8 @@
 /*
  * subscription: receives systemd's signals about single units, without blocking. It uses the system
- * bus, for which systemd builds each signal only once. systemd would build every signal again for
- * each direct connection, so its work would grow with the square of the number of singletons.
+ * bus, because systemd then builds each signal only once. With direct connections, systemd would
+ * build every signal once per connection, so its work would grow with the square of the number of
+ * singletons.
  */
 #pragma once
 

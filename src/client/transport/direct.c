@@ -25,7 +25,8 @@ static void send_request(struct tcp_stream *stream, Request *request, uint64_t d
     explicit_bzero(frame, HEADER_SIZE + size);
 }
 
-/* The size of the response's frame with its header, as far as it is known. */
+/* Returns the size of the response's frame, including its header. Until the whole header has
+ * arrived in `input`, returns only the header's size. */
 static size_t frame_size(const struct buffer *input) {
     uint32_t header = 0;
 

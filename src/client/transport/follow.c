@@ -1,5 +1,5 @@
-/* Follows changes over TCP, where libraftkv handles failover. Also has the helpers that following
- * over D-Bus uses too. */
+/* Follows changes over TCP, where libraftkv handles failover. This file also has the helpers that
+ * are shared with the D-Bus implementation. */
 #include <poll.h>
 #include <stdio_ext.h>
 #include <sys/signalfd.h>
@@ -42,7 +42,7 @@ bool follow_flush(FILE *file) {
     return false;
 }
 
-/* Returns false to stop. */
+/* Calls follow->wake if its time has come. Returns false if that callback asks to stop. */
 static bool wake_if_due(struct follow *follow) {
     uint64_t start = transport_now();
 

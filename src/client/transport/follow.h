@@ -37,7 +37,7 @@ struct follow {
      * extended by this much. */
     uint64_t paused_ms;
     bool started;
-    bool no_leader; /* the user was last told that the node has no leader */
+    bool no_leader; /* the last notice to the user said that the node has no leader */
     /* After the watch has failed: the first revision whose changes were not delivered, or 0 if that
      * is unknown. */
     uint64_t next;
@@ -50,7 +50,7 @@ enum { ENDED = -EINTR, SILENT = -ETIMEDOUT };
 /*
  * Watches the keys over TCP, and passes their changes to the callbacks. Returns:
  *
- * - ENDED after a signal, when the output is closed, or when `take` returns false;
+ * - ENDED after a signal, when the output is closed, or when a callback returns false;
  * - ERROR_COMPACTED if no endpoint has the changes from follow->next on;
  * - the error of the last endpoint if all have failed. That is a negative errno, with a message in
  *   `failure`, if the endpoint could not be reached.

@@ -77,8 +77,8 @@ static int greet(struct attempt *attempt, const struct invitation_token *token,
 static bool is_temporary(const struct attempt *attempt, const struct failure *failure) {
     enum error_code code = failure->code;
 
-    /* Unavailable after earlier work means that the cluster has given up on the joining node.
-     * Another attempt would only add that node again. */
+    /* If the cluster has worked on an earlier attempt, ERROR_UNAVAILABLE means that it has given up
+     * on the joining node. Another attempt would only add that node again. */
     if (attempt->was_begun && code == ERROR_UNAVAILABLE && !failure->outcome_unknown)
         return false;
     return code == ERROR_NO_LEADER || code == ERROR_NOT_LEADER || code == ERROR_TIMEOUT ||
@@ -103,7 +103,7 @@ static int call(struct attempt *attempt, Raftkv__V1__Request *request, Raftkv__V
 struct pass {
     /* The last error that a member has returned. */
     struct failure answer;
-    /* Why the addresses that gave no answer have failed. */
+    /* The error messages of the addresses that gave no answer. */
     char unreached[sizeof(struct failure){0}.message];
     bool may_repeat;
     bool in_progress;       /* a member has worked on the request until its timeout */
@@ -111,7 +111,9 @@ struct pass {
     bool *may_have_written; /* see invitation_call() */
 };
 
-/* Returns 0, an error that every member would give, or -EAGAIN. */
+/* Sends the request to each of the token's addresses in turn. Returns 0 at the first success, or a
+ * permanent error that every member would give. Returns -EAGAIN if all addresses have failed for
+ * other reasons. */
 static int try_addresses(const struct invitation_token *token, Raftkv__V1__Request *request,
                          uint64_t deadline, Raftkv__V1__Response **ret, struct pass *pass) {
     for (size_t i = 0; i < token->address_count; i++) {
@@ -196,7 +198,7 @@ static char *list_addresses(const Raftkv__V1__UseInvitationResponse *response, b
     return list;
 }
 
-/* Loopback addresses are the last resort, as in members_list_addresses(). */
+/* Loopback addresses are listed only if there are no others, as in members_list_addresses(). */
 char *invitation_list_members(const struct invitation_token *token,
                               const Raftkv__V1__UseInvitationResponse *response) {
     _cleanup_free_ char *list = list_addresses(response, false) ?: list_addresses(response, true);

@@ -1,4 +1,5 @@
-/* Presents the token of an invitation to its cluster, without a certificate. */
+/* Sends requests that are authorized by an invitation token, for a client that has no
+ * certificate. */
 #pragma once
 
 #include "base/cluster/invitation_token.h"
@@ -6,12 +7,15 @@
 
 /*
  * Sends a use_invitation or add_invited_voter request with the token's proof, and waits for the
- * answer. It tries the token's addresses in turn, and sends the request only to a server that has
- * a node certificate of the token's CA. While the cluster is busy or has no leader, it repeats the
- * request for up to 20 s. While a node is catching up, it repeats the request until `deadline`, a
- * time of transport_now(). The results are those of transport_call_checked(), but a failure
- * describes only the last attempt. If any attempt may have taken effect, the function sets
- * `*may_have_written`, which it never clears.
+ * answer. It tries the token's addresses in turn, and sends the request only to a server that has a
+ * node certificate from the token's CA.
+ *
+ * While the cluster is busy or has no leader, it repeats the request for up to 20 s. While a node
+ * is catching up, it repeats the request until `deadline`, on the clock of transport_now().
+ *
+ * The return values are those of transport_call_checked(), but `failure` describes only the last
+ * attempt. If any attempt may have taken effect, the function sets `*may_have_written`. It never
+ * clears that flag.
  */
 int invitation_call(const struct invitation_token *token, Raftkv__V1__Request *request,
                     uint64_t deadline, bool *may_have_written, Raftkv__V1__Response **ret,

@@ -1,4 +1,5 @@
-/* The credentials for TCP. Over D-Bus, the node uses the caller's Unix user ID. */
+/* The credentials with which a command connects over TCP. D-Bus needs none, because the node uses
+ * the caller's Unix user ID there. */
 #pragma once
 
 #include <stdbool.h>

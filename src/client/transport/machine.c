@@ -53,7 +53,8 @@ static void format_address(const void *address, char ret[static INET6_ADDRSTRLEN
         inet_ntop(AF_INET6, &ipv6->sin6_addr, ret, INET6_ADDRSTRLEN);
 }
 
-/* Privacy addresses (RFC 8981) and deprecated ones disappear within days. */
+/* Whether this is a privacy address (RFC 8981) or a deprecated address. Such addresses disappear
+ * within days. */
 static bool is_short_lived(const struct in6_addr *address) {
     _cleanup_fclose_ FILE *file = fopen("/proc/net/if_inet6", "re");
     char wanted[33], found[33], flags[9];
@@ -125,7 +126,8 @@ static bool is_ipv4(const struct interface_address *address, const void *data) {
     return !strchr(address->text, ':');
 }
 
-/* A default route has a mask or prefix length of zero. See proc_pid_net(5). */
+/* Whether the address's interface has a default route, that is, a route with a mask or prefix
+ * length of zero. See proc_pid_net(5). */
 static bool has_default_route(const struct interface_address *address, const void *data) {
     bool ipv4 = is_ipv4(address, data);
     _cleanup_fclose_ FILE *file = fopen(ipv4 ? "/proc/net/route" : "/proc/net/ipv6_route", "re");
@@ -142,7 +144,8 @@ static bool has_default_route(const struct interface_address *address, const voi
     return false;
 }
 
-/* Keeps the addresses that pass the test. If none does, keeps all and returns false. */
+/* Removes the addresses that fail `test`, and returns true. If no address passes, removes nothing
+ * and returns false. */
 static bool prefer(struct interface_addresses *addresses, address_test test, const void *data) {
     size_t kept = 0;
 

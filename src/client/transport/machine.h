@@ -9,12 +9,14 @@
 char *machine_name(void);
 
 /*
- * Chooses the IP address at which other machines probably reach this one: the one that the host
- * name resolves to, or else that of the interface with the default route, or of the only interface.
- * Returns 0, or ERROR_INVALID_ARGUMENT if there is none or the choice is ambiguous.
+ * Chooses the IP address at which other machines probably reach this machine. The first choice is
+ * the address that the host name resolves to. Next comes the address of the interface with the
+ * default route, and then that of the only interface. Returns 0, or ERROR_INVALID_ARGUMENT if there
+ * is no address or the choice is ambiguous.
  */
 int machine_default_address(char **ret, struct failure *failure);
-/* The source address (malloc'd) of a connection to HOST:PORT, or NULL if there is no route. */
+/* Returns the local address (malloc'd) that a connection to `endpoint` (HOST:PORT) would use, or
+ * NULL if there is no route. */
 char *machine_address_towards(const char *endpoint);
 
 enum host_place {

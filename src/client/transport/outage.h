@@ -1,4 +1,4 @@
-/* Tells the temporary errors of transport_call_checked() from the permanent ones. */
+/* Distinguishes the temporary errors of transport_call_checked() from the permanent ones. */
 #pragma once
 
 #include <stdbool.h>

@@ -18,7 +18,7 @@
 
 /* What has been passed on to child processes. It is global, because the environment is too. */
 static struct {
-    int fd; /* of the file that INHERITED_MEMBERS_VARIABLE names */
+    int fd; /* the descriptor of the file that INHERITED_MEMBERS_VARIABLE names */
     char *endpoints, *members;
 } exported = {.fd = -1};
 
@@ -58,8 +58,8 @@ static void export_path(char **record, const char *variable, const char *path, c
                          source_of(variable, path));
 }
 
-/* Exports the configuration file, or "none" if that is a pipe, which the child could not read
- * again. */
+/* Exports the path of the configuration file. If that file is a pipe, exports "none" instead,
+ * because the child could not read the pipe again. */
 static void export_config(char **record, const char *config) {
     _cleanup_free_ char *real = config ? realpath(config, NULL) : NULL;
 
@@ -144,8 +144,8 @@ void route_export(const struct route *route) {
     export_directories(&record);
     export_config(&record, route->config);
     export_tls(&record, &route->login.tls);
-    /* Export no endpoints if they are the local node's and the certificate is a temporary one. The
-     * child has no certificate file then, and may prefer D-Bus. */
+    /* Do not export the local node's endpoints if this command uses a temporary certificate. The
+     * child then has no certificate file, and may prefer D-Bus. */
     if (!route->is_local || !route->login.certify)
         export_endpoints(&record, route->endpoints);
     export_text(&record, "RAFTKV_USER", route->login.user);

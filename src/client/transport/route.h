@@ -20,8 +20,9 @@ struct route {
     /* A sentence that tells the user where the endpoints come from. It is printed if no endpoint
      * answers. May be NULL. */
     char *origin;
-    /* A sentence that says why the files of this machine's nodes may have led to the wrong node or
-     * credentials. It is printed after any failure to connect or log in. May be NULL. */
+    /* A sentence that explains why the choice of node or credentials may be wrong, if it was based
+     * on the files of this machine's nodes. It is printed after any failure to connect or log in.
+     * May be NULL. */
     char *doubt;
     bool is_local; /* the endpoints were found in the configuration of this machine's node */
 
@@ -50,8 +51,8 @@ void route_deinit(struct route *route);
 /* Exports the endpoints and credentials of a TCP route as environment variables. A child process
  * that uses raftkvctl or libraftkv then connects to the same cluster as the same user. */
 void route_export(const struct route *route);
-/* Passes the members that this client knows to child processes, including those that already run.
- * Call route_export() first. */
+/* Passes the addresses of the members that `client` knows to child processes, including children
+ * that are already running. Call route_export() first. */
 void route_export_members(const struct raftkv_client *client);
 /* Returns whether RAFTKV_ENDPOINTS in `environment` was set by a parent raftkvctl that had read the
  * endpoints from a client.conf. */

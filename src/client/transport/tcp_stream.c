@@ -18,7 +18,7 @@ static int fail(struct tcp_stream *stream, int error, const char *reason) {
     return error;
 }
 
-/* Returns false at the deadline. */
+/* Waits until `fd` is ready for `events`. Returns false if the deadline passes first. */
 static bool wait_for(int fd, short events, uint64_t deadline) {
     struct pollfd watched = {.fd = fd, .events = events};
     uint64_t left;

@@ -12,8 +12,9 @@ struct tcp_stream {
     const char *reason;          /* describes the last error, without a final period */
 };
 
-/* Connects to a valid HOST:PORT by the deadline. Looking up the host may take `lookup_ms`, and
- * connecting to each of its addresses `connect_ms`. Returns 0 or a negative errno. */
+/* Connects to `address`, a valid HOST:PORT, by the deadline. Looking up the host may take up to
+ * `lookup_ms`. The host's addresses are then dialled in turn, and the function gives up
+ * `connect_ms` after dialling the last one. Returns 0 or a negative errno. */
 int tcp_stream_open(struct tcp_stream *stream, const char *address, uint64_t lookup_ms,
                     uint64_t connect_ms, uint64_t deadline);
 /* Sends as much of stream->output as possible, waits for the socket, and reads once into

@@ -214,7 +214,8 @@ int lease_look_up(struct invocation *invocation, uint64_t lease, struct lease_id
     int r, status;
 
     body.lease = lease;
-    /* The lease's keys are not needed, so start their list at a very high key. */
+    /* The response also lists the lease's keys, which are not needed. Start that list at a very
+     * high key to keep it short. */
     body.keys_from = bytes_field_of("\xff\xff");
     r = invocation_try(invocation, REQUEST_OF(LEASES, leases, &body), &response, &failure);
     *ret = (struct lease_identity){0};
@@ -231,8 +232,8 @@ int lease_look_up(struct invocation *invocation, uint64_t lease, struct lease_id
 }
 
 /* After the node has refused a batch, marks the items whose lease has ended or belongs to another
- * user, so that the next attempt skips them. Checking in advance would skip too much, because a
- * node with etcd's access rules accepts another user's lease. */
+ * user, so that the next attempt skips them. Checking the leases before the first attempt would
+ * skip too many items, because a node with etcd's access rules accepts another user's lease. */
 static int drop_unusable_leases(struct batch *batch, bool *ret_any) {
     for (struct batch_item *item = batch->items; item < batch->items + batch->count; item++) {
         struct lease_identity lease;

@@ -42,12 +42,12 @@ struct batch {
      * item creates its key only if the key has not existed at any time since the revision. If the
      * cluster cannot check that, batch_write() warns and sets this member to 0. */
     uint64_t absent_since;
-    /* If the cluster is full, the items get the outcome BATCH_NO_SPACE, and batch_write()
-     * succeeds. */
+    /* If this is set and the cluster is full, batch_write() succeeds, and the items get the outcome
+     * BATCH_NO_SPACE. */
     bool tolerates_no_space;
-    /* An optional key that shows that no other writer has taken over. batch_write() fails unless
-     * the key still has this value, and rewrites the key with each batch. Key and value are
-     * borrowed. An empty key turns the check off. */
+    /* An optional key and value for detecting that another writer has taken over. batch_write()
+     * fails unless the key still has this value, and rewrites the key with each batch. Key and
+     * value are borrowed. An empty key turns the check off. */
     struct batch_item guard;
 
     struct batch_item items[BATCH_ITEMS_MAX];
@@ -70,7 +70,7 @@ bool batch_has_key(const struct batch *batch, struct bytes key);
 /* Whether the item fits into the batch. An empty batch takes any item, and no batch takes a key
  * twice. */
 bool batch_can_take(const struct batch *batch, const struct batch_item *item);
-/* Adds an item that fits, with copies of its key and value. */
+/* Adds an item, and copies its key and value. The item must fit; see batch_can_take(). */
 void batch_append(struct batch *batch, const struct batch_item *item);
 
 /* Writes the items in one transaction. Afterwards, each item's `outcome` says whether it was

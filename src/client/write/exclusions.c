@@ -10,7 +10,8 @@
 #include "client/compare/key_stream.h"
 #include "client/compare/selection.h"
 
-/* Excludes the keys that start with `literal`, and whose rest matches `pattern`. */
+/* Excludes each key that consists of the string `literal`, followed by text that matches
+ * `pattern`. */
 static void exclude_keys(struct exclusions *exclusions, const char *literal, const char *pattern) {
     struct word_list *list = &exclusions->patterns;
     struct buffer text = BUFFER_NULL;
@@ -65,10 +66,10 @@ static const char *path_below(int top, const char *path) {
     return rest;
 }
 
-/* Adds an --exclude= pattern in each way in which the user may have meant it, so that push does not
- * publish a file by mistake. In "push conf app/", the file conf/secret can be named in three ways:
- * by its key (app/secret), by its path in the pushed directory `top` (secret), or by the path that
- * the shell completes (conf/secret). */
+/* Adds every plausible interpretation of an --exclude= pattern, so that push does not publish a
+ * file by mistake. In "push conf app/", the file conf/secret can be named in three ways: by its key
+ * (app/secret), by its path in the pushed directory `top` (secret), or by the path that the shell
+ * completes (conf/secret). */
 static void add_pattern(struct exclusions *exclusions, int top, const char *pattern) {
     const char *prefix = exclusions->prefix;
     const char *path = without_dot(pattern), *rest = path_below(top, path);

@@ -25,7 +25,7 @@ struct import {
     uint64_t total;   /* how many keys the validation of the input has counted */
     bool is_typed;    /* the input is a terminal */
     bool only_checks; /* this pass only validates the input */
-    uint64_t skip;    /* keys to leave out, from the beginning */
+    uint64_t skip;    /* how many keys to skip at the start of the input */
     uint64_t written; /* how many input keys are written or skipped so far */
     uint64_t batched; /* how many input keys the current batch covers */
     int status;       /* the exit status of a failed request */
@@ -33,7 +33,8 @@ struct import {
     uint64_t archived_revision;
     struct batch *batch;
     struct output_changes changes;
-    /* The number of keys for each action. Only a dry run tells created from overwritten keys. */
+    /* The number of keys for each action. Only a dry run distinguishes between created and
+     * overwritten keys. */
     struct action_counts counts;
 };
 
@@ -47,8 +48,8 @@ static void show_progress(const struct import *import) {
 
 /* ---- batches ---- */
 
-/* Updates the message that is printed if the import is interrupted. It says that the first
- * import->written keys are imported, and that the next `in_flight` keys may be. */
+/* Updates the message that is printed if the import is interrupted. The message says that the first
+ * import->written keys were imported, and that the next `in_flight` keys may have been imported. */
 static void note_progress(const struct import *import, uint64_t in_flight) {
     uint64_t written = import->changes.dry_run ? 0 : import->written;
     char unknown[80] = "", until[48] = "";

@@ -1,4 +1,5 @@
-/* Tells the user how far a command with many writes got when an error or a signal stops it. */
+/* When an error or a signal stops a command that makes many writes, this module tells the user how
+ * far the command got. */
 #pragma once
 
 /* Sets the message that tells the user how far the command got, in case it is interrupted. The
