@@ -8,6 +8,7 @@
 /* The applied configuration. It is empty if it is missing or unreadable. */
 struct configuration offline_configuration(const struct state *state);
 
-/* Whether the member has the alarm data-differs, which no checksum reveals. Reads its record in the
- * state, and the entries of the log that are not applied yet. An unreadable record is no alarm. */
+/* Whether the node has the alarm data-differs. Checksums cannot reveal that its data differs, so
+ * this reads the member's record in the state, and then the log entries that are not applied yet.
+ * An unreadable record counts as having no alarm. */
 bool offline_data_differs(const struct directory *directory, struct state *state, const char *name);

@@ -30,8 +30,9 @@ static int hash_chunk(void *data, const uint8_t *chunk, size_t size, struct fail
     return 0;
 }
 
-/* Checks the backup. The checksum covers what becomes the state, and not when or by which program
- * the file was written. */
+/* Verifies the backup, and describes the initial state in *ret. The checksum in *ret covers the
+ * data that becomes the state. It does not cover when, or by which program, the backup was
+ * written. */
 static int describe(int backup, const struct initial_members *cluster, uint64_t now_us,
                     struct initial_state *ret, struct revision_choice *ret_start,
                     struct failure *failure) {

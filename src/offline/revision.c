@@ -27,8 +27,9 @@ static enum revision_doubt find_doubt(uint64_t last, uint64_t taken_us, uint64_t
         return REVISION_CLOCK_OUT_OF_RANGE;
     if (has_time && taken_us > now_us + CLOCK_SKEW)
         return REVISION_CLOCK_BEFORE_BACKUP;
-    /* The data is ahead if its revision exceeds the clock's, now or at the time of the backup. A
-     * cluster that was ahead then may have stayed ahead. */
+    /* The data is ahead of the clock if its revision exceeds revision_at() of the present time, or
+     * of the time of the backup. A cluster that was ahead at the time of the backup may have stayed
+     * ahead. */
     if (last >= revision_at(now_us) || (has_time && last > revision_at(taken_us + CLOCK_SKEW)))
         return REVISION_DATA_AHEAD_OF_CLOCK;
     return REVISION_NO_DOUBT;
@@ -43,8 +44,8 @@ struct revision_choice revision_choose(const struct revision_options *options, u
         .revision = MAX(at_present, options->minimum),
         .doubt = find_doubt(last, taken_us, options->now_us),
     };
-    /* With a doubt, `elapsed` is added to the revision. Even a wrong clock advances, so a second
-     * restore starts above the first. */
+    /* If the clock cannot be relied on, `elapsed` is added to the revision. Even a wrong clock
+     * advances, so a second restore starts at a higher revision than the first. */
     bool age_known = at_backup > 0 && at_backup <= at_present;
     uint64_t elapsed = age_known ? at_present - at_backup : options->now_us % RESTORED_REVISION_MIN;
 

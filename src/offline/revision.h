@@ -1,12 +1,12 @@
 /*
- * The revision at which a restored or recovered cluster starts. Fencing tokens are
- * revisions, so it must exceed every revision that the old cluster issued, including the lost ones
- * and those of earlier restores of the same backup. Only the clock links these clusters: the new
- * one starts at a number that grows with the time, faster than a cluster writes on average.
+ * The revision at which a restored or recovered cluster starts. Fencing tokens are revisions, so it
+ * must exceed every revision that the old cluster issued, including the lost ones and those of
+ * earlier restores of the same backup. These clusters have nothing in common but the clock. So the
+ * first revision is derived from the time, and grows faster than a cluster writes on average.
  *
- * Until July 2027 that is the number of microseconds since 2025, as in releases 0.2.0 and 0.3.0. It
- * then grows by 20,000 a second, and so has 14 digits until 2061. That matters because Lua's cjson
- * keeps only 14 digits of a number.
+ * Until July 2027 the first revision is the number of microseconds since 2025, as in releases 0.2.0
+ * and 0.3.0. It then grows by 20,000 a second, and so has 14 digits until 2061. That matters
+ * because Lua's cjson keeps only 14 digits of a number.
  */
 #pragma once
 
@@ -17,10 +17,13 @@
 
 struct revision_options {
     uint64_t now_us;  /* since 1970 */
-    uint64_t minimum; /* from the administrator, at most REVISION_MINIMUM_MAX; 0: none */
+    /* The lowest first revision that the administrator allows, at most REVISION_MINIMUM_MAX; 0 if
+     * there is no such limit. */
+    uint64_t minimum;
     /* Ignore the clock: the administrator knows that no higher revision is in use. */
     bool continues;
-    /* How far the old cluster got after the data, as an archive shows; 0: not known. */
+    /* The latest revision and time that the old cluster reached after the restored data, according
+     * to an archive; 0 if unknown. */
     uint64_t later_revision, later_time; /* in seconds since 1970 */
     /* The first revision must exceed this too, because a new user's ID is a revision. Users from
      * etcd are numbered from 1, so their IDs may be above the data's revision. */
@@ -37,8 +40,8 @@ enum revision_doubt {
 
 struct revision_choice {
     uint64_t revision;
-    /* With a doubt, the revision is at least 2^40 above the data, but not necessarily above those
-     * of other restores. */
+    /* Unless this is REVISION_NO_DOUBT, `revision` is at least 2^40 above the data's revision, but
+     * not necessarily above the revisions of other restores. */
     enum revision_doubt doubt;
 };
 

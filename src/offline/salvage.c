@@ -16,7 +16,8 @@
 #include "store/fs/sync.h"
 #include "store/state/snapshot.h"
 
-enum { ACCESS_NAMES_MIN = 9 + 10 + 10 }; /* bytes: the revision, one role and one user */
+/* The combined size in bytes of three record names: the access revision, one role and one user. */
+enum { ACCESS_NAMES_MIN = 9 + 10 + 10 };
 
 struct salvage {
     struct salvage_report report;
@@ -24,7 +25,8 @@ struct salvage {
     struct kv_salvage shared;
     struct failure *failure;
 
-    uint64_t shared_names; /* bytes, of the shared records that are known to exist */
+    /* The total size in bytes of the names of the shared records that are known to exist. */
+    uint64_t shared_names;
     bool has_access;       /* a readable shared record is about users or roles */
     struct buffer omitted; /* the text that names the doubtful users and roles */
     bool lacks_shared, ends_sessions;
@@ -125,8 +127,8 @@ static int take_shared(void *data, struct bytes name, const struct state_record 
     return 0;
 }
 
-/* Returns the bytes of shared names that the gaps hide, according to the manifest's total, or
- * UINT64_MAX if that is unknown. */
+/* Returns the total size in bytes of the names of the shared records that were lost in gaps, or
+ * UINT64_MAX if that is unknown. It is computed from the total in the manifest. */
 static uint64_t lost_name_bytes(const struct salvage *salvage) {
     const struct salvage_source *source = &salvage->source;
 

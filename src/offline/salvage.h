@@ -1,4 +1,4 @@
-/* What the files of offline_salvage() share. */
+/* Declarations used by the source files that implement offline_salvage(). */
 #pragma once
 
 #include "offline/offline.h"
@@ -14,10 +14,13 @@ struct salvage_source {
     struct damaged_state *state;
     struct gaps gaps;
     bool has_all_access; /* the log shows that the gaps hide no change to users or roles */
-    char *temporary;     /* the directory of a converted state; NULL: it is not one */
-    /* Of a converted state, whose own totals lack what was lost: */
+    /* If the state was converted from an old format, the directory of the converted copy; otherwise
+     * NULL. */
+    char *temporary;
+    /* These two fields are only for a converted state, whose own totals do not include the lost
+     * records. `lacks_rows` is set if the conversion has lost records. */
     bool lacks_rows;
-    uint64_t keys; /* as from upgrade_salvage() */
+    uint64_t keys; /* the expected number of keys; see upgrade_salvage() */
 };
 
 /* salvage_source.c */

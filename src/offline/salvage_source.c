@@ -97,7 +97,8 @@ static bool has_all_access(const struct salvage_source *source, const struct dir
     return true;
 }
 
-/* Stops at the first entry that needs a lost record. Later ones may depend on its result. */
+/* Applies the log's entries to the state. Stops at the first entry that needs a lost record,
+ * because later entries may depend on its result. */
 static void apply(struct state *state, const struct log_salvage *log) {
     uint64_t index, term;
 

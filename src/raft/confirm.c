@@ -8,12 +8,12 @@
  * 4. Once the noted index is applied here, the state can be read.
  *
  * Rounds may overlap. An answer counts for all earlier rounds too, so only the requests of the last
- * round are repeated. If a round starts soon after the previous one has ended, it first asks only
- * the majority that answered then, and the other voters a moment later.
+ * round are repeated. A round that starts soon after the previous one has ended first asks only the
+ * majority that answered the previous round. It asks the other voters a moment later.
  *
- * A request for a read index carries the member's term. That counts as the member's confirmation,
- * but only for its own reads, which arrived before the request. If the member and the leader form a
- * majority, no round is needed.
+ * When a member requests a read index, the request carries that member's term. This counts as the
+ * member's confirmation, but only for the member's own reads, which arrived before it sent the
+ * request. If that member and the leader form a majority, no round is needed.
  */
 #include "raft/member_internal.h"
 
@@ -174,7 +174,8 @@ void confirm_answered(struct member *member, uint64_t from,
         return;
     while (place < voters->count && voters->ids[place] != from)
         place++;
-    if (place == MEMBERS_MAX) /* some voters have left; the rest are asked again */
+    /* The list is full because voters have left; clear it, and ask the remaining voters again. */
+    if (place == MEMBERS_MAX)
         place = voters->count = 0;
     if (place == voters->count)
         voters->ids[voters->count++] = from;

@@ -159,7 +159,8 @@ static void note_other_leader(struct member *member, uint64_t from, bool contrad
     member_changed(member);
 }
 
-/* Returns false for a message that has no lineage. *ret_term is 0 unless a leader has sent it. */
+/* Stores the message's encoded lineage in *ret, or returns false if this type of message has none.
+ * *ret_term is the term of the leader that sent the message, or 0 for a vote request. */
 static bool find_lineage(const Raftkv__V1__PeerMessage *peer, struct bytes *ret,
                          uint64_t *ret_term) {
     switch (peer->body_case) {
@@ -212,9 +213,9 @@ void member_require_log(struct member *member, struct log_position position) {
     member->divergence.required = position;
 }
 
-/* Whether to ignore a vote request or a granted vote that would help to elect a log without the
- * required position. If this member's own log has that position, libraft refuses older candidates
- * itself. */
+/* Whether to ignore a vote request or a granted vote, because it would help to elect a member whose
+ * log ends before the position set by member_require_log(). If this member's own log reaches that
+ * position, libraft itself refuses candidates with older logs. */
 bool divergence_withholds_vote(struct member *member, const struct raft_message *message) {
     const struct log_position required = member->divergence.required;
     const struct raft_request_vote *request = &message->request_vote;

@@ -85,10 +85,10 @@ void member_note_restart(struct member *member, uint64_t id) {
 
 /*
  * Restarts the timers when part of a message arrives from the leader. When a fast link turns slow,
- * TCP's window is still large, and heartbeats wait in the kernel behind a large value. The bytes
- * show that the leader is alive, but not in which term, so they have no other effect. They count
- * only while the link to the leader is up: the kernel of a dead leader goes on sending, but closes
- * that link.
+ * TCP's window is still large, and heartbeats wait in the kernel behind a large value. A partial
+ * message proves that the leader is alive, but does not reveal its term, so it has no other effect.
+ * It counts only while the outgoing link to the leader is up. After the leader's process has died,
+ * its kernel still sends the buffered data, but closes that link.
  */
 void member_receive_part(struct member *member, uint64_t from) {
     if (libraft_followed_leader(&member->raft) != from || member->expelled || member->failed ||
@@ -177,8 +177,8 @@ static bool has_stepped_down(const struct member *member, const struct raft_requ
            request->candidate_id == libraft_followed_leader(&member->raft) && can_run(member);
 }
 
-/* A member that has just started has no leader to lose. If it must refuse a candidate whose log is
- * older, it runs for election itself. */
+/* Starts an early election if this member has just started, and must refuse a candidate whose log
+ * is older than its own. Such a member has had no leader, and so cannot notice the loss of one. */
 static void join_after_start(struct member *member, const struct candidate *candidate) {
     struct candidate self = own_candidacy(member);
 

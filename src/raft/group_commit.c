@@ -8,7 +8,7 @@ enum {
     FULL_ENTRIES = 256, /* no leader waits for more entries than this */
     EXPECTED_MAX = 32,  /* with more writers, overlapping batches are faster */
     WAIT_MS = 2,
-    PAUSE_MS = 50, /* after a useless wait, no writers are expected for this long */
+    PAUSE_MS = 50, /* after a useless wait, the leader stops waiting for writers for this long */
     AVERAGED_SAMPLES = 8,
     SAMPLE_US_MAX = 2 * WAIT_MS * 1000, /* so that one stall does not dominate the average */
 };

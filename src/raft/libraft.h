@@ -66,8 +66,9 @@ static inline struct libraft_snapshot libraft_snapshot(const struct raft *raft) 
                                      raft->snapshot.installing};
 }
 
-/* Whether a follower needs a snapshot, because the term of its last matching entry is no longer
- * known. That also applies to the entry just before the log. */
+/* Whether a follower needs a snapshot, because libraft does not know the term of entry `match`, the
+ * follower's last matching entry. libraft does not even know the term of the entry just before the
+ * start of the log, unless the snapshot ends with that entry. */
 static inline bool libraft_needs_snapshot(const struct raft *raft, raft_index match) {
     if (match == 0)
         return raft->trail.offset > 0;
@@ -81,13 +82,14 @@ static inline raft_id libraft_followed_leader(const struct raft *raft) {
     return raft->state == RAFT_FOLLOWER ? raft->follower_state.current_leader.id : 0;
 }
 
-/* Makes a follower forget its leader, because it grants votes only while it knows none. */
+/* Makes a follower forget its leader. A follower grants votes only while it knows no leader. */
 static inline void libraft_forget_leader(struct raft *raft) {
     raft->follower_state.current_leader.id = 0;
     raft_free(TAKE(raft->follower_state.current_leader.address));
 }
 
-/* The last index that this follower has confirmed to the leader of that term. */
+/* Returns the last index that this follower has confirmed to the leader of `term`. Returns 0 if
+ * `term` is not the current term, or if this member is not a follower. */
 static inline raft_index libraft_confirmed_index(const struct raft *raft, raft_term term) {
     return raft->state == RAFT_FOLLOWER && term == raft->current_term ? raft->follower_state.match
                                                                       : 0;
@@ -140,8 +142,9 @@ static inline void libraft_cancel_transfer(struct raft *raft) {
 
 /*
  * Makes a RAFT_TIMEOUT at `now` depose this leader; libraft has no call for that. A leader steps
- * down if its election timer started an election timeout ago, and no majority has answered since. A
- * start in the future meets both conditions, because the elapsed time is unsigned and wraps around.
+ * down if its election timer started an election timeout ago, and no majority has answered since.
+ * This sets the timer's start to a time in the future, which meets both conditions, because the
+ * elapsed time is unsigned and wraps around.
  */
 static inline void libraft_expire_leadership(struct raft *raft, raft_time now) {
     raft->election_timer_start = now + 1;
@@ -149,15 +152,16 @@ static inline void libraft_expire_leadership(struct raft *raft, raft_time now) {
 
 /*
  * Makes libraft rebuild its progress array. Call it before submitting a configuration with the same
- * number of servers. libraft matches progress to servers by id only if their number changes, so
- * this adds a server to the configuration that is about to be discarded. That server's progress is
- * never read, provided that the id `unused` is in neither configuration.
+ * number of servers. libraft matches progress to servers by id only if the number of servers
+ * changes. So this adds a dummy server to the old configuration, which is about to be discarded.
+ * The dummy's progress is never read, provided that the id `unused` is in neither configuration.
  */
 static inline int libraft_rebuild_progress(struct raft *raft, raft_id unused) {
     return raft_configuration_add(&raft->configuration, unused, "unused", RAFT_SPARE);
 }
 
-/* Makes the leader search a follower's log anew. raft.h does not define struct raft_progress. */
+/* Makes the leader forget a follower's match index, and probe the follower's log again. The layout
+ * of struct raft_progress is repeated here, because raft.h does not define it. */
 static inline void libraft_forget_match(struct raft *raft, raft_id id) {
     enum { PROBING = 0 };
     struct {

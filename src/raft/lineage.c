@@ -63,15 +63,16 @@ void lineage_trim(struct lineage *lineage, uint64_t index) {
 
 /* ---- comparing ---- */
 
-/* For two spans of one term: whether they show that the term begins differently in the two logs. */
+/* Takes the spans of one term in two logs. Returns whether they prove that the term begins
+ * differently: with another term id, or at an earlier index in `other`. */
 static bool begins_otherwise(const struct term_span *span, const struct term_span *other) {
     if (span->id == TERM_ID_UNKNOWN)
         return false;
     return other->first < span->first || (other->id != TERM_ID_UNKNOWN && other->id != span->id);
 }
 
-/* Looks at the beginning of each span of `a`. Terms never fall within a log, so `b` differs there
- * if it has an earlier term at that index or after it. */
+/* Updates *fork by checking the first index of each span of `a`. Terms never decrease within a log.
+ * So the logs differ at that index if `b` has an earlier term there or at a later index. */
 static void find_fork(const struct lineage *a, const struct lineage *b, struct lineage_fork *fork) {
     size_t earlier = b->count; /* the number of b's spans with an earlier term */
 
@@ -114,7 +115,7 @@ static uint64_t last_common_index(const struct lineage *a, const struct lineage 
     return 0;
 }
 
-/* The saved lineage may belong to a snapshot whose installation a crash has prevented. It is then
+/* `saved` may belong to a snapshot that was never installed because of a crash. `saved` is then
  * ahead of the log, and may differ from the log's uncommitted entries. */
 void lineage_merge(struct lineage *lineage, const struct lineage *saved) {
     struct lineage_fork fork = lineage_compare(lineage, saved);

@@ -12,7 +12,7 @@
 
 enum {
     TERM_ID_UNKNOWN = 0, /* the first entry of the term was not seen */
-    TERM_ID_NONE = 1,    /* that entry has no id */
+    TERM_ID_NONE = 1,    /* the first entry of the term has no id */
     LINEAGE_TERMS_MAX = 256,
 };
 
@@ -30,30 +30,33 @@ struct lineage {
 };
 
 void lineage_deinit(struct lineage *lineage);
-/* Appends a span after the last one, or extends that if it has the same term. */
+/* Appends a span to the lineage. If the last span has the same term, extends that span instead. */
 void lineage_add(struct lineage *lineage, struct term_span span);
-/* Appends one entry to the lineage. Only a barrier needs its data. */
+/* Appends one entry to the lineage. entry->data is read only if the entry is a barrier. */
 void lineage_add_entry(struct lineage *lineage, uint64_t index, const struct log_entry *entry);
 /* Drops the entries from this index on. */
 void lineage_truncate(struct lineage *lineage, uint64_t index);
-/* Keeps only the newest LINEAGE_TERMS_MAX of the spans that end before this index. */
+/* Drops the oldest spans, until at most LINEAGE_TERMS_MAX spans end before `index`. */
 void lineage_trim(struct lineage *lineage, uint64_t index);
-/* Completes the lineage of a log with one that was saved earlier and has only committed entries. */
+/* Adds the terms before the start of a log to that log's lineage. They are taken from `saved`, a
+ * lineage that was saved earlier and has only committed entries. */
 void lineage_merge(struct lineage *lineage, const struct lineage *saved);
 
 struct lineage_fork {
-    uint64_t index;   /* the lowest at which the logs are known to differ; UINT64_MAX: none */
+    /* The lowest index at which the logs are known to differ; UINT64_MAX if there is none. */
+    uint64_t index;
     bool contradicts; /* the logs differ in a way that only a rolled-back disk explains */
 };
 struct lineage_fork lineage_compare(const struct lineage *a, const struct lineage *b);
 
-/* The newest `terms` spans with entries from `first` to `last`, and the span of entry `also`. */
+/* Selects the spans to encode. Of the spans with entries between `first` and `last`, the newest
+ * `terms` are selected. The span that contains the index `also` is selected too. */
 struct lineage_part {
     uint64_t first, last, also;
     size_t terms; /* at most LINEAGE_TERMS_MAX */
 };
-/* Replaces the contents of the buffer. */
+/* Encodes a part of the lineage into `to`, replacing the buffer's contents. */
 void lineage_encode(const struct lineage *lineage, struct lineage_part part, struct buffer *to);
-/* Replaces the contents of the lineage. The lineage is left empty if the input is empty, or after
- * -EBADMSG. */
+/* Decodes `bytes` into `to`, replacing its contents. `to` is left empty if `bytes` is empty, or if
+ * the result is -EBADMSG. */
 int lineage_decode(struct bytes bytes, struct lineage *to);

@@ -16,7 +16,7 @@ enum {
 
 /* ---- which voters can be spared ---- */
 
-/* The voters that a change would leave. */
+/* The voters that would remain after a change. */
 struct remaining_voters {
     size_t count;
     size_t responding;
@@ -69,8 +69,9 @@ static void log_forced(const struct member *member, const char *risk) {
                  member->change->kind == CHANGE_REMOVE ? "removed" : "made a non-voter", risk);
 }
 
-/* The wait for the voters to store the barrier ends early enough for the caller to get the reason
- * instead of a timeout. */
+/* Whether the change has waited long enough for the voters to respond or to store the barrier. The
+ * wait for the barrier ends before the change's deadline, so that the caller gets the reason for
+ * the failure instead of a timeout. */
 static bool has_waited(const struct member *member, bool enough_respond) {
     uint64_t started = member->membership.started, waited = member_now(member) - started;
     uint64_t allowed = MAX(member->change->deadline, started) - started;
@@ -81,10 +82,10 @@ static bool has_waited(const struct member *member, bool enough_respond) {
 }
 
 /*
- * The new configuration commits only with a majority of the remaining voters, and cannot be taken
- * back. So that majority first has to store a barrier. A forced change is proposed without this
- * proof, and commits once enough voters return. If this returns false, the change waits or has
- * failed.
+ * Whether the voter `id` may be removed or demoted now. The new configuration commits only with a
+ * majority of the remaining voters, and cannot be taken back. So that majority first has to store a
+ * barrier. A forced change is proposed without this proof, and commits once enough voters return.
+ * If this returns false, the change waits or has failed.
  */
 static bool may_lose_voter(struct member *member, uint64_t id) {
     const struct remaining_voters voters = count_remaining(member, id);

@@ -5,9 +5,9 @@
  * between a removal and an addition. The successor has no vote yet: for the quorum, this is the
  * removal of one server.
  *
- * A member that has lost only its state votes by its log, but neither runs for election nor takes
- * entries until it has installed a snapshot. Before its repair is granted, it may run with
- * IMPAIRMENT_LOG_ONLY: it then takes entries, and leads only to pass them on.
+ * A member that has lost only its state still votes, based on its log. It neither runs for election
+ * nor accepts entries until it has installed a snapshot. Before its repair is granted, it may run
+ * with IMPAIRMENT_LOG_ONLY: it then accepts entries, and becomes the leader only to pass them on.
  */
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /*
- * reserving: changes that name an address at which no node has to run yet. None of them affects
- * the quorum or a link: a reservation is a non-voter that is never dialled, and a running member
- * keeps its address until it has moved (moving.c).
+ * reserving: membership changes that name an address before any node has to run there. These
+ * changes affect neither the quorum nor any link. A reservation is a non-voter to which no node
+ * connects, and a running member keeps its address until it has moved (moving.c).
  */
 #include <string.h>
 

@@ -10,17 +10,20 @@
 struct member;
 
 enum restriction {
-    RESTRICTION_MAY_BE_COPY,    /* it is at a new address, and has not probed the old one yet */
+    /* The member is at a new address, and has not probed the old one yet. */
+    RESTRICTION_MAY_BE_COPY,
     RESTRICTION_IS_COPY,        /* the member runs, or has run, on another copy of the directory */
-    RESTRICTION_MOVED,          /* it lacks the configuration with its new address */
+    RESTRICTION_MOVED,          /* the member lacks the configuration with its new address */
     RESTRICTION_OUTDATED,       /* the leader has found the directory out of date */
     RESTRICTION_SUPERSEDED,     /* another history has a later member list */
-    RESTRICTION_SECOND_CLUSTER, /* it has created a cluster in the place of a member of another */
+    /* This node has created a new cluster, but runs in the place of a member of another cluster. */
+    RESTRICTION_SECOND_CLUSTER,
     RESTRICTION_COUNT
 };
 
 enum member_right {
-    MAY_SERVE = 1 << 0,     /* serve as the leader; a sole voter elects itself in any case */
+    /* Serve as the leader; a sole voter elects itself even without this right. */
+    MAY_SERVE = 1 << 0,
     MAY_VOTE = 1 << 1,      /* vote, and run for election */
     MAY_LINK = 1 << 2,      /* open and admit new links */
     MAY_REPLICATE = 1 << 3, /* send entries, and handle any of Raft's messages */
@@ -30,5 +33,5 @@ enum member_right {
  * cleared. */
 void member_restrict(struct member *member, enum restriction restriction, bool is_active);
 bool member_is_restricted(const struct member *member, enum restriction restriction);
-/* Whether no active restriction takes this right away. */
+/* Whether the member has this right. It does unless an active restriction removes the right. */
 bool member_has_right(const struct member *member, enum member_right right);

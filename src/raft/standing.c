@@ -12,8 +12,8 @@
 
 enum { VOTES = 1 };
 
-/* Gives a successor the same key as its predecessor: they share the name and the first bits of the
- * id. */
+/* Returns the key that identifies a member in a standing. A successor gets the same key as its
+ * predecessor, because both have the same name and the same first bits of the id. */
 static uint32_t key_of(uint64_t id, const char *name) {
     return crc32c((uint32_t)(id >> 48), name, strlen(name));
 }
@@ -35,8 +35,8 @@ static uint64_t find_digest(const struct standing *standing, uint64_t key) {
     return 0;
 }
 
-/* Counts the voters of `a` that `b` lists as voters if `with_vote` is set, or else as
- * non-voters. */
+/* Counts the voters of `a` that `b` also lists: as voters if `with_vote` is set, and as non-voters
+ * otherwise. */
 static size_t count_voters_in(const struct standing *a, const struct standing *b, bool with_vote) {
     size_t count = 0;
 

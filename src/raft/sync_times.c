@@ -1,17 +1,18 @@
 /*
- * Finds a voter under which writes would be faster, because this leader's disk is slower than those
- * of a majority (docs/internals/membership.md#a-slower-disk).
+ * Detects that this leader's disk is slower than those of a majority, and finds a voter that would
+ * commit writes faster as the leader (docs/internals/membership.md#a-slower-disk).
  *
  * 1. Each member times the writes of its log.
- * 2. About once a second, the leader starts a comparison: it requests each voter's median since the
- *    previous one. The response also measures the round trip. The voters pass the request on to
- *    each other, and respond to those copies too, which tests the links between them.
+ * 2. About once a second, the leader starts a comparison: it requests each voter's median write
+ *    time since the previous comparison. The response also measures the round trip. The voters pass
+ *    the request on to each other, and respond to those copies too, which tests the links between
+ *    them.
  * 3. A voter wins the comparison if it could clearly commit a write before the leader's disk has
  *    stored the write.
  * 4. A voter that keeps winning is the successor, to which withdrawal.c transfers leadership.
  * 5. A pause follows, which delays the next handover. Requests and responses carry the pause, so
- *    that it binds every later leader. The next pause is longer only if the new leader's disk is
- *    slow from the start.
+ *    that every later leader observes it too. The next pause is longer only if the new leader's
+ *    disk is slow from the start.
  *
  * No write counts in two comparisons, so neither one stall nor noise can win many in a row.
  */
@@ -28,9 +29,9 @@ enum {
     USUAL_SAMPLES = 5,
 };
 
-/* A load that slows the disk of every leader would move leadership in a circle. So the pause grows
- * with each handover that has not helped, fast enough to stay below the alert
- * RaftkvLeaderChangesOften. */
+/* If the load slows the disk of whichever member leads, leadership would move in a circle. So the
+ * pause grows with each handover that has not helped. It grows fast enough that the alert
+ * RaftkvLeaderChangesOften does not fire. */
 enum {
     PAUSE_MIN_MS = 10 * 1000,
     PAUSE_FACTOR = 5,
@@ -63,8 +64,8 @@ static int compare_samples(const void *a, const void *b) {
     return (first > second) - (first < second);
 }
 
-/* Returns the median of the newest `wanted` samples, or 0 if there are none. With an even count, it
- * picks the middle sample that favours the leader. */
+/* Returns the median of the newest `wanted` samples, or 0 if there are none. Of two middle samples,
+ * a leader picks the lower and any other member the higher, which favours the current leader. */
 static uint32_t median(const struct member *member, uint64_t wanted) {
     const struct sync_times *times = &member->sync_times;
     size_t count = MIN(MIN(wanted, times->count), SYNC_SAMPLES);
@@ -146,7 +147,8 @@ void sync_times_asked(struct member *member, uint64_t from,
 
 /* ---- the leader ---- */
 
-/* The server at this place of the configuration; NULL unless it is another voter. */
+/* Returns the sender for server `i` of the committed configuration, or NULL if that server is this
+ * member or is not a voter. */
 static struct sender *other_voter(const struct member *member, size_t i) {
     const struct server *server = &member->committed.servers[i];
 
@@ -163,8 +165,9 @@ static uint64_t round_trip(const struct sender *voter) {
     return shortest;
 }
 
-/* A pessimistic estimate of how long a write from here would take to be stored by the voter, if the
- * successor led. The path between those two is taken to be as long as the one through this node. */
+/* Estimates, pessimistically, how long a write from this node would take to be stored by `voter` if
+ * `successor` were the leader. The path between `successor` and `voter` is assumed to be as long as
+ * the path through this node. */
 static uint64_t estimate(const struct sender *successor, const struct sender *voter) {
     uint64_t between = voter == successor ? 0 : round_trip(successor) + round_trip(voter);
 
@@ -222,7 +225,8 @@ void sync_times_note_stall(struct member *member) {
         first->has_stalled = true;
 }
 
-/* Whether this leader's disk did well at first, so that its present trouble is a new one. */
+/* Whether this leader's disk was fast at the start of its term, which means that the present
+ * slowness is a new problem. */
 static bool handover_has_helped(const struct member *member) {
     const struct first_syncs *first = &member->sync_times.first;
     uint64_t stall_ms = member->withdrawal.disk.stall_ms;
@@ -315,7 +319,8 @@ void sync_times_answered(struct member *member, uint64_t from,
     update_scores(member);
 }
 
-/* Whether the voters that responded all reach each other, about as soon as estimate() assumes. */
+/* Whether the voters that responded can all reach each other, about as quickly as estimate()
+ * assumes. */
 static bool voters_are_linked(const struct member *member) {
     uint64_t farthest = 0, detour = 0;
     unsigned voters = 0, fewest = UINT_MAX;
@@ -359,8 +364,8 @@ static void start_comparison(struct member *member) {
 void member_time_write(struct member *member, uint64_t ran_us, uint64_t waited_us) {
     struct sync_times *times = &member->sync_times;
     bool leads = member_is_leader(member);
-    /* A leader subtracts the time that its thread has waited for a CPU around the write, as an
-     * estimate of such waits during the write. */
+    /* A leader subtracts the time that its thread has waited for a CPU around the write. That time
+     * is an estimate of how long the thread waited for a CPU during the write itself. */
     uint64_t sample = leads ? ran_us - MIN(waited_us, ran_us) : ran_us;
 
     times->samples[times->count++ % SYNC_SAMPLES] = MAX(MIN(sample, UINT32_MAX), 1);

@@ -6,21 +6,23 @@
 
 #include "raft/member_internal.h"
 
-/* Checks both the applied configuration and libraft's. libraft knows of a committed change before
- * it is applied here, which may take long on a full disk. */
+/* Whether the server is a voter in both the applied configuration and libraft's. libraft knows of a
+ * committed change before it is applied here, and applying may take long on a full disk. */
 static bool is_voter(const struct member *member, const struct server *server) {
     const struct raft_server *newest = member_newest_server(member, server->id);
 
     return server->role == MEMBER_VOTER && newest && newest->role == RAFT_VOTER;
 }
 
-/* Every heartbeat gets a response, so a server that has missed several may be dead. */
+/* Whether the server has responded within the last three heartbeats. Every heartbeat gets a
+ * response, so a server that has missed several may be dead. */
 static bool answers_now(const struct member *member, uint64_t id) {
     return follower_silence(member, id) < 3 * member->heartbeat;
 }
 
-/* Whether a server cannot take over now, because its link broke or it is silent. A newly elected
- * leader may not have heard from it yet. */
+/* Whether a server cannot take over now, because its link broke or it is silent. A missing link
+ * counts only once the server has responded, because a newly elected leader may not have heard from
+ * it yet. */
 static bool is_lost(const struct member *member, uint64_t id) {
     uint64_t match, last_contact = 0;
 
@@ -88,8 +90,9 @@ static bool names_target(const struct change *change) {
     return change->kind == CHANGE_TRANSFER && change->name[0] != 0;
 }
 
-/* Whether the target that a client has named must first apply its backlog, while this leader goes
- * on serving. The transfer does not wait if no other voter would do better. */
+/* Whether the transfer waits for its target, which a client has named, to apply its backlog. This
+ * leader goes on serving meanwhile. The transfer does not wait if no other voter would be a better
+ * successor. */
 static bool awaits_backlog(const struct member *member) {
     uint64_t target = member->membership.target, other;
 

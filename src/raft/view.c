@@ -17,7 +17,8 @@ void member_event_at(struct journal_event *event, const struct member *member, c
     journal_field(event, "RAFTKV_PEER=%s", peer_address);
 }
 
-/* Hazard L22: in libraft, a non-voter never forgets a silent leader. */
+/* Whether this member has heard from its leader recently. libraft does not track that for a
+ * non-voter, which never forgets a silent leader (hazard L22). */
 static bool leader_is_recent(const struct member *member) {
     return member->leader_heard > 0 &&
            member_now(member) - member->leader_heard < 2 * member->election_timeout;

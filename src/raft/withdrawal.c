@@ -45,11 +45,11 @@ enum {
  * up to this many times. */
 enum { AVOIDER_DOUBLINGS_MAX = 5 };
 
-/* A successor serves after about this many writes in a row: its own vote, another member's vote,
- * its first entry, and the requests that have waited. */
+/* A successor needs about this many consecutive disk writes before it serves: for its own vote,
+ * another member's vote, its first entry, and the requests that have waited. */
 enum { TAKEOVER_WRITES = 4 };
 
-/* After this many connections in a row have delivered no entry, a follower is out of reach. */
+/* A follower counts as unreachable after this many connections in a row have delivered no entry. */
 enum { LOSSES_MAX = 2 };
 
 enum { IMPAIRMENTS_WITHOUT_FAULT = IMPAIRMENT_AVOIDS | IMPAIRMENT_BACKLOG };
@@ -99,15 +99,16 @@ static bool has_only_log(const struct member *member) {
     return member->withdrawal.own.impairments & IMPAIRMENT_LOG_ONLY;
 }
 
-/* The voter's report may be one heartbeat old, so that time is added to its delay. */
+/* Whether the voter reports a disk delay of less than half this leader's stall. The report may be
+ * one heartbeat old, so that time is added to the reported delay. */
 static bool reports_faster_disk(const struct member *member, uint64_t id) {
     uint64_t delay = withdrawal_condition(member, id).disk_delay_ms;
 
     return 2 * (delay + member->heartbeat) < member->withdrawal.disk.stall_ms;
 }
 
-/* Whether the voter's disk is faster than this leader's. Older members report no delay, so the
- * voter must also have stored this leader's pending write some time ago. */
+/* Whether the voter's disk is faster than this leader's. Members that run older releases report no
+ * delay, so the voter must also have stored this leader's pending write some time ago. */
 static bool has_faster_disk(const struct member *member, uint64_t id) {
     const struct sender *sender = member_sender(member, id);
 
@@ -119,8 +120,8 @@ static bool has_faster_disk(const struct member *member, uint64_t id) {
              member_now(member) - sender->stored_at >= member->election_timeout / 2));
 }
 
-/* Like has_faster_disk(), but for a voter that is catching up from this leader's disk, only its
- * report counts. That voter cannot have stored the pending write. */
+/* Like has_faster_disk(), except for a voter that is catching up from this leader's disk. Such a
+ * voter cannot have stored the pending write, so only its reported delay counts. */
 static bool would_be_faster(const struct member *member, uint64_t id) {
     const struct sender *sender = member_sender(member, id);
 
@@ -177,7 +178,7 @@ static uint64_t ruled_out(const struct member *member) {
     return was_chosen && !has_fault(member) && !only_avoids(member) ? withdrawal->predecessor : 0;
 }
 
-/* Returns 0 if this leader should stay. */
+/* Returns the voter to transfer leadership to, or 0 if this leader should stay. */
 static uint64_t find_successor(struct member *member) {
     uint64_t id = transferring_successor(member, ruled_out(member));
 
@@ -421,8 +422,9 @@ void member_set_impairment(struct member *member, enum impairment impairment, bo
     member_changed(member);
 }
 
-/* Reports at least the time that a takeover would need on this disk. A disk that is always slow may
- * be idle at this moment, and must not seem better than the leader's for that reason. */
+/* Sets the disk delay that this member reports, which is at least the time that a takeover would
+ * need on this disk. Otherwise a disk that is always slow, but idle at the moment, would seem
+ * better than the leader's. */
 static void update_reported_delay(struct withdrawal *withdrawal) {
     uint64_t takeover = TAKEOVER_WRITES * withdrawal->usual_write_ms;
 

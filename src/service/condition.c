@@ -26,7 +26,7 @@ static const struct row {
     /* The parts of a request's error message before and after the node's name. By default, the
      * message is built from `reason`. */
     const char *before, *after;
-    const char *standing; /* required if it refuses USE_VERDICT */
+    const char *standing; /* for condition_standing(); required if the row refuses USE_VERDICT */
 } rows[OBSTACLE_COUNT] = {
     [OBSTACLE_DUPLICATE] = {AS_OUTSIDER,
         "the node has the wrong data directory",
@@ -128,10 +128,11 @@ const char *condition_standing(struct node_condition condition) {
     return row ? row->standing : NULL;
 }
 
-/* Keeps etcd's clients away from a node that cannot serve them: they spread their calls over all
- * endpoints that answer, and do not repeat a write. A starting node waits for a leader, which alone
- * can confirm that it is still a member. If none appears, the port serves once the node is
- * stranded, so that the survivor of a lost majority can be inspected and backed up. */
+/* Keeps etcd's clients away from a node that cannot serve them. These clients spread their calls
+ * over all endpoints that answer, and do not repeat a write. A starting node waits for a leader,
+ * because only a leader can confirm that the node is still a member. If no leader appears, the port
+ * serves once the node is stranded. A node that has survived the loss of a majority can then be
+ * inspected and backed up. */
 enum port_mode condition_port_mode(struct node_condition condition, enum port_mode current) {
     bool has_served = current == PORT_MODE_SERVING || current == PORT_MODE_NO_GRPC;
 

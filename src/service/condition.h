@@ -14,14 +14,15 @@
 struct service;
 
 /* The reasons why a node may not serve. If several forbid a use, the first is reported. Those
- * marked "membership" exclude each other, and a current member has none of them. */
+ * marked "membership" exclude each other, and a current member has none of them. In the comments
+ * below, "it" is the node. */
 enum obstacle {
-    OBSTACLE_DUPLICATE,    /* membership: its directory is a copy, or has a second cluster */
-    OBSTACLE_REMOVED,      /* membership: it has learned of its removal, in any run */
+    OBSTACLE_DUPLICATE,    /* membership: its directory is a copy, or holds a second cluster */
+    OBSTACLE_REMOVED,      /* membership: it has learned of its removal, now or before a restart */
     OBSTACLE_ROLLED_BACK,  /* membership: it is suspect; see docs/internals/rollbacks.md */
     OBSTACLE_DATA_DIFFERS, /* it has the alarm data-differs */
     OBSTACLE_DISK_DEAD,    /* a disk operation has run for so long that only a restart helps */
-    OBSTACLE_DISK_HANGS,   /* a disk operation that requests wait for has run for DUE_MS */
+    OBSTACLE_DISK_HANGS,   /* a disk operation has run for DUE_MS, and blocks requests */
     OBSTACLE_STOPPING,
     OBSTACLE_DISK_STALLED, /* member_view.stalled */
     OBSTACLE_INSTALLING,   /* member_view.installing */
@@ -32,10 +33,13 @@ enum obstacle {
     OBSTACLE_JOINING,      /* membership: it waits for a leader to add it */
     OBSTACLE_DAMAGED,      /* some of its keys cannot be read; it serves the others */
     OBSTACLE_NO_LEADER,
-    OBSTACLE_STRANDED,        /* it has had no leader for long enough to learn of a removal */
-    OBSTACLE_REPLAYING,       /* it has not applied all that it may have shown before its start */
+    /* It has had no leader for long enough to ask the other members whether it was removed. */
+    OBSTACLE_STRANDED,
+    /* It has not yet reapplied all writes that clients may have seen on it before its restart. */
+    OBSTACLE_REPLAYING,
     OBSTACLE_ROLES_UNKNOWN,   /* see core/known_roles.h */
-    OBSTACLE_OLD_MEMBER_LIST, /* the configuration that it has applied lacks itself or its leader */
+    /* Its applied configuration does not list it, or does not list its leader. */
+    OBSTACLE_OLD_MEMBER_LIST,
     OBSTACLE_STATE_WRONG,     /* its data differs, and the leader should answer its reads */
     OBSTACLE_NO_SOURCE,       /* its data differs, and no leader can be reached */
     OBSTACLE_LEADER_STARTS,   /* it leads, but has not applied an entry of its term */
@@ -43,7 +47,8 @@ enum obstacle {
     OBSTACLE_WRITES_WAIT, /* see core/due.h */
     OBSTACLE_LAGGING,     /* member_view.lagging */
     OBSTACLE_WRITES_FAIL, /* see core/failed_writes.h */
-    OBSTACLE_BACKLOG,     /* it has not applied its leader's log as of their first contact */
+    /* It has not applied all entries that its leader had when the two first made contact. */
+    OBSTACLE_BACKLOG,
     OBSTACLE_NOT_VOTER,
     OBSTACLE_COUNT
 };
@@ -54,14 +59,16 @@ struct node_condition {
     bool repair_proceeds; /* a repair is receiving data on a working disk, so obstacles will end */
 };
 
-/* What a node may be asked for. Each is a set of the columns of the table in condition.c. */
+/* The things that a node may be asked to do. Each value is a set of columns of the table in
+ * condition.c. */
 enum use {
     USE_STALE_READ = 1 << 0,
     USE_OWN_STATE = 1 << 1, /* to answer reads itself, instead of passing them to the leader */
     USE_WATCH = 1 << 2,
     USE_CURRENT_REVISION = 1 << 3, /* to begin a backup, or a watch without a start revision */
     USE_WAIT_FOR_LEADER = 1 << 4,  /* if this is refused, requests fail at once without a leader */
-    USE_GRPC = 1 << 5,    /* gRPC clients avoid only a node that gives them no connection */
+    /* To accept gRPC connections; gRPC clients avoid a node only if they cannot connect to it. */
+    USE_GRPC = 1 << 5,
     USE_VERDICT = 1 << 6, /* to give a verdict on the health of the cluster */
     USE_PROBE_LIVE = 1 << 7,
     USE_AS_SOURCE = 1 << 8, /* to be the source of other members' data */
@@ -71,7 +78,8 @@ enum use {
     USE_PROMPT_STALE_READ = 1 << 10,
     USE_PROMPT_REQUEST = 1 << 11,
     USE_PROMPT_VOTE = 1 << 12, /* a majority that needs this node would commit without delay */
-    USE_ALL_KEYS = 1 << 13,    /* only the requests that need a damaged file fail */
+    /* To read every key; if this is refused, only the requests that need a damaged file fail. */
+    USE_ALL_KEYS = 1 << 13,
 
     /* Each probe is a set of uses, and fails if any of them is refused. */
     USE_PROBE_DATA = USE_AS_SOURCE | USE_ALL_KEYS,
@@ -95,8 +103,8 @@ struct identity;
 int condition_check(struct node_condition condition, enum use use, const struct identity *node,
                     struct failure *failure);
 
-/* Returns the phrase that says why the node may not judge the cluster's health, as in "NAME is in
- * repair". Returns NULL for a current member. */
+/* Returns a phrase that explains why the node may not judge the cluster's health. It completes a
+ * sentence such as "NAME is in repair". Returns NULL for a current member. */
 const char *condition_standing(struct node_condition condition);
 
 enum port_mode {

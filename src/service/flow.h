@@ -17,7 +17,7 @@ struct flow_queue {
     struct list link;  /* in the service's list, while calls wait */
     size_t count;      /* of the waiting calls whose responses may be large */
     size_t reserved;   /* bytes, for the responses of calls in flight */
-    size_t estimate;   /* of the next response */
+    size_t estimate;   /* the estimated size of the next response */
     size_t recent;     /* the largest recent response; unlike the estimate, it starts at 0 */
 };
 
@@ -26,7 +26,7 @@ struct flow {
     /* Whether the caller can take a large response now. Polled in each turn of the loop while calls
      * wait; must not call the service. */
     bool (*has_capacity)(struct flow *flow);
-    /* Optional: flow_is_backed_up() has become false. Must not call the service. */
+    /* Optional. Called when flow_is_backed_up() has become false. Must not call the service. */
     void (*resumed)(struct flow *flow);
     /* Set it after flow_init() if writes need not take effect in the order of their arrival. */
     bool unordered;

@@ -1,6 +1,7 @@
 /*
- * In raftkv, any role may administer. In etcd, exactly the one named "root" does. So administrators
- * get that role, and a role of that name that does not administer gets another name.
+ * In raftkv, any role can have administrator rights. In etcd, only the role named "root" has them.
+ * So the export gives administrators the role "root". If a raftkv role is named "root" but has no
+ * administrator rights, the export renames it.
  */
 #include "offline/export/accounts.h"
 

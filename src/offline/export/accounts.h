@@ -4,15 +4,18 @@
 #include "kv/access/access.h"
 #include "offline/export/buckets.h"
 
-/* Valid when zeroed, except for the context. */
+/* To initialize it, set `context` and zero the other fields. */
 struct exported_accounts {
     const struct backup_context *context;
     struct kv_access *access;
-    size_t bytes;    /* of the records that were read */
-    char *root_hash; /* NULL: the user root is treated like any other */
+    size_t bytes;    /* the total size of the records that were read */
+    /* The hash of a new password for the user root; if NULL, root is exported like any other
+     * user. */
+    char *root_hash;
 };
 
-/* Takes the shared records of a backup in their order, and skips those of other kinds. */
+/* Reads one shared record of a backup. Call it for each record, in the backup's order. Records that
+ * are not about access control are skipped. */
 int exported_accounts_read(struct exported_accounts *accounts, const struct snapshot_shared *record,
                            struct failure *failure);
 /* Writes the three buckets of authentication, and counts the users and roles in `totals`. */

@@ -1,4 +1,4 @@
-/* What the parts of an export share. */
+/* Helpers for writing the buckets of an etcd snapshot, used by all parts of the export. */
 #pragma once
 
 #include "backup/etcd/bolt_write.h"
@@ -11,11 +11,13 @@ enum { EXPORT_SORTER_MEMORY = 16 * 1024 * 1024 };
 /* Adds a number in etcd's format: 8 bytes, big-endian. */
 int bucket_add_number(struct bolt_writer *writer, const char *key, uint64_t number,
                       struct failure *failure);
-/* Adds an item whose value is an encoded message to a bucket that has yet to be sorted. */
+/* Encodes `message`, and adds it to `sorter` under `key`. bucket_write_collected() later writes the
+ * sorted items as a bucket. */
 int bucket_collect(struct sorter *sorter, struct bytes key, const ProtobufCMessage *message,
                    struct failure *failure);
 /* Writes all collected items as one bucket. Their keys must differ. */
 int bucket_write_collected(struct bolt_writer *writer, const char *name, struct sorter *sorter,
                            struct failure *failure);
-/* Returns ERROR_INVALID_ARGUMENT. `kind` is what the record is, such as "lease". */
+/* Reports an invalid record of the backup in `failure`, and returns ERROR_INVALID_ARGUMENT. `kind`
+ * names the type of the record, such as "lease". */
 int export_refuse_record(const char *kind, struct failure *failure);

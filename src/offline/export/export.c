@@ -4,8 +4,9 @@
  * 3. The backup's revision is marked as compacted. Otherwise etcd would answer a read at an earlier
  *    revision with only the keys that have not changed since.
  *
- * The file has no storage version, so every etcd takes it for one of its own or an earlier release.
- * It has no bucket for raftkv's other records: etcd would keep such a bucket unchanged for ever.
+ * The file has no storage version, so every release of etcd assumes that the same or an earlier
+ * release wrote it. It has no bucket for raftkv's other records: etcd would keep such a bucket
+ * unchanged for ever.
  */
 #include "offline/export/export.h"
 
@@ -142,8 +143,8 @@ static int write_sorted_keys(struct conversion *conversion, struct sorter *sorte
         return r;
     if (revision == latest)
         return 0;
-    /* etcdutl takes the revision from the last change, so add an empty change, as its
-     * --bump-revision does. */
+    /* etcdutl takes the snapshot's revision from the last change in it. So add an empty change at
+     * that revision, as etcdutl's --bump-revision does. */
     return bolt_writer_add(writer, schema_write_revision(latest, 0, memory), (struct bytes){0},
                            failure);
 }

@@ -21,7 +21,9 @@
 enum {
     MEBIBYTE = 1024 * 1024,
     RECORD_OVERHEAD = 32, /* bytes, in either format */
-    CHANGES_FACTOR = 8,   /* a change is stored, sorted in a temporary tree, and ends a version */
+    /* The space needed for each byte of changes: a change is stored, is sorted in a temporary tree,
+     * and turns the key's previous version into an old version. */
+    CHANGES_FACTOR = 8,
     WORKING_SPACE = 16 * MEBIBYTE,
     REPORT_BYTES = 8 * MEBIBYTE, /* the minimum of bytes copied between two reports */
 };
@@ -32,7 +34,8 @@ struct migration {
     struct old_state old;
     struct log_store *log; /* NULL: there is no history */
     struct loader *loader;
-    uint64_t keys, unreported_bytes; /* copied */
+    /* The keys copied so far, and the bytes copied since the last report. */
+    uint64_t keys, unreported_bytes;
     unsigned percent;                /* as reported last */
 };
 
@@ -89,8 +92,9 @@ static int refuse_for_space(const char *path, uint64_t needed, uint64_t availabl
                        path, (needed + MEBIBYTE - 1) / MEBIBYTE, available / MEBIBYTE);
 }
 
-/* The old files never shrank, so their size overestimates the data. If that size does not fit, the
- * records are counted instead. */
+/* Checks that the new state fits on the disk. The first estimate uses the size of the old files,
+ * which is too high because they never shrank. If that estimate does not fit, the sizes of the
+ * records are added up instead. */
 static int check_space(struct migration *migration) {
     const char *path = migration->directory->state_path;
     uint64_t available = 0, files = 0, temporary = 0, bytes = 0;
@@ -115,7 +119,8 @@ static int check_space(struct migration *migration) {
                             old->failure);
 }
 
-/* The disk is too full even to read the old state, so only the sizes of the files are known. */
+/* Refuses the migration when the disk is too full even to read the old state. The space needed can
+ * then only be estimated from the sizes of the files. */
 static int refuse_unread(const struct migration *migration, uint64_t available) {
     uint64_t files = 0, log = 0;
 
@@ -221,7 +226,8 @@ int upgrade_migrate(const struct directory *directory, void (*status)(const char
     struct journal_event event = JOURNAL_EVENT(MESSAGE_STATE_MIGRATED);
     int r;
 
-    /* Keep the whole ballast during the migration. If that fails, the previous release needs it. */
+    /* Keep the whole ballast during the migration. If the migration fails, the previous release
+     * needs the ballast. */
     ballast_keep(directory->ballast, UINT64_MAX);
     r = migrate(&migration, failure);
     ballast_keep(directory->ballast, 0);

@@ -1,9 +1,9 @@
 /*
  * Two passes, with a temporary B-tree between them so that memory is bounded:
  *
- * 1. The changes are read in order. The version that a put writes is stored under revision 0 and
- *    its key. When the next change of that key ends the version, it is stored under its own
- *    revision instead.
+ * 1. The changes are read in order. Each put creates a version of a key, which is stored in the
+ *    tree under (0, key). When the next change of that key ends the version, the version is stored
+ *    under (its own revision, key) instead.
  * 2. The ended versions are read in the order of their revisions, so their values can be read from
  *    the log sequentially.
  */

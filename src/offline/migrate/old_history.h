@@ -5,7 +5,8 @@
 #include "store/log/log.h"
 
 /*
- * Loads the changes above old->summary.floor, and each version that one of them wrote and another
- * one ended. The log must have their entries. A negative errno is that of a failed write.
+ * Loads the changes after the revision old->summary.floor. Also loads each version of a key that
+ * one of these changes wrote and a later one replaced or deleted. `log` must contain the entries of
+ * these changes. A negative result is the errno of a failed write.
  */
 int old_history_load(struct old_state *old, struct log_store *log, struct loader *loader);

@@ -43,7 +43,8 @@ struct slot {
 struct half {
     int descriptor;
     struct seal seal;
-    uint64_t sealed, marked; /* epochs; 0: missing or torn */
+    /* The epochs in the seal and in the mark; 0 if that record is missing or torn. */
+    uint64_t sealed, marked;
 };
 
 static void close_half(struct half *half) {

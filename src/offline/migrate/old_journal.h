@@ -1,5 +1,6 @@
 /* The page journal of an old state: copies of pages that a power failure may have torn. */
 #pragma once
 
-/* Writes the pages that may not have reached their trees to the overlay. Negative errno. */
+/* Copies to the overlay the journal's pages that may not have been written to their B-trees.
+ * Returns 0 or a negative errno. */
 int old_journal_replay(const char *directory);

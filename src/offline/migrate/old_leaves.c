@@ -38,7 +38,8 @@ struct leaf {
     struct buffer first_key;
 };
 
-/* The cache has the pages as recovery left them, and verifies their checksums. */
+/* Reads a page, and returns false if it is damaged or not of this type. The read goes through
+ * Berkeley DB's cache, which has the pages as recovery left them and verifies their checksums. */
 static bool read_page(DB *tree, uint32_t number, uint8_t type, union page *ret) {
     DB_MPOOLFILE *file = tree->get_mpf(tree);
     void *cached;
@@ -95,8 +96,8 @@ static struct leaf read_leaf(DB *tree, uint32_t number) {
     return leaf;
 }
 
-/* If a write was lost, a freed leaf still has its old records. Its neighbours then do not link to
- * it. `leaves` is indexed by page number. */
+/* Whether the leaf was freed, but still has its old records because a write was lost. The
+ * neighbours of such a leaf do not link back to it. `leaves` is indexed by page number. */
 static bool is_outdated(const struct leaf *leaves, size_t count, const struct leaf *leaf) {
     const struct leaf *previous = &leaves[leaf->previous < count ? leaf->previous : NO_PAGE];
     const struct leaf *next = &leaves[leaf->next < count ? leaf->next : NO_PAGE];
@@ -130,7 +131,8 @@ static int visit_leaf(DB *tree, uint32_t number, const struct leaf_visitor *visi
     return r;
 }
 
-/* A break in the links between the leaves shows that some are lost. */
+/* Visits the records of each leaf. Reports damage wherever consecutive leaves do not link to each
+ * other, because leaves are missing there. */
 static int visit_leaves(DB *tree, const struct leaf *leaves, size_t count,
                         const struct leaf_visitor *visitor) {
     int r = 0;

@@ -9,9 +9,10 @@
 #include "base/memory.h"
 
 struct leaf_visitor {
-    /* A result other than 0 ends the walk, which returns it. */
+    /* Called for each record. A result other than 0 ends the walk, and old_leaves_walk() returns
+     * it. */
     int (*record)(void *data, struct bytes key, struct bytes value);
-    /* Records may be missing between the previous one and the next. */
+    /* Called where records may be missing between the previous record and the next. */
     void (*damage)(void *data);
     void *data;
 };

@@ -7,7 +7,7 @@
 #include "offline/migrate/old_leaves.h"
 
 enum { OLD_FORMAT_MAX = 4 };
-#define HAS_LEASE (UINT64_C(1) << 63) /* in the version: the lease follows */
+#define HAS_LEASE (UINT64_C(1) << 63) /* set in a record's version field if a lease ID follows */
 
 static bool take(struct bytes *data, void *ret, size_t size) {
     if (data->size < size)
@@ -37,8 +37,8 @@ static int check_read(const struct old_state *old, enum old_tree tree, int resul
 
 /* ---- the summary ---- */
 
-/* A record of one or two numbers, and perhaps further bytes. A missing record leaves the targets
- * unchanged. */
+/* Where to store the contents of the record `name`, which has one or two numbers and perhaps
+ * further bytes. If the record is missing, `first`, `second` and `rest` are not written to. */
 struct meta_record {
     const char *name;
     uint64_t *first, *second;
@@ -149,11 +149,12 @@ static int visit_changes(struct walk *walk, struct bytes name, struct bytes valu
 struct section {
     enum old_tree tree;
     const char *prefix;
-    int (*visit)(struct walk *walk, struct bytes key, struct bytes value); /* without the prefix */
+    /* Called for each record; `key` does not include the prefix. */
+    int (*visit)(struct walk *walk, struct bytes key, struct bytes value);
 
     struct walk *walk;
     struct buffer last_key; /* the last key that was visited */
-    bool in_gap;            /* records after it may be lost */
+    bool in_gap;            /* records after `last_key` may be lost */
 };
 
 /* Returns a negative number for a key before the section, and a positive number for a key after it.

@@ -12,7 +12,9 @@ struct old_visitor {
     int (*shared)(void *data, struct bytes name, struct bytes content);
     int (*changes)(void *data, struct change_place last, struct bytes changes);
     void *data;
-    /* If set, the walk skips damage, and reports the readable keys around it; empty: none. */
+    /* If this callback is set, the walk skips damaged records and calls it for each gap. `after` is
+     * the last readable key before the gap, and `before` is the first one after the gap. Each is
+     * empty if there is no such key. */
     void (*gap)(void *data, enum old_tree tree, struct bytes after, struct bytes before);
 };
 

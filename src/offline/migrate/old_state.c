@@ -87,7 +87,8 @@ static int find_end_of_log(struct old_state *old, DB_LSN *ret) {
     return r;
 }
 
-/* The file `flushed` says how far the log must reach, which tells damage from a torn write. */
+/* Checks that the transaction log reaches the position recorded in the file `flushed`. That
+ * distinguishes a damaged log from a torn last write. */
 static int check_end_of_log(struct old_state *old, DB_LSN end) {
     _cleanup_free_ char *text = NULL, *name = NULL;
     uint64_t file = 0, offset = 0;
@@ -116,7 +117,8 @@ static int prepare_log(struct old_state *old) {
 
     if (r == 0 && last > 0)
         r = find_end_of_log(old, &end);
-    for (; r == 0 && last > end.file; last--) { /* their headers were torn */
+    /* Remove the later files, whose headers were torn. */
+    for (; r == 0 && last > end.file; last--) {
         _cleanup_free_ char *path = xasprintf("%s/log.%010" PRIu32, old->scratch, last);
 
         if (unlink(path) < 0 && errno != ENOENT)
@@ -168,8 +170,8 @@ int old_state_open(struct old_state *old, const char *directory, struct failure 
         return failure_set(failure, ERROR_INTERNAL, "Can't read %s/current: %s.", directory,
                            strerror(-r));
     store_hooks_init();
-    /* Check that the state exists before removing the others. If `current` is out of date, one of
-     * the others is the real state. */
+    /* Check that the state named in `current` exists before removing the other states in the
+     * directory. If `current` is out of date, one of those is the real state. */
     if (access(old->path, F_OK) < 0)
         return cannot_open(old, "", -errno);
     if (!old->scratch) {

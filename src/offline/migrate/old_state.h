@@ -12,7 +12,7 @@
 
 struct old_state {
     char *path, *scratch; /* of the environment, and of the temporary files */
-    bool salvaging;       /* do without `current` and `flushed` if they are damaged */
+    bool salvaging;       /* tolerate damage to the files `current` and `flushed` */
     DB_ENV *environment;
     DB *trees[OLD_TREES];
     char message[200]; /* Berkeley DB's first error message */
@@ -24,9 +24,10 @@ struct old_state {
     uint64_t keys;
 };
 
-/* *old must be zeroed, and closed even after a failure. If `scratch` is set, nothing is written to
- * `directory`. This function and all that take an old state explain positive error codes in
- * *failure. */
+/* Opens and recovers the old state in `directory`. *old must be zeroed before the call, and closed
+ * even after a failure. If the caller sets old->scratch, nothing is written to `directory`. When
+ * this function, or any other that takes an old state, returns a positive error code, *failure has
+ * the message. */
 int old_state_open(struct old_state *old, const char *directory, struct failure *failure);
 /* Removes the temporary files. */
 void old_state_close(struct old_state *old);

@@ -19,8 +19,10 @@ const char *old_tree_name(enum old_tree tree);
 /* Creates the tree's sparse file in `scratch`. Negative errno. */
 int overlay_add(enum old_tree tree, const char *directory, const char *scratch);
 int overlay_write_page(enum old_tree tree, uint32_t number, const void *page);
-/* From now on a page of zeros is damage. Berkeley DB would take it for the end of the tree. */
+/* Makes later reads treat a page of zeros as damage. Berkeley DB would otherwise mistake such a
+ * page for the end of the tree. */
 void overlay_end_recovery(void);
-/* The negative errno of a failed read, which Berkeley DB may have ignored; or 0. */
+/* Returns the negative errno of a failed read, or 0 if none has failed. Berkeley DB may have
+ * ignored the failure. */
 int overlay_error(void);
 void overlay_close(void);

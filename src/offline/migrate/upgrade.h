@@ -10,8 +10,8 @@
 #include "store/state/gaps.h"
 #include "store/state/state.h"
 
-/* Whether this state directory has an old format. False if it is unreadable, which state_open()
- * then reports. */
+/* Whether this state directory has an old format. Returns false if the directory is unreadable;
+ * state_open() then reports that error. */
 bool upgrade_is_needed(const char *directory);
 
 /* state_verify() for an old state. */
@@ -20,8 +20,9 @@ int upgrade_verify(const char *directory, state_progress progress, void *data,
 
 /*
  * Replaces an old state atomically, and logs its progress. The directory's incarnation must be
- * newer than the log's. `status` may be NULL; it gets a line for the service manager.
- * ERROR_NO_SPACE says how much is needed; ERROR_INTERNAL names the file that failed.
+ * newer than the log's. Unless `status` is NULL, it is called with status lines for the service
+ * manager. The message of ERROR_NO_SPACE states how much space is needed, and that of
+ * ERROR_INTERNAL names the file that failed.
  */
 int upgrade_migrate(const struct directory *directory, void (*status)(const char *text),
                     struct failure *failure);
@@ -30,10 +31,11 @@ int upgrade_migrate(const struct directory *directory, void (*status)(const char
 bool upgrade_can_salvage(const char *directory);
 
 /*
- * Copies the readable keys and shared records of an old state into a new one in `target`, an empty
- * directory elsewhere, and appends the gaps. Changes nothing in `directory`. *ret_keys: how many
- * keys there should be; UINT64_MAX if that record is lost. The applied index is then lost too, and
- * the newest revision of any key is used instead.
+ * Copies the readable keys and shared records of an old state into a new state in `target`, an
+ * empty directory elsewhere. Appends the unreadable ranges to `gaps`. Changes nothing in
+ * `directory`. Sets *ret_keys to the number of keys that the old state has recorded, or to
+ * UINT64_MAX if that record is lost. In that case the applied index is lost too, and the newest
+ * revision of any key is used instead.
  */
 int upgrade_salvage(const char *directory, const char *target, struct gaps *gaps,
                     uint64_t *ret_keys, struct failure *failure);

@@ -15,7 +15,7 @@ struct audit_name audit_name_of(const struct service *service, const struct aske
 /* Logs a refused request, at most once a minute for the same user, address and request. */
 void audit_refusal(struct service *service, const struct asker *asker, const char *request,
                    enum error_code code);
-/* Logs that the call has changed this user or role. */
+/* Logs that the call has changed the user or role named `subject`. */
 void audit_access(const struct call *call, const char *subject);
 /* Logs an administrative request. `subject` is the member that it changes, or the revision to which
  * it has compacted the history. */

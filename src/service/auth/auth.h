@@ -1,6 +1,6 @@
 /*
- * service/auth: users, roles and passwords, and the decision who may do what. It never logs or
- * forwards a password. May use the core; other features use rights.h, audit.h and user_record.h.
+ * service/auth: users, roles and passwords, and authorization. It never logs or forwards a
+ * password. May use the core; other features use rights.h, audit.h and user_record.h.
  */
 #pragma once
 
@@ -25,7 +25,8 @@ extern const struct request_handler renewal_handlers[];
 int validate_access_name(const char *what, const char *name, struct failure *failure);
 
 /* without_roles.c */
-/* Whether the node has no roles, but still does not treat this caller as an administrator. */
+/* Whether the node refuses to treat this caller as an administrator even though the node has no
+ * roles. */
 bool without_roles_distrusts(const struct service *service, const struct asker *asker);
 /* Returns ERROR_PERMISSION_DENIED if the request is protected on a node without roles, and
  * without_roles_distrusts() its caller. Otherwise returns 0. */
@@ -46,7 +47,7 @@ enum { TICKET_USE_SETS = 4096, TICKET_USES_IN_SET = 32 };
 
 /* When a valid ticket was last presented to this node. */
 struct ticket_use {
-    uint64_t ticket; /* the start of its proof */
+    uint64_t ticket; /* the first 8 bytes of the ticket's proof */
     uint64_t time;   /* on the wall clock; 0: the slot is free */
 };
 

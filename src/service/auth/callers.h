@@ -3,11 +3,12 @@
 
 #include "service/service.h"
 
-/* The name under which a port counts the caller's input: the user's, or the caller's address while
- * access control is off. NULL if the caller is not a user. Valid until the service runs again. */
+/* Returns the name to which a port charges the caller's input. That is the user's name, or NULL if
+ * the caller is not a user. While access control is off, it is the caller's address. The result is
+ * valid until the service runs again. */
 const char *callers_account(const struct service *service, const struct asker *asker);
-/* The name under which a port counts the caller's connections. Like callers_account(), but returns
- * the user of a certificate even while access control is off. */
+/* Returns the name to which a port charges the caller's connections. Like callers_account(), but
+ * returns the user of a certificate even while access control is off. */
 const char *callers_claimant(const struct service *service, const struct asker *asker);
 /* Whether the caller may do everything, by the roles that this node knows. */
 bool callers_administer(const struct service *service, const struct asker *asker);

@@ -1,5 +1,5 @@
-/* Handles changes of users and roles, which the leader makes, and logins, which any member
- * checks. */
+/* Handles logins, and changes to users and roles. Any member can check a login, but only the leader
+ * makes changes. */
 #include <stdio.h>
 #include <string.h>
 
@@ -100,9 +100,9 @@ static void fail_for_administrator(struct call *call) {
                    "permission; create that user before the first role.");
 }
 
-/* Whether access control may be turned on, as the first role does. This leader must have applied a
- * user first. Writes admitted before that carry no access version and cannot be checked again, so
- * the first role must follow them in the log. */
+/* Whether access control may be turned on, for example by creating the first role. This leader must
+ * first have applied a command that creates a user. Writes that were admitted before then carry no
+ * access version and cannot be checked again, so they must precede the first role in the log. */
 static bool may_be_first_role(const struct call *call) {
     return kv_access_version(call->service->access) > 0;
 }
@@ -250,7 +250,8 @@ static void execute_who_am_i(struct call *call) {
     call_answer(call, RESPONSE_OF(WHO_AM_I, who_am_i, &answer));
 }
 
-/* `secret` is NULL if no user was logged in. */
+/* Answers a login that has not failed. `secret` is NULL if no user was logged in because access
+ * control is off. */
 static void answer_login(struct call *call, uint64_t revision, const struct ticket_secret *secret) {
     const Raftkv__V1__AuthenticateRequest *request = call->request->authenticate;
     Raftkv__V1__AuthenticateResponse answer;

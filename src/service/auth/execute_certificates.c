@@ -54,10 +54,10 @@ static int validate_update(const Raftkv__V1__Request *request, struct failure *f
 
 /* ---- changes to a copy of the user, whose list has room for one more certificate ---- */
 
-/* Revokes all of the user's certificates by advancing revoked_until. It covers even a certificate
- * that is dated in the future, as one issued right after a revocation may be. Certificates from
- * invitations are dropped from the list. The others stay, because their keys may be certified again
- * by hand. */
+/* Revokes all of the user's certificates by advancing revoked_until. The new time covers even
+ * certificates that are dated in the future, which can happen if they were issued right after a
+ * revocation. Certificates from invitations are dropped from the list. The others stay, because
+ * their keys may be certified again by hand. */
 static void revoke_all(Raftkv__V1__User *user, uint64_t until) {
     size_t kept = 0;
 
@@ -87,7 +87,8 @@ static bool make_room(Raftkv__V1__User *user) {
     return true;
 }
 
-/* Recorded fields take precedence over requested ones, so that nothing can undo a revocation. */
+/* Merges the recorded certificate `old` into the requested one. Recorded fields take precedence, so
+ * that a request cannot undo a revocation. */
 static void merge(Certificate *certificate, const Certificate *old) {
     certificate->revoked = old->revoked ?: certificate->revoked;
     certificate->issued = old->issued ?: certificate->issued;
@@ -144,8 +145,9 @@ static bool require_permission(struct call *call) {
 }
 
 /* Whether the request comes from another address than the one recorded when the machine joined.
- * Both the reported address and that of the connection must differ, because behind NAT only the
- * latter matches. A recorded loopback address identifies no machine. */
+ * Both the address in the request and the address of the connection must differ from it, because
+ * behind NAT only the connection's address matches. A recorded loopback address identifies no
+ * machine. */
 static bool has_other_address(const struct call *call, const Certificate *recorded) {
     const char *reported = call->request->update_certificates->certificate->address;
     const char *joined = host_unmapped(recorded->address);
@@ -156,9 +158,10 @@ static bool has_other_address(const struct call *call, const Certificate *record
            strcmp(joined, host_unmapped(call->caller.asker.address)) != 0;
 }
 
-/* A cloned machine has the certificate of the original, which must keep its access. A request that
- * names a host therefore takes effect only if the certificate is recorded for that host. A clone
- * often keeps the host name, so a request may name an address too. */
+/* Fails the call and returns false if a clone is trying to revoke its certificate. A cloned machine
+ * has the certificate of the original, which must keep its access. So a request that names a host
+ * takes effect only if the certificate is recorded for that host. A clone often keeps the host
+ * name, so a request may name an address too. */
 static bool require_same_host(struct call *call, const Raftkv__V1__User *user) {
     const Certificate *requested = call->request->update_certificates->certificate, *recorded;
 

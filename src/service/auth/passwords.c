@@ -20,7 +20,7 @@ enum {
     COST_OF_TOKEN = 4,
     COST_MAX = 20, /* the highest cost accepted in another version's hash */
     BLOCK_SIZE = 8,
-    MEMORY_OF_COST = 128 * BLOCK_SIZE, /* bytes, times 2^cost */
+    MEMORY_OF_COST = 128 * BLOCK_SIZE, /* a hash needs this many bytes times 2^cost */
     NEWEST_FIRST_MAX = 4,              /* see take_next() */
 };
 
@@ -125,10 +125,10 @@ static size_t drop_abandoned(struct password_queue *queue) {
     return list_count(&queue->waiting);
 }
 
-/* Takes the next job to run, normally the oldest. If the wait is longer than the clients' timeout,
- * the oldest caller always gives up during its hash, and no login ever succeeds. So after a caller
- * has given up, a few of the newest jobs run. Then the oldest has a turn again, so that none
- * starves. */
+/* Takes the next job to run, normally the oldest. If jobs waited longer than the clients' timeout,
+ * the oldest caller would always give up while its password is hashed, and no login would succeed.
+ * So after a caller has given up, a few of the newest jobs run. Then the oldest job has a turn
+ * again, so that no job starves. */
 static struct password_job *take_next(struct password_queue *queue) {
     struct list *element;
 
@@ -146,7 +146,8 @@ static struct password_job *take_next(struct password_queue *queue) {
 
 /* Answers the next jobs from the table of verified passwords, and submits the first one that is not
  * there to the lane. A job is looked up only in its turn. If verified passwords skipped the queue,
- * the lack of a quick answer would show that a guess is wrong, without the cost of a hash. */
+ * an attacker could test guesses without waiting for a hash: any guess that is not answered at once
+ * would be wrong. */
 static void submit_next(struct service *service) {
     struct password_queue *queue = &service->auth->passwords;
     struct password_job *work;

@@ -13,12 +13,12 @@
 struct call;
 struct job;
 
-/* Passwords wait here rather than on the lane, so that abandoned ones can be dropped. Tokens skip
- * the queue, and so wait for one password at most. */
+/* Passwords wait here rather than on the lane, so that abandoned ones can be dropped. User tokens
+ * skip this queue, and so wait for the hash of at most one password. */
 struct password_queue {
     struct list waiting;   /* sorted by round */
-    uint64_t round;        /* of the last job that was taken from the oldest end */
-    struct job *running;   /* on the lane; NULL: none */
+    uint64_t round;        /* the round of the last job that was taken from the oldest end */
+    struct job *running;   /* the job on the lane; NULL if there is none */
     bool took_newest;      /* the running job came from the newest end of the queue */
     unsigned newest_first; /* how many more jobs to take from the newest end */
     struct verified_passwords verified;
@@ -28,11 +28,11 @@ void password_queue_init(struct password_queue *queue);
 /* All calls must have ended. */
 void password_queue_deinit(struct password_queue *queue);
 
-/* Both functions hash a call's password and then continue the call, unless it has ended meanwhile.
- * If too many passwords are waiting, a call fails with ERROR_BUSY. */
+/* password_hide() and password_check() hash a call's password and then continue the call, unless it
+ * has ended meanwhile. If too many passwords are waiting, a call fails with ERROR_BUSY. */
 
-/* Replaces the password of a set_user request with its hash and wipes it, before the request can be
- * forwarded. */
+/* Replaces the password of a set_user request with its hash, and wipes the password, before the
+ * request can be forwarded. */
 void password_hide(struct call *call, void (*next)(struct call *call));
 
 /* `revision` is the user's StoredUser.password_revision, or 0 if the password is wrong. */

@@ -118,7 +118,8 @@ static void look_at(struct look *look, enum kv_right right, const struct kv_span
                              does, all);
 }
 
-/* A key's range ends at the next possible key, which has a zero byte appended. */
+/* Checks one key as a range. The range ends at the next possible key, which is `key` with a zero
+ * byte appended. */
 void look_at_key(struct look *look, enum kv_right right, ProtobufCBinaryData key) {
     struct buffer next = BUFFER_NULL;
 
@@ -199,8 +200,8 @@ static int refuse_unknown(const struct kv_access *access, const struct asker *as
         "This request requires a user; log in with a password, token or certificate.");
 }
 
-/* Returns what a request that is otherwise open to all requires on a restricted port. Statistics
- * stay open, as /metrics is. */
+/* Returns the rights that a restricted port requires for a request that is otherwise open to all.
+ * Statistics stay open to all, like /metrics. */
 static enum request_needs needs_on_port(const Raftkv__V1__Request *request) {
     switch (request->body_case) {
     case RAFTKV__V1__REQUEST__BODY_AUTHENTICATE:

@@ -14,7 +14,8 @@
 
 /* ---- secrets and masks ---- */
 
-/* SHA-256, fetched once. The lookup takes longer than a hash, and each request needs two hashes. */
+/* The SHA-256 algorithm, fetched from OpenSSL only once. Fetching it takes longer than a hash, and
+ * each request needs two hashes. */
 static EVP_MD *algorithm;
 
 static void fetch_algorithm(void) {
@@ -86,8 +87,8 @@ bool ticket_matches(const struct asker *asker, const Raftkv__V1__PasswordHash *p
 /* ---- issuing ---- */
 
 /* Whether a member is too old for the current tickets. A member that this node has not met does not
- * count, so that an outage does not weaken tickets. If it turns out to be old, it refuses the
- * ticket, and the client logs in again. */
+ * count, so that an outage does not weaken tickets. If that member turns out to be too old, it
+ * refuses the ticket, and the client logs in again. */
 static bool has_older_member(const struct service *service) {
     const struct configuration *members = member_configuration(service->member);
 

@@ -24,9 +24,9 @@ enum {
     TICKET_MAX = USER_NAME_MAX + 1 + 2 * (TICKET_SECRET_SIZE + sizeof(uint64_t)),
 };
 
-/* Makes this node refuse tickets older than `milliseconds`, and unbound ones once no member needs
- * them. With 0, the default, tickets do not expire. If `is_renewed`, the age counts from a ticket's
- * last use. */
+/* Makes this node refuse tickets older than `milliseconds`. It then also refuses unbound tickets,
+ * once no member needs them. With 0, the default, tickets do not expire. If `is_renewed` is set,
+ * the age counts from a ticket's last use. */
 void ticket_set_lifetime(struct service *service, uint64_t milliseconds, bool is_renewed);
 
 /* Replaces the asker's user with the one in the ticket. An invalid ticket is refused later, when a
@@ -45,5 +45,6 @@ ProtobufCBinaryData ticket_hash_new(const struct ticket_secret *secret);
 struct ticket_secret ticket_secret_of_old_password(const Raftkv__V1__PasswordHash *password);
 void ticket_issue(const struct service *service, const char *user,
                   const struct ticket_secret *secret, char ret[static TICKET_MAX + 1]);
-/* Whether the asker's ticket belongs to the password, which may be NULL. On any thread. */
+/* Whether the asker's ticket was issued for this password. `password` may be NULL. Safe on any
+ * thread. */
 bool ticket_matches(const struct asker *asker, const Raftkv__V1__PasswordHash *password);

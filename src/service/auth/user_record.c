@@ -16,7 +16,7 @@ void user_record_propose(struct call *call, const char *name, Raftkv__V1__Comman
     const struct kv_access *access = call->service->access;
 
     /* Make the command depend on the access version, so that it cannot undo a revocation in flight.
-     * The commands of callers that are not `machine` always have that condition. A user that the
+     * All commands already depend on it, except those of askers with `machine` set. A user that the
      * leader does not know yet can have no revocation in flight. */
     if (call->caller.asker.machine && kv_find_user(access, name))
         command->access = kv_access_version(access);

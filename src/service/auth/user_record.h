@@ -9,11 +9,13 @@
 
 #include "service/core/feature.h"
 
-/* Gives `user` the certificates and revocations stored for its name, without copying them. */
+/* Points `user` to the certificates and revocations that are stored under its name. The
+ * certificates are not copied. */
 void user_record_keep_certificates(const struct kv_access *access, Raftkv__V1__User *user);
 /* As write_propose_command(), for a command that may replace the record of this user. */
 void user_record_propose(struct call *call, const char *name, Raftkv__V1__Command *command);
-/* Proposes a changed copy of a stored user. The password stays. */
+/* Proposes to replace a stored user with `user`, a changed copy of it. The password stays the
+ * same. */
 void user_record_replace(struct call *call, Raftkv__V1__User *user);
 
 /* Counts the revocations that this node's CRL lacks. Returns 0 on a node that does not sign. */

@@ -10,7 +10,8 @@
 
 enum { ENTRIES_MAX = USERS_MAX };
 
-/* The two halves of one digest. In the table, the second is combined with the secret by XOR. */
+/* The two halves of one digest. In an entry of the table, `mask` holds the second half XOR the
+ * ticket secret. */
 struct verified_password {
     uint8_t tag[SHA512_DIGEST_LENGTH - TICKET_SECRET_SIZE];
     uint8_t mask[TICKET_SECRET_SIZE];

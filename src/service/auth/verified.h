@@ -1,8 +1,8 @@
 /*
  * Remembers passwords that were found correct, so that many machines that log in as the same user
  * cost only one slow hash. An entry is a digest of the password and its stored hash, so it never
- * matches after a change. Entries exist only in memory. Getting the secret of tickets from an entry
- * requires the password.
+ * matches after the password has changed. Entries exist only in memory. An entry also holds the
+ * secret for tickets (ticket.h), which can be recovered only with the password.
  */
 #pragma once
 
@@ -15,7 +15,7 @@ struct verified_passwords {
     size_t added;
 };
 
-/* Replaces the oldest entry if the table is full. */
+/* Remembers a correct password. Replaces the oldest entry if the table is full. */
 void verified_add(struct verified_passwords *verified, struct bytes stored_hash,
                   const char *password, const struct ticket_secret *secret);
 bool verified_find(const struct verified_passwords *verified, struct bytes stored_hash,

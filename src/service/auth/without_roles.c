@@ -36,9 +36,9 @@ bool without_roles_distrusts(const struct service *service, const struct asker *
     return service->signer && (!is_certified || is_empty(service));
 }
 
-/* Whether the request is refused to distrusted callers. On an empty node, all administrative
- * requests are. Otherwise only administrative writes are, except for compaction: without roles, all
- * callers may read and write all keys anyway. */
+/* Whether the request is refused to distrusted callers. On an empty node, every administrative
+ * request is refused. On any other node, only administrative writes are refused. Compaction is
+ * allowed there, because without roles all callers may read and write all keys anyway. */
 static bool is_protected(const struct call *call) {
     if (handler_needs(call->handler, call->request) != NEEDS_ADMINISTRATOR)
         return false;

@@ -13,8 +13,8 @@ void service_set_alarm(struct service *service, enum alarm alarm, const char *me
     *current = message ? xstrdup(message) : NULL;
     service->data_differs = service->cluster->alarms[ALARM_DATA_DIFFERS] != NULL;
     service_notice(service);
-    /* Two alarms always impair the member. ALARM_DATA_DIFFERS does so only if another member does
-     * not have that alarm, which member_records.c decides. */
+    /* The two alarms below always impair the member. ALARM_DATA_DIFFERS impairs it only if some
+     * other member does not have that alarm; member_records.c checks that. */
     if (alarm == ALARM_FILE_DAMAGED)
         member_set_impairment(service->member, IMPAIRMENT_FILE_DAMAGED, message != NULL);
     if (alarm == ALARM_DISK_SLOW)

@@ -36,7 +36,7 @@ struct cluster {
     struct list creating;      /* calls that wait for service_cluster_created() */
     struct list compacting;    /* calls that wait for service_compacted() */
     size_t collections;        /* calls that wait for the status of all members */
-    char *alarms[ALARM_COUNT]; /* their messages; NULL: not raised */
+    char *alarms[ALARM_COUNT]; /* the message of each alarm; NULL if it is not raised */
     bool unprotected;
     struct crl_summary revocations; /* for MemberStatus */
 };
@@ -63,6 +63,6 @@ void joins_init(struct service *service);
 void joins_deinit(struct service *service);
 /* Drops the join requests of nodes that have become members or have stopped repeating them. */
 void joins_forget_old(struct service *service);
-/* Returns the peer address in this node's join request, or NULL if there is none. Valid until the
- * next call. */
+/* Returns the peer address from the join request of the node called `name`, or NULL if there is no
+ * such request. Valid until the next call. */
 const char *joins_address(struct service *service, const char *name);

@@ -21,8 +21,8 @@ struct call *service_confirm_leader(struct service *service, const struct servic
 }
 
 const char *service_why_not_confirmed(const Raftkv__V1__Response *response) {
-    /* Unauthenticated counts as an answer. The first releases require a user for verify-leader, and
-     * only a leader returns that error. */
+    /* The error Unauthenticated counts as an answer from the leader. The first releases require a
+     * user for verify-leader, and only a leader returns that error. */
     if (!response->error ||
         response->error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_UNAUTHENTICATED)
         return NULL;

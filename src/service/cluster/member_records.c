@@ -20,7 +20,7 @@ static Raftkv__V1__StoredMember record_of(const struct service *service, uint64_
 }
 
 /* Returns the id of the record that has the member's URL and name. Until a successor has published
- * its own, it uses the record of the member that it replaces. */
+ * its own record, it uses the record of the member that it replaces. */
 static uint64_t published_id(const struct service *service, uint64_t id) {
     const struct configuration *configuration = member_configuration(service->member);
     const Raftkv__V1__StoredMembers *all = service->members;
@@ -75,7 +75,8 @@ void member_records_fill_status(struct service *service, Raftkv__V1__MemberStatu
 
 /* ---- data that differs ---- */
 
-/* Whether this node's data differs, and that of another member does not. */
+/* Whether this node has the alarm data-differs, and some other member does not. With
+ * `must_be_linked`, this node must also have a link to that member. */
 static bool has_better_source(const struct service *service, bool must_be_linked) {
     const struct configuration *configuration = member_configuration(service->member);
 
@@ -91,8 +92,9 @@ static bool has_better_source(const struct service *service, bool must_be_linked
     return false;
 }
 
-/* The healthy member must be linked only if there is no leader and the grace period after the start
- * is over. Right after a start, the links may not be up yet. */
+/* A healthy member normally counts even if this node has no link to it. A link is required only if
+ * there is no leader and the grace period after this node's start is over. Right after a start, the
+ * links may not be up yet. */
 bool member_records_forbid_backup(const struct service *service) {
     return has_better_source(service, service->roles.grace_until == 0 && service->seen.leader == 0);
 }

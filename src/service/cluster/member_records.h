@@ -8,11 +8,12 @@
 #include "service/core/feature.h"
 
 struct member_records {
-    struct records_load *load; /* on the state lane; NULL: none */
+    /* The job that reads the records on the state lane; NULL if there is none. */
+    struct records_load *load;
     char etcd_url[ETCD_URL_MAX + 1];
     char etcd_name[MEMBER_NAME_MAX + 1];
     uint64_t check_at;       /* when to compare URL and name with the record; UINT64_MAX: not due */
-    struct call *publishing; /* NULL: none */
+    struct call *publishing; /* the call that publishes the URL and name; NULL if there is none */
     uint64_t published;      /* the revision of the last publication */
 };
 

@@ -30,8 +30,9 @@ static bool within_limits(struct service *service) {
     return false;
 }
 
-/* An unauthorized call takes no slot in the table of operations. If this node's roles are out of
- * date, the call may be allowed later, and then proceeds without a slot. */
+/* Gives the call a slot in the table of operations, if it needs one. An unauthorized call gets no
+ * slot. If this node's roles are out of date, such a call may be allowed later, and then proceeds
+ * without a slot. */
 static bool begin_operation(struct call *call) {
     struct failure failure;
 

@@ -10,7 +10,7 @@
 struct author {
     struct list link;
     const struct proposal *proposal; /* NULL: the author is not in the list */
-    const struct call *call;         /* NULL: the leader ends a lease that has expired */
+    const struct call *call;         /* NULL if the proposal ends an expired lease */
 };
 
 struct authors {

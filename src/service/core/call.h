@@ -1,5 +1,5 @@
-/* A call is one request on its way through the service. It is in one phase at a time, and in at
- * most one list (`link`), that of its phase. It ends once, with a response or by cancellation, and
+/* A call is one request on its way through the service. It is in one phase at a time, and `link` is
+ * either in that phase's list or in no list. It ends once, with a response or by cancellation, and
  * is freed when no proposal, job or function on the stack holds it any more. */
 #pragma once
 
@@ -24,7 +24,8 @@ struct phase {
     const char *name;
     bool nothing_begun;   /* the call has had no effect yet */
     bool may_take_effect; /* its write may take effect even after the call has ended */
-    /* The call ends: releases what it holds in this phase. Work that has started continues. */
+    /* Called if the call ends in this phase, to release what the call holds. Work that has started
+     * continues. */
     void (*leave)(struct call *call);
     /* Answers the call at its deadline. NULL: it fails with ERROR_TIMEOUT. */
     void (*expire)(struct call *call);
@@ -34,10 +35,11 @@ struct phase {
     const char *(*activity)(const struct call *call);
     /* Continues the call when its wait is over. */
     void (*resume)(struct call *call);
-    /* A member has answered forward_send(). The response is NULL if it is invalid. */
+    /* Called when a member has answered forward_send(). `response` is NULL if the answer is
+     * invalid. */
     void (*answered)(struct call *call, size_t seat, const Raftkv__V1__Response *response);
 };
-/* The call waits for nothing. */
+/* The phase of a call that is not waiting for anything. */
 extern const struct phase phase_routing;
 
 /* flow_control.c: the memory that is reserved for the response. */
@@ -58,7 +60,8 @@ struct call_forwarding {
 struct call_read {
     uint64_t min_revision;   /* the read waits until this revision is applied */
     uint64_t revision;       /* at which to read; 0: the latest */
-    uint64_t inner_revision; /* the oldest that a part of the request reads at; 0: none */
+    /* The oldest revision that any part of the request reads; 0 if no part names one. */
+    uint64_t inner_revision;
     bool was_queued;         /* it has waited for other long reads */
 };
 
@@ -73,7 +76,7 @@ struct call_read_index {
 /* write_queue.c */
 struct call_turn {
     uint64_t work; /* 0: the write is light */
-    uint64_t term; /* in which it was proposed */
+    uint64_t term; /* the term in which the write was proposed */
     bool has_come; /* the queue is routing the write */
 };
 
@@ -87,9 +90,9 @@ struct call {
     Raftkv__V1__Request *request;
     const struct request_kind *kind; /* NULL until the request is validated */
     const struct request_handler *handler;
-    void *state;                      /* the handler's; see its state_size */
+    void *state;                      /* the handler's own data; see request_handler.state_size */
     size_t bytes;                     /* counted against REQUESTS_WAITING_BYTES_MAX */
-    bool writes, grows, needs_leader; /* of this request; see proto/requests.h */
+    bool writes, grows, needs_leader; /* properties of the request; see proto/requests.h */
 
     /* Where the call came from. The caller's flow is not valid once the call has ended. */
     struct service_caller caller;
@@ -107,10 +110,12 @@ struct call {
     unsigned holds;
     bool ended;
     bool tried;          /* an earlier attempt may have executed this write of a session */
-    bool rechecks_roles; /* the roles refused the call; check them again at the read index */
+    /* The call was not authorized; it is checked again once the read index is applied. */
+    bool rechecks_roles;
 
     /* The state that the other files of the core keep for the call. */
-    struct tenant *tenant; /* NULL until tenant_of_call(), unless the caller is a user */
+    /* Set at admission if the caller is a user; otherwise NULL until tenant_of_call() is called. */
+    struct tenant *tenant;
     struct quota_charge charge;
     struct call_reservation reservation;
     struct call_forwarding forwarding;
@@ -121,7 +126,7 @@ struct call {
     struct proposal proposal;
     struct author author;
     uint64_t written_time; /* the time of the applied command (kv/mvcc/times.h); 0: not known */
-    struct call_stream *stream;   /* NULL: it has one response */
+    struct call_stream *stream;   /* NULL unless the call is answered in pages */
     struct operation *operation;  /* NULL: not an operation, or the operation has ended */
     struct call_profile *profile; /* NULL: the call has not been sampled (slow.h) */
 };
@@ -138,10 +143,11 @@ void call_hold(struct call *call);
 void call_release(struct call *call);
 /* Ends the call without a response. */
 void call_end(struct call *call);
-/* Lets a call that has no reservation continue without its caller. */
+/* Lets a call continue without its caller. The call must have no memory reserved for its
+ * response. */
 void call_orphan(struct call *call);
-/* Ends the call with this response, and fills in its ID. The call may have been freed
- * afterwards. */
+/* Ends the call with this response, and fills in the response's ID. The call may already be freed
+ * when this returns. */
 void call_answer(struct call *call, Raftkv__V1__Response *response);
 /* Starts the calls that callbacks have submitted, unless a callback is still running. */
 void calls_resume_arrived(struct service *service);
@@ -163,8 +169,8 @@ uint64_t call_time_left(const struct call *call);
 uint64_t call_time_allowed(const struct call *call);
 /* Ends a call whose deadline has passed. */
 void call_expire(struct call *call);
-/* Whether a call cannot start because this node is stopping. A read of a held revision still can:
- * it continues a response that is in flight. */
+/* Whether a call cannot start because this node is stopping. A read of a revision that its caller
+ * has pinned can still start, because it continues a response that is in flight. */
 bool call_is_too_late(const struct call *call);
 /* Refuses a call that has not started, because this node is stopping. */
 void call_refuse_stopping(struct call *call);

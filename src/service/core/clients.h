@@ -9,7 +9,7 @@
 #include "base/list.h"
 #include "service/service.h"
 
-/* What only the interface knows of a connection. */
+/* The facts about a connection that only its interface knows. */
 struct client_description {
     const char *interface; /* "TCP", "etcd" or "D-Bus"; static */
     char address[80];
@@ -24,13 +24,15 @@ struct client_window {
     uint64_t requests, work;
 };
 
-/* An entry in a table of load.h. It is stale once the entry has another generation. */
+/* A reference to an entry in one of the tables of load.h. The reference is stale once the entry's
+ * generation differs from `generation`. */
 struct load_reference {
     struct user_load *entry; /* may be NULL */
     uint64_t generation;
 };
 
-/* For the journal, and for the client. */
+/* The texts about a revoked certificate: the first is for the journal, the second for the
+ * client. */
 #define REVOKED_CLIENT_REASON "the certificate of the other side has been revoked"
 #define CERTIFICATE_REVOKED \
     "The client's certificate has been revoked. Ask an administrator for a new invitation."
@@ -60,20 +62,22 @@ struct service_client {
     struct client_machine *machine; /* see invite/machines.h; may be NULL */
 };
 
-/* Unless `latest` is NULL, the service stores the caller of the latest request there. */
+/* Registers a new connection. Unless `latest` is NULL, the service stores the caller of the latest
+ * request there. */
 void service_client_open(struct service *service, struct service_client *client,
                          client_describe describe, struct asker *latest);
 /* Records the client's certificate. Call it once before the first request, when `asker` has the
  * user of the certificate. `asker` must last as long as the client. */
 void service_client_certified(struct service *service, struct service_client *client,
                               const struct asker *asker, struct client_certificate certificate);
-/* Call it after cancelling the client's calls and freeing its watchers, and before
- * service_free(). */
+/* Unregisters the connection. Call it after cancelling the client's calls and freeing its watchers,
+ * and before service_free(). */
 void service_client_close(struct service *service, struct service_client *client);
 
 /* ---- for the service ---- */
 
-/* Makes `current` the window of this host time. */
+/* Advances the client's windows, so that client->current is the window that contains the host time
+ * `now`. */
 void client_advance_window(struct service_client *client, uint64_t now);
 void client_count_request(struct service_client *client, const struct asker *asker, uint64_t now);
 /* Requests per minute, measured over the last 5 to 10 seconds. */

@@ -37,12 +37,14 @@ struct service {
     struct tenants tenants;
     struct quotas quotas;
     uint64_t data_quota; /* see service_set_data_quota() */
-    /* Where the reserve for locks starts, if above the quota; data_limit.c. */
+    /* The data size at which the reserve for locks starts. If this is below the quota, the reserve
+     * starts at the quota instead. See data_limit.c. */
     uint64_t reserve_start;
     bool data_quota_includes_reserve, data_quota_is_known;
     bool asks_to_join;
     bool etcd_access_rules; /* never changes once there are requests */
-    unsigned metrics_port;  /* for other machines; 0: none */
+    /* The port on which other machines can get the metrics; 0 if there is none. */
+    unsigned metrics_port;
     char shared_settings[SETTINGS_TEXT_SIZE];
     const struct identity *identity;
     const struct service_node *node;
@@ -63,15 +65,15 @@ struct service {
 
     bool draining;
     struct operations *operations;
-    struct request_counts *counts; /* by the number of the kind */
+    struct request_counts *counts; /* indexed by the number of the request's kind */
     uint64_t forwarded_to_us;
     struct list clients;
     struct slow_calls slow;
 
-    unsigned replying;    /* reply callbacks on the stack */
+    unsigned replying;    /* the number of reply callbacks on the stack */
     bool beginning;       /* calls in `arrived` are being started */
     size_t count;         /* calls in memory, except those that wait for a quota */
-    size_t bytes;         /* of the requests of the calls in `count` */
+    size_t bytes;         /* the total size of the requests of the calls in `count` */
     size_t unanswered;    /* calls that have not ended */
     uint64_t complain_at; /* the earliest time for the next warning about full queues */
     struct list calls;
@@ -136,16 +138,16 @@ static inline int call_authorize(const struct call *call, struct failure *failur
 void service_send(struct service *service, uint64_t member, bool urgent,
                   const Raftkv__V1__PeerMessage *message);
 
-/* The name of the member that received a request: `from` as in struct call, so 0 is this node.
- * Valid until the members change. */
+/* Returns the name of the member that received a request from its client. `from` has the same
+ * meaning as in struct call, so 0 means this node. The name is valid until the members change. */
 const char *service_receiver_name(const struct service *service, uint64_t from);
 
 /* Schedule a notification of the observer: at the next tick, or by the host time `time`. */
 void service_notice(struct service *service);
 void service_notice_at(struct service *service, uint64_t time);
 
-/* Whether the condition differs from seen_condition in a way that waiting requests, watches or the
- * observer must learn of. */
+/* Whether `condition` differs from seen_condition in a way that matters to waiting requests, to
+ * watches or to the observer. */
 bool service_condition_is_news(const struct service *service, struct node_condition condition);
 /* Updates seen_condition from service->seen, and returns service_condition_is_news(). */
 bool service_note_condition(struct service *service);

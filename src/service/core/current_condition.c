@@ -10,8 +10,8 @@ static bool lacks_data(const struct member_view *view) {
         return true;
     if (view->impairments & IMPAIRMENT_LOG_ONLY)
         return true; /* the member runs without its state */
-    /* A member that only asks for a repair still has its data. One that finishes a repair has its
-     * data again. */
+    /* A member that has only requested a repair still has its data. A member that is finishing its
+     * repair has its data again. */
     return (view->impairments & IMPAIRMENT_REPAIRING) && !view->readable;
 }
 

@@ -1,7 +1,7 @@
 /*
  * The reserve for locks starts at the quota, or at the size of the data if that exceeds the quota.
- * The size alone cannot tell data above the quota from locks in the reserve, so the start is
- * remembered. It rises only:
+ * The size alone does not reveal whether the bytes above the quota are ordinary data or locks in
+ * the reserve. So the start of the reserve is remembered, and rises only:
  *
  * - when the quota is lowered;
  * - on a new leader, to the size of the keys without a lease, which cannot be locks;

@@ -1,5 +1,6 @@
-/* The size up to which a write may grow the data: the quota, and for locks and elections a reserve.
- * The leader puts it into Command.quota (docs/internals/storage-failures.md). */
+/* The limit up to which a write may grow the data. It is the quota, plus a reserve if the write
+ * takes a lock or enters an election. The leader puts the limit into Command.quota
+ * (docs/internals/storage-failures.md). */
 #pragma once
 
 #include "service/core/call.h"

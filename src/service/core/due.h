@@ -1,6 +1,7 @@
 /*
- * Remembers where the log ended a few seconds ago. A member that has not applied that much is
- * stuck, whatever the cause; the distance between two indexes alone depends on the write rate.
+ * Remembers the last index that the log had a few seconds ago. A member that has not applied up to
+ * that index is stuck, whatever the cause. The distance between the last and the applied index
+ * would not prove that, because it depends on the write rate.
  */
 #pragma once
 

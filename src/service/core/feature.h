@@ -15,7 +15,8 @@ struct reader;
 
 /* What the caller must be, once roles exist. */
 enum request_needs {
-    NEEDS_UNSAID,        /* a mistake: a test fails, and only administrators are allowed */
+    /* Not set, which is a bug: a test fails, and only administrators are allowed. */
+    NEEDS_UNSAID,
     NEEDS_NOTHING,       /* the answer is about nodes, and reveals no keys */
     NEEDS_USER,          /* any user; leases must be their own */
     NEEDS_KEYS,          /* a user whose roles cover the keys of the request */
@@ -25,7 +26,7 @@ enum request_needs {
 /* Whether a write takes a lock or enters an election, and so may use the reserve of the quota. */
 enum lock_write {
     LOCK_WRITE_NO,
-    LOCK_WRITE_MAYBE, /* it gets half of the reserve */
+    LOCK_WRITE_MAYBE, /* the write may use half of the reserve */
     LOCK_WRITE_YES,
 };
 
@@ -45,7 +46,8 @@ struct request_handler {
     /* The request keeps waiting for its turn when its caller is gone, because programs send it as
      * they exit. */
     bool outlives_caller;
-    /* call->state points to this many zeroed bytes. With 0, the handler may set that pointer. */
+    /* call->state points to this many zeroed bytes. If this is 0, the handler may set call->state
+     * itself. */
     size_t state_size;
     /* Frees the memory that call->state refers to, but not the state itself. */
     void (*release)(void *state);
@@ -66,7 +68,8 @@ struct request_handler {
     enum request_needs needs;
     /* Overrides `needs` where that depends on the request's fields. */
     enum request_needs (*needs_of)(const Raftkv__V1__Request *request);
-    /* For NEEDS_KEYS: passes all that is read or written to look_at_key() or look_at_range(). */
+    /* For NEEDS_KEYS: passes each key and range that the request reads or writes to look_at_key()
+     * or look_at_range(). */
     void (*keys)(struct look *look, const Raftkv__V1__Request *request);
 
     /* ---- the work of a write, as in struct kv_slice; see write_queue.h ---- */
@@ -74,8 +77,8 @@ struct request_handler {
     /* Returns the write's work, not counting the request's size, or WORK_UNKNOWN if that depends on
      * stored data. */
     uint64_t (*work)(const Raftkv__V1__Request *request);
-    /* For WORK_UNKNOWN, on the state lane: spends as much of the slice's work as applying would
-     * take. Returns 0, or anything else if it could not finish. */
+    /* Called on the state lane if work() has returned WORK_UNKNOWN. Uses up as much of the slice's
+     * work as applying the write would take. Returns 0, or another value if it could not finish. */
     int (*measure)(struct kv_slice *slice, const Raftkv__V1__Request *request);
 
     /* ---- execution ---- */
@@ -83,15 +86,17 @@ struct request_handler {
     enum lock_write (*lock_write)(const Raftkv__V1__Request *request);
     /* Runs on the serving leader, or on the receiving node if no leader is needed. */
     void (*execute)(struct call *call);
-    /* After read_index_wait(): confirmed() is called if it is set; otherwise `reader` runs. */
+    /* When the wait in read_index_wait() ends, confirmed() is called if it is set. Otherwise
+     * `reader` runs. */
     void (*confirmed)(struct call *call);
     const struct reader *reader;
-    /* After write_propose(): the command was applied, successfully or not. */
+    /* Called when the command from write_propose() has been applied, successfully or not. */
     void (*applied)(struct call *call, const struct kv_result *result);
     /* Called on the node that forwarded the request, with the leader's response unless that is an
      * error. Without this hook, the leader's response is the answer. */
     void (*relay)(struct call *call, const Raftkv__V1__Response *response);
-    /* On the node that call->caller.client is connected to: the request has succeeded. */
+    /* Called when the request has succeeded, on the node that call->caller.client is connected
+     * to. */
     void (*succeeded)(struct call *call, const Raftkv__V1__Response *response);
     /* True if the write involves no lease, so that its command need not name the user. */
     bool (*without_lease)(const Raftkv__V1__Request *request);
@@ -109,22 +114,24 @@ struct feature {
 
     /* Allocates the feature's state. */
     void (*init)(struct service *service, const struct service_options *options);
-    /* The node is stopping: ends what would otherwise keep it waiting. */
+    /* Called when the node is stopping. Ends any work that would delay the stop. */
     void (*drain)(struct service *service);
     /* Whether the stopping node should wait for work of the feature that is not a call. */
     bool (*delays_stop)(const struct service *service);
     /* Frees the feature's state. All calls have ended, but jobs and proposals may be in flight. */
     void (*deinit)(struct service *service);
 
-    /* The host time at which tick() is due, or UINT64_MAX. It may also be called earlier. */
+    /* Returns the host time at which tick() is due, or UINT64_MAX. tick() may also be called
+     * earlier. */
     uint64_t (*deadline)(const struct service *service);
     void (*tick)(struct service *service);
-    /* At the end of a turn of the loop in which service->features_need_flush was set. */
+    /* Called at the end of a turn of the loop in which service->features_need_flush was set. */
     void (*flush)(struct service *service);
 
     /* The member's state, role, term, leader, configuration or condition has changed. */
     void (*view_changed)(struct service *service);
-    /* service->access has changed. Precedes applied() of the batch that changed it. */
+    /* service->access has changed. This is called before applied() for the batch that changed
+     * it. */
     void (*access_changed)(struct service *service);
     /* service->roles.known has changed. */
     void (*roles_known_changed)(struct service *service);
@@ -132,12 +139,13 @@ struct feature {
     /* Another member's state, as of this index, has replaced ours. */
     void (*state_replaced)(struct service *service, uint64_t index);
 
-    /* With etcd's access rules: whether a write is large (write_queue.h), although its request
-     * does not show that. */
+    /* Called only with etcd's access rules. Returns whether a write is large (write_queue.h) for a
+     * reason that is not evident from its request. */
     bool (*write_is_large)(const struct call *call);
 
     void (*client_closed)(struct service *service, struct service_client *client);
-    /* A call ends after at least SlowRequestSec=. The outcome is "OK", "Cancelled" or an error. */
+    /* Called when a call ends that has taken at least SlowRequestSec=. `outcome` is "OK",
+     * "Cancelled" or an error. */
     void (*call_was_slow)(struct service *service, const struct call *call, const char *outcome);
     void (*add_statistics)(struct service *service, struct statistics *statistics);
 };
@@ -150,7 +158,8 @@ struct feature {
                 (*each)->hook(service, ##__VA_ARGS__);                               \
     } while (0)
 
-/* As asker.password_revision: the asker has a ticket, and its hash has yet to be checked. */
+/* The value of asker.password_revision while the asker has a ticket whose hash has not been
+ * checked. */
 #define PASSWORD_UNVERIFIED UINT64_MAX
 
 /* The decisions that the core leaves to access control; auth/rights.h describes them. */

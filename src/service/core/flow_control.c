@@ -9,8 +9,8 @@
 enum {
     FLOW_RESERVED_MAX = 16 * 1024 * 1024,
     NODE_RESERVED_MAX = 48 * 1024 * 1024,
-    /* The minimum estimate for a write's response, which cannot be dropped if it turns out larger.
-     * The minimum limits how many responses can exceed their estimate at once. */
+    /* The minimum estimate for the size of a write's response. Such a response cannot be dropped if
+     * it exceeds its estimate. The minimum limits how many responses can do so at once. */
     WRITE_ESTIMATE_MIN = 256 * 1024,
     RESPONSE_LIMIT_MIN = 16 * 1024,
 };

@@ -7,8 +7,8 @@ enum { SMALL_RESPONSE_MAX = 16 * 1024 }; /* bytes; such a response is never held
 
 struct flow_control {
     struct list queues[FLOW_KINDS]; /* the flows with waiting calls, least recently served first */
-    /* Bytes reserved in this term. The proposals of an earlier term may stay undecided for long,
-     * and must not block others. */
+    /* The bytes reserved in the term `term`. Earlier terms do not count, because their proposals
+     * may stay undecided for long, and must not block other calls. */
     size_t reserved[FLOW_KINDS];
     uint64_t term;
 };
@@ -30,7 +30,8 @@ bool flow_control_defers(struct call *call, const Raftkv__V1__Response *response
 /* Subtracts a call that no longer waits from its flow's waiting_bytes. */
 void flow_control_release_request(struct call *call);
 
-/* Release a call's reservation. The flow's share is released when the call ends. The node's share
- * is released when the call is freed, because a cancelled write still produces its result. */
+/* These two release a call's reservation. It is subtracted from the flow's total when the call
+ * ends. It is subtracted from the node's total only when the call is freed, because a cancelled
+ * write still produces its result. */
 void flow_control_release_flow(struct call *call);
 void flow_control_release_node(struct call *call);

@@ -36,13 +36,14 @@ uint64_t forward_send(struct call *call, Raftkv__V1__Request *request, uint64_t 
                       uint64_t member, size_t seat);
 /* Cancels a forward; its response will be ignored. */
 void forward_forget(struct service *service, uint64_t id);
-/* Takes back the reads that were sent to a member that is unreachable or no longer the leader, and
- * makes them wait for a leader. */
+/* Takes back the forwarded reads unless they were sent to `leader`, and makes them wait for a
+ * leader. The member that they were sent to is then unreachable, or has lost the leadership. */
 void forward_recall_reads(struct service *service, uint64_t leader);
-/* Stops waiting for responses that cannot arrive, or are overdue after a change of the links or of
- * the leader (0: unknown). Reads are routed again, and writes fail with an unknown outcome. */
+/* Stops waiting for responses that cannot arrive, or that are overdue after a link or the leader
+ * has changed. Their reads are routed again, and their writes fail with an unknown outcome.
+ * `leader` is 0 if no leader is known. */
 void forward_give_up_lost(struct service *service, uint64_t leader);
-/* Whether this member is stopping, so that nothing may be forwarded to it. */
+/* Whether `member` is stopping, so that nothing may be forwarded to it. */
 bool forward_is_leaving(const struct service *service, uint64_t member);
 
 /* Creates the call for a request that another member has forwarded. */

@@ -6,7 +6,9 @@ enum {
     BACKLOG_MAX = LINK_QUEUE_SIZE_MAX / 2, /* the other half is left to raft */
     /* Above this many held bytes, large forwarded reads wait. */
     HELD_PAUSE = 16 * 1024 * 1024,
-    HELD_MAX = CLIENT_OUTPUT_TOTAL_MAX, /* for older members, which forward without reserving */
+    /* The limit on held bytes; needed for older members, which forward requests without reserving
+     * memory for the responses. */
+    HELD_MAX = CLIENT_OUTPUT_TOTAL_MAX,
 };
 
 struct held_answer {

@@ -19,8 +19,10 @@ enum { ROLES_WAIT_MS = 5000 };
 
 struct known_roles {
     bool known;
-    uint64_t grace_until; /* host time until which to wait for a leader; 0: over */
-    struct list waiting;  /* calls, oldest first; their phase has resume() */
+    /* Host time at which to stop waiting for a leader; 0 once the wait has ended. */
+    uint64_t grace_until;
+    /* The waiting calls, oldest first; the phase of each has a resume() hook. */
+    struct list waiting;
 };
 
 void roles_init(struct service *service, uint64_t grace_ms);

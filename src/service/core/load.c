@@ -20,7 +20,7 @@ enum {
     READ_BYTES_PER_WORK = 128,
 };
 
-enum { BUCKET_SIZE = 8 }; /* places in the table that one name can have */
+enum { BUCKET_SIZE = 8 }; /* the number of slots of the table in which a given name can be stored */
 
 /* ---- periods ---- */
 
@@ -220,7 +220,8 @@ static uint64_t refund(struct user_load *entry, uint64_t cost) {
     return refunded;
 }
 
-/* Takes the cost of a new connection back from its address or certificate, and returns it. */
+/* Called after a login. Subtracts the cost of setting up the connection from the address or
+ * certificate that it was charged to, and returns the amount subtracted. */
 static uint64_t refund_setup(const struct service_client *client, uint64_t now) {
     uint64_t cost;
 
@@ -273,9 +274,9 @@ void load_count_call(const struct call *call, const Raftkv__V1__Response *respon
         work += refund_setup(call->caller.client, now);
     work += call->writes ? WRITE_WORK + received / RECEIVED_BYTES_PER_WORK : REQUEST_WORK;
     counts = add_work(call->service, call->caller.client, &call->caller.asker, name, work, now);
-    /* Do not charge the hash of a correct password to the machine. It is computed once for all
-     * machines of the user (auth/verified.h), and must not rank the first machine to log in above a
-     * machine that polls. */
+    /* Do not charge the hash of a correct password to the machine. The hash is computed once for
+     * all machines of the user (auth/verified.h). The first machine that logs in must not appear
+     * busier than a machine that polls. */
     if (logged_in)
         refund(call->caller.client->machine_load.entry, call->cost.work);
     counts->requests++;

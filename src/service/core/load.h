@@ -21,12 +21,12 @@ struct load_counts {
 /* The machine of a client. */
 struct load_source {
     char address[sizeof((struct asker){0}).address]; /* empty over D-Bus */
-    bool is_local;   /* it is a member's machine, which the address does not identify */
+    bool is_local;   /* the client runs on a member's machine, which `address` does not identify */
     uint64_t member; /* if is_local: that member, as in call->from; otherwise 0 */
 };
 
 /* The load of a user, or of one of the user's machines. When a table is full, a quiet entry is
- * reused. None is freed before the service. */
+ * reused. No entry is freed until the service is. */
 struct user_load {
     char name[USER_NAME_MAX + 1];
     struct load_source source; /* zeroed in the table of users */

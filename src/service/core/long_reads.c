@@ -95,7 +95,7 @@ static void drop_ended(struct long_reads *reads) {
     }
 }
 
-/* Whether a read goes before one that has waited longer. */
+/* Whether `read` should run before `older`, which has waited longer. */
 static bool overtakes(const struct long_reads *reads, const struct read *read,
                       const struct read *older) {
     const struct tenant *tenant = read->call->tenant;

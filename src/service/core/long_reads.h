@@ -1,4 +1,5 @@
-/* The reads that need further slices, and which of them runs next. On the loop thread. */
+/* Keeps the reads that need further slices, and decides which of them runs next. Used only on the
+ * loop thread. */
 #pragma once
 
 #include <stddef.h>
@@ -21,8 +22,8 @@ struct long_reads {
 void long_reads_init(struct long_reads *reads, uint32_t slice_work);
 void long_reads_deinit(struct long_reads *reads);
 
-/* Takes over a read, its data and its hold on the call, and pins its revision. `first`: it was not
- * a long read before. */
+/* Takes over a read, its data and its hold on the call, and pins its revision. `first` is true if
+ * the read was not a long read before. */
 void long_reads_add(struct long_reads *reads, struct read *read, bool first);
 /* Adds a read that starts from the beginning. */
 void long_reads_start(struct long_reads *reads, struct call *call, struct admitted_read *admission);
@@ -36,5 +37,5 @@ void long_reads_end_slice(struct long_reads *reads, const struct read *read, siz
 void read_prepare(struct read *read);
 /* Frees the reader's data, and releases the pin and the call. */
 void read_release(struct read *read);
-/* Discards what a read without a pin has done, so that it can be prepared again. */
+/* Discards a read's progress, so that the read can be prepared again. The read must have no pin. */
 void read_reset(struct read *read);

@@ -1,7 +1,7 @@
 /*
  * Passes the oldest of the node's pins (kv/mvcc/pins.h) to the state, and lets pins expire. Each
- * job that reads or applies takes the oldest pin with it, so a separate job for the pin is needed
- * only when the state retains compacted history that is no longer pinned.
+ * job that reads the state or applies entries also passes on the oldest pin. So a separate job is
+ * needed only when the state retains compacted history that is no longer pinned.
  */
 #pragma once
 
@@ -10,7 +10,7 @@
 
 struct pinning {
     struct kv_pins pins;
-    uint64_t retained; /* as last passed to the state */
+    uint64_t retained; /* the oldest pinned revision, as last passed to the state */
     uint64_t check_at; /* host time */
 };
 

@@ -1,4 +1,5 @@
-/* What a request may depend on: the version of all members, and this node's copy of the CA. */
+/* Checks for two things that a request may require: a protocol version on all members, and this
+ * node's copy of the CA. */
 #pragma once
 
 #include "base/cluster/signer.h"

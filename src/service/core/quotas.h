@@ -15,7 +15,7 @@ struct quotas {
     struct complaints complaints;
 };
 
-/* What one request or watch takes of a user's quota. Zero-initialized: nothing. */
+/* The part of a user's quota that one request or watch takes. A zeroed charge takes nothing. */
 struct quota_charge {
     struct tenant *tenant;
     enum quota_kind kind;
@@ -29,10 +29,11 @@ int quota_charge(struct service *service, const struct asker *asker, enum quota_
                  size_t bytes, struct quota_charge *ret, struct failure *failure);
 void quota_release(struct service *service, const struct quota_charge *charge);
 
-/* Charges a new call, and sets its tenant. False: the call waits for its user's earlier ones, or
- * has been refused because too many wait. */
+/* Charges a new call, and sets its tenant. Returns false if the call must wait for its user's
+ * earlier calls, or has been refused because it may not wait. */
 bool quota_admits(struct call *call);
-/* Stops counting the call as waiting on its connection, which it is about to outlive. */
+/* Detaches the call from its connection, which the call is about to outlive. The connection stops
+ * counting the call as waiting. */
 void quota_detach_flow(struct call *call);
 /* Charges the waiting calls that fit now, and passes them to admit(). A stopping node refuses
  * them instead. */

@@ -12,7 +12,8 @@ struct read {
     int result;                    /* of step() */
     bool done;                     /* false: the batch was full before its turn */
     struct failure *refused;       /* why the caller may not read this; NULL: allowed */
-    struct kv_slice slice;     /* its revision is fixed and stays readable until the read ends */
+    /* The slice's revision is fixed, and stays readable until the read ends. */
+    struct kv_slice slice;
     uint64_t current_revision; /* the applied index at the first slice */
     uint64_t unsliced_work;    /* a step() that cannot stop early adds its work here */
 
@@ -24,7 +25,8 @@ struct read {
     struct kv_pin pin;               /* of a long read */
     uint64_t work;                   /* of all slices so far */
     uint64_t counted_work;           /* the part of the work that is already in call->cost */
-    struct admitted_read *admission; /* NULL: none yet, or it needs none */
+    /* NULL if the read has not been admitted yet, or needs no admission. */
+    struct admitted_read *admission;
     size_t bytes;
     struct list link;
 };
@@ -52,9 +54,10 @@ struct reader {
      * code for answer(), or a negative errno. The core itself handles an errno, ERROR_COMPACTED and
      * KV_FUTURE_REVISION.
      *
-     * KV_AGAIN requests another slice; `data` may be moved before it. Each slice adds the size of
-     * all that the read holds to *bytes. To free memory, after -EAGAIN, or after a state transfer,
-     * the core may call release(), zero `data` and start again with prepare(). */
+     * KV_AGAIN requests another slice; `data` may be moved before that slice runs. Each slice adds
+     * the size of all that the read holds to *bytes. The core may restart a read: it calls
+     * release(), zeroes `data` and calls prepare() again. That can happen to free memory, after
+     * -EAGAIN, or after a state transfer. */
     int (*step)(struct read *read, size_t *bytes);
     /* Answers the call, on the loop thread. Not called if the call has ended or was refused. */
     void (*answer)(struct read *read);
@@ -62,7 +65,8 @@ struct reader {
     void (*release)(struct read *read);
 };
 
-/* Runs the handler's reader once min_revision is applied and, unless stale, the read index too. */
+/* Runs the handler's reader once `min_revision` is applied. Unless `stale` is set, it also waits
+ * until the read index is applied. */
 void read_start(struct call *call, bool stale, uint64_t min_revision);
 /* Like read_start(), but reads at `revision`; 0 is the latest. If that revision is compacted or in
  * the future, the core answers with the error. */
@@ -80,7 +84,8 @@ void read_enqueue(struct call *call);
 void read_submit(struct service *service);
 /* Continues the reads whose minimum revision is now applied. */
 void read_wake_behind(struct service *service);
-/* The node has stalled: fails the reads that wait for its state, so that clients go elsewhere. */
+/* Call it when the node has stalled. Fails the reads that wait for the node's state, so that their
+ * clients try another node. */
 void read_refuse_queued(struct service *service);
 void read_init(struct service *service, uint32_t slice_work);
 void read_deinit(struct service *service);

@@ -1,4 +1,4 @@
-/* A job of reads, and what it does on its lane. Private to read.c. */
+/* A batch of reads, and the functions that run it on a lane. Private to read.c. */
 #pragma once
 
 #include "service/core/read.h"
@@ -18,13 +18,13 @@ struct read_batch {
     struct list link;        /* in service->reads.batches */
     struct state *state;
     struct kv_access *access; /* the users and roles of `state` */
-    int result;               /* of loading `access` */
+    int result;               /* the result of loading `access` */
     const struct authorizer *authorizer;
     uint64_t slice_work;
     struct kv_pin pin;      /* covers the revisions at which reads may start */
     uint64_t retained;      /* for kv_retain_from() */
-    struct read *long_read; /* of BATCH_LONG */
-    size_t long_read_bytes; /* before the slice */
+    struct read *long_read; /* the read of a BATCH_LONG */
+    size_t long_read_bytes; /* long_read->bytes before the slice */
     size_t attempted;       /* reads that were finished on the loop thread */
     size_t count;
     struct read reads[]; /* followed by the data of their readers */

@@ -14,8 +14,8 @@ struct index_questions {
 
 /*
  * Whether another read index round or request may start. On a fast network, reads lose little time
- * by waiting for the one in flight, and then share the next. On a slow network, waiting would cost
- * them half a round trip, so several may be in flight.
+ * by waiting for the one in flight, and can then all use the next one. On a slow network, waiting
+ * would cost them half a round trip, so several may be in flight.
  */
 static inline bool read_index_may_start(uint64_t in_flight, uint64_t last_took_ms) {
     enum { SLOW_MS = 5, OVERLAP_MAX = 32 };
@@ -33,7 +33,7 @@ struct index_rounds {
 struct index_asked {
     uint64_t leader;   /* 0: no request, and no read is waiting */
     uint64_t number;   /* of the latest request; starts at random, like the IDs of forwards */
-    uint64_t time;     /* host time at which it was last sent */
+    uint64_t time;     /* host time at which the latest request was last sent */
     uint64_t answered; /* the requests with a higher number are in flight */
     uint64_t last_took_ms;
     struct list gathering; /* reads for the next request */
@@ -52,8 +52,9 @@ void read_index_ask(struct call *call);
 void read_index_ask_flush(struct service *service);
 /* Whether this member can answer the call itself although it is not the leader. */
 bool read_index_suffices(const struct call *call);
-/* Routes the waiting reads again if the leader has changed (0: none is reachable), or else repeats
- * an unanswered request. Returns false if no read waits for the leader or for its index. */
+/* Routes the waiting reads again if the leader has changed, or else repeats an unanswered request.
+ * `leader` is 0 if no leader is reachable. Returns false if no read is waiting, either for the
+ * leader's response or for its read index to be applied. */
 bool read_index_look_again(struct service *service, uint64_t leader);
 /* Continues the reads whose index has now been applied. */
 void read_index_applied(struct service *service);
@@ -61,5 +62,6 @@ void read_index_applied(struct service *service);
 void read_leave_to_leader(struct call *call);
 /* Whether the read is to be left to the leader because the condition refuses USE_OWN_STATE. */
 bool read_avoids_own_state(const struct call *call, struct node_condition condition);
-/* False if the leader's release is too old for the request, which must then be answered here. */
+/* Whether the leader can answer the read. If the leader's release is too old for the request, the
+ * read must be answered here. */
 bool read_can_be_left_to_leader(const struct call *call);

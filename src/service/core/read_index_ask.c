@@ -6,9 +6,10 @@
  * 2. The leader confirms its leadership, and responds with its commit index (read_index.c).
  * 3. Once that index is applied here, the reads are executed here (read.c).
  *
- * A read that arrives while a request is in flight needs the next one. A response also answers the
- * earlier requests. Requests and responses can be lost when a link breaks, so the last request is
- * repeated until it is answered. If the leader changes first, the reads are routed again.
+ * A read that arrives while a request is in flight must wait for the next request. A response also
+ * answers the earlier requests. Requests and responses can be lost when a link breaks, so the last
+ * request is repeated until it is answered. If the leader changes first, the reads are routed
+ * again.
  */
 #include <sys/param.h>
 
@@ -20,8 +21,8 @@
 #include "service/core/route.h"
 
 enum {
-    /* A read goes to the leader if this member lags by more entries or for longer than this,
-     * because the missing entries may have yet to be sent. */
+    /* A read goes to the leader if this member lags by more than BEHIND_MAX entries, or for longer
+     * than BEHIND_MS. The leader may not even have sent the missing entries yet. */
     BEHIND_MAX = 1024,
     BEHIND_MS = 200,
 };

@@ -13,8 +13,11 @@ enum {
      * OUTLIER_MIN_MS, no longer keeps other reads waiting. */
     OUTLIER_FACTOR = 4,
     OUTLIER_MIN_MS = 100,
-    /* A cancelled read adds the weight to patience.abandoned, and an admitted one subtracts 1.
-     * Callers count as impatient only at the limit, so a few cancellations change nothing. */
+    /* A cancelled read raises patience.abandoned by ABANDONED_WEIGHT, and an admitted read lowers
+     * it by 1. Callers count as impatient only at ABANDONED_LIMIT, so a few cancellations change
+     * nothing.
+     * 1. Callers count as impatient only at ABANDONED_LIMIT, so a few cancellations change
+     *    nothing. */
     ABANDONED_WEIGHT = 2,
     ABANDONED_LIMIT = 16,
     PATIENCE_VALID_MS = 5000,
@@ -129,8 +132,8 @@ void read_queue_add(struct call *call) {
     rotation_add(&queue->waiting, &call->tenant->queued_reads, &call->link);
 }
 
-/* Whether a waiting read can no longer be answered in time. It may wait for half of its caller's
- * timeout, or less if twice the typical duration of a read would not fit in the rest. */
+/* Whether a waiting read can no longer be answered in time. The time that remains must be at least
+ * half of the caller's timeout, and at least twice the typical duration of a read. */
 static bool is_too_late(const struct call *call, uint64_t now) {
     const struct read_queue *queue = &call->service->read_queue;
     uint64_t allowed = MIN(call_time_allowed(call), call->caller.client_timeout_ms ?: UINT64_MAX);

@@ -16,7 +16,7 @@ struct admitted_read {
 struct read_queue {
     struct list waiting;  /* a rotation of the tenants with waiting calls */
     struct list admitted; /* the oldest first */
-    uint64_t typical_ms;  /* from the admission of a read to its end */
+    uint64_t typical_ms;  /* the typical time from the admission of a read to its end */
     uint64_t check_at;    /* host time; valid while calls wait */
 
     struct patience patience; /* of the callers that are not users */

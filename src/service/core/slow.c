@@ -18,7 +18,7 @@ enum {
 static const char on_the_loop[] = "waiting for the event loop";
 
 struct call_profile {
-    uint64_t until;     /* the host time up to which it is complete */
+    uint64_t until;     /* the host time up to which the profile is complete */
     const char *latest; /* the activity at that time */
     size_t count;
     struct {

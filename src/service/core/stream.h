@@ -1,7 +1,7 @@
 /*
- * A stream is a call that is answered in pages (docs/internals/backpressure.md). It is admitted
- * once. Each page is then a read of its own, so it is authorized, sliced and held back like any
- * other, and a stream that waits for its caller keeps only its reader and its pin.
+ * A stream is a call that is answered in pages (docs/internals/backpressure.md). The stream is
+ * admitted once. Each page is then a separate read, which is authorized, sliced and held back like
+ * any other read. A stream that waits for its caller keeps only its reader and its pin.
  */
 #pragma once
 
@@ -27,8 +27,8 @@ static inline bool stream_has_begun(const struct call_stream *stream) {
 
 /* Reads the next page of a local stream. Takes the place of read_start(). */
 void stream_read(struct call *call);
-/* The leader has answered a forwarded stream with a page that is not the last. Drops that page, and
- * starts again on this node's state once this node has applied `revision`. */
+/* Call it when the leader has answered a forwarded stream with a page that is not the last. Drops
+ * that page, and starts again on this node's state once this node has applied `revision`. */
 void stream_restart_locally(struct call *call, uint64_t revision);
 /* Gives the reader of a sorted list memory to look ahead, if it has none yet and the node's budget
  * allows it. */

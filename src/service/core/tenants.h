@@ -1,6 +1,7 @@
 /*
- * A tenant is what a node shares its capacity among (docs/internals/backpressure.md): a user, or a
- * connection while access control is off. It exists while a call, watch or connection refers to it.
+ * A node divides its capacity among tenants (docs/internals/backpressure.md). A tenant is a user,
+ * or a connection while access control is off. It exists while a call, watch or connection refers
+ * to it.
  */
 #pragma once
 
@@ -49,17 +50,18 @@ struct tenant {
 
     /* read.c, read_queue.c and long_reads.c */
     struct tenant_queue reads, cold_reads, queued_reads;
-    uint64_t long_read_turn; /* the lowest is next; 0: it has had no long read */
+    /* The tenant with the lowest number runs next; 0 if this tenant has had no long read. */
+    uint64_t long_read_turn;
     size_t long_read_bytes;
     unsigned long_reads_running;
     struct patience patience; /* of a user */
 
     /* watch_history.c */
-    uint64_t history_slice; /* the number of the last history slice that was this tenant's turn */
+    uint64_t history_slice; /* the number of the last history slice that this tenant was given */
 
     /* write_queue.c */
     struct tenant_queue writes;
-    uint64_t write_work; /* the work that the tenant has had, on the write queue's clock */
+    uint64_t write_work; /* the work charged to the tenant, on the write queue's clock */
     struct deadline_entry write_turn; /* write_work plus the work of the tenant's next write */
 };
 
@@ -69,8 +71,8 @@ struct tenants {
     uint64_t last_connection;
 };
 
-/* Returns a new reference. NULL while access control is off, and for root over D-Bus. All callers
- * without a user share one tenant, the anonymous one. */
+/* Returns a new reference to the tenant of the asker's user. Returns NULL while access control is
+ * off, and for root over D-Bus. All callers without a user share one tenant, the anonymous one. */
 struct tenant *tenant_of_user(struct service *service, const struct asker *asker);
 bool tenant_is_anonymous(const struct tenant *tenant);
 /* Returns the tenant of a connection, which keeps the reference until it is closed. */

@@ -32,7 +32,8 @@ static bool fits(const struct write_queue *queue, const struct call *call) {
 
 /* ---- turns ---- */
 
-/* Call when the tenant's next write or its work has changed. */
+/* Updates the tenant's position in the queue. Call it when the tenant's next write or its work has
+ * changed. */
 static void schedule(struct write_queue *queue, struct tenant *tenant) {
     const struct call *next;
 

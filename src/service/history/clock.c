@@ -15,7 +15,9 @@ enum {
     APPLY_DELAY_MS = 8000, /* the longest delay from stamping to applying on a current member */
     READING_MS = 100,
     DRIFT_DIVISOR = 10000, /* the clocks of two machines drift apart by up to 100 ppm */
-    FADING_MS = 250,       /* the offset's decay per second of writes; exceeds NTP's slew rate */
+    /* How much the estimated offset decays in each second with writes; this exceeds NTP's slew
+     * rate. */
+    FADING_MS = 250,
 };
 
 /* Limits the time in a command, so that the arithmetic cannot overflow. */
@@ -75,9 +77,10 @@ static bool is_step(const struct service *service, int64_t offset) {
 }
 
 /* Updates the estimated offset to the leader's clock from an applied entry. The true offset is at
- * least the offset of any entry. Each entry that is applied live reduces the weight of earlier
- * ones, because NTP may be correcting the leader's clock too. A single entry may lower the estimate
- * only a little, because this process may have been paused before applying it. */
+ * least the offset computed from any entry. Each entry that is applied promptly (`is_live`) reduces
+ * the weight of earlier entries, because NTP may be correcting the leader's clock too. A single
+ * entry may lower the estimate only a little, because this process may have been paused before
+ * applying it. */
 static void take_offset(struct cluster_clock *clock, int64_t offset, bool is_live) {
     const int64_t fading = is_live ? FADING_MS : 0, most = clock->offset + clock->slack - fading;
 
@@ -115,8 +118,9 @@ void cluster_clock_applied(struct service *service, uint64_t revision,
         clock->offset = offset;
         clock->slack = 0;
     }
-    /* Go back to estimating the offset if this node's own does not fit the entry. A new leader may
-     * still apply the entries of an earlier leader whose clock was ahead. */
+    /* Go back to estimating the offset if the offset of this node's own clock does not fit the
+     * entry. A new leader may still apply the entries of an earlier leader whose clock was
+     * ahead. */
     if (clock->slack == 0 || offset > clock->offset + READING_MS ||
         !member_is_leader(service->member))
         clock->is_own = false;

@@ -16,8 +16,8 @@ struct service;
 struct cluster_clock {
     uint64_t time; /* the time of the last applied command; 0: none */
     uint64_t step; /* the revision of the last clock step; 0: none */
-    /* Host time plus `offset` is the recorded time, in ms. The estimate errs low, because an entry
-     * is applied after it got its time. */
+    /* Host time plus `offset` is the time that the cluster records, in ms. `offset` is an estimate
+     * that tends to be too low, because an entry is applied some time after it is stamped. */
     int64_t offset;
     int64_t slack;       /* the most by which `offset` is too low; 0: unknown */
     bool is_own;         /* `offset` comes from this node's own wall clock, as the leader */

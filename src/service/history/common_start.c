@@ -32,7 +32,9 @@ struct search_step {
 
 struct common_start {
     bool agreed;
-    uint64_t compaction; /* the index of the first compaction, unless agreed; 0: none */
+    /* The log index of the first compaction; 0 if there is none; not meaningful once `agreed` is
+     * set. */
+    uint64_t compaction;
     struct list calls;
     uint64_t oldest_wanted;            /* the oldest revision that a waiting call needs */
     char missing[MEMBER_NAME_MAX + 1]; /* the member that did not answer */

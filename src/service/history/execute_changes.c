@@ -73,8 +73,8 @@ static void start_recording(struct call *call) {
         cluster_clock_record(call);
 }
 
-/* Returns the time before which the state has all writes. The leader has confirmed its term since
- * the call arrived, so the state has every write that was acknowledged earlier. */
+/* Returns a time such that the state contains all writes made before it. The leader has confirmed
+ * its term since the call arrived, so the state has every write that was acknowledged earlier. */
 static uint64_t complete_before(const struct call *call) {
     struct host *host = call->service->host;
     uint64_t age = host->now(host) - call->begun + COMMIT_MS, now = host->wall_clock(host);

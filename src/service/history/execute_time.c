@@ -57,9 +57,9 @@ static void fail_too_early(struct call *call, const struct kv_found_moment *foun
                        found->compacted_revision);
 }
 
-/* Checks that the leader's wall clock was not set since the last write, which only the leader
- * knows. Returns false if the call has been passed on or failed, so that the caller must not answer
- * it. */
+/* Checks that the leader's wall clock has not been set since the last write. Only the leader can
+ * check that. Returns false if the call has been passed on or has failed; the caller must then not
+ * answer it. */
 static bool check_clock(struct call *call, const struct kv_found_moment *found) {
     const Raftkv__V1__RevisionTimeRequest *request = call->request->revision_time;
 

@@ -10,7 +10,7 @@ extern const struct feature history_feature;
 
 /*
  * Whether the leader may propose a command that reads `revision`. If not, the members must first
- * agree on where their histories start, and the call is routed again later, or fails.
+ * agree on where their histories start. The call then waits and is routed again, or it fails.
  */
 bool history_is_common(struct call *call, uint64_t revision);
 

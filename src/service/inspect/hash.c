@@ -1,8 +1,8 @@
 /*
  * Hashes this node's data. Members of different versions compare the results, so the encoding below
- * is part of the protocol: numbers have 8 bytes, little-endian, and bytes follow their length. A
- * hash is the first 8 bytes of the SHA-256. It is not a CRC, because it must detect damage that the
- * files' CRCs have missed.
+ * is part of the protocol: numbers have 8 bytes, little-endian, and a byte string is preceded by
+ * its length. A hash is the first 8 bytes of the SHA-256. It is not a CRC, because it must detect
+ * damage that the files' CRCs have missed.
  */
 #include <endian.h>
 #include <openssl/evp.h>
@@ -34,7 +34,8 @@ static void add_text(EVP_MD_CTX *digest, const char *text) {
     add_bytes(digest, (struct bytes){(const uint8_t *)text, strlen(text)});
 }
 
-/* Frees the digest. Never returns 0, which means that there is no hash. */
+/* Returns the hash, and frees the digest. The result is never 0, because 0 means that there is no
+ * hash. */
 static uint64_t digest_finish(EVP_MD_CTX *digest) {
     uint8_t bytes[EVP_MAX_MD_SIZE];
     uint64_t hash;

@@ -46,8 +46,8 @@ static void tick(struct service *service) {
                            verified, service);
 }
 
-/* Notes since when this node leads, for the schedule of verifications. A single member does not
- * count as leading, because it has no other member to compare its data with. */
+/* Records when this node became the leader, for the schedule of verifications. A single member does
+ * not count as leading, because it has no other member to compare its data with. */
 static void view_changed(struct service *service) {
     bool leads =
         service->seen.state == MEMBER_LEADER && member_configuration(service->member)->count > 1;

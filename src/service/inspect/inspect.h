@@ -1,6 +1,6 @@
 /*
- * service/inspect: requests that read all data: hash, verify and usage. They run in slices beside
- * other requests, and never change a key. May use the core.
+ * service/inspect: requests that read all data: hash, verify and usage. They run in slices,
+ * interleaved with other requests, and never change a key. May use the core.
  */
 #pragma once
 
@@ -20,7 +20,7 @@ struct inspect {
 
     /* The periodic verification. Times are host times. */
     uint64_t interval_ms; /* 0: never */
-    uint64_t term;        /* in which this node leads; 0: it does not */
+    uint64_t term;        /* the term in which this node leads; 0 if it does not lead */
     uint64_t leading_since, last_attempt, last_verification;
     bool running;
 };

@@ -21,7 +21,8 @@ static uint64_t size_of(const Raftkv__V1__Usage *usage) {
     return usage->bytes + usage->history_bytes;
 }
 
-/* Groups of equal size stay in key order. */
+/* Returns the position at which to insert a group of this size, largest first. Groups of equal size
+ * stay in key order. */
 static size_t rank_of(const Raftkv__V1__UsageResponse *result, uint64_t size) {
     size_t low = 0, high = result->n_groups;
 

@@ -21,8 +21,8 @@ struct examined {
 };
 
 /*
- * Sets the verdict and detail of each member that has a hash. The right hash is that of a majority
- * of these members, or else of a majority of those without the alarm. If there is neither, they all
- * differ.
+ * Sets the verdict and detail of each member that has a hash. A hash counts as correct if a
+ * majority of these members have it. Failing that, a majority of the members without the alarm
+ * data-differs decides. If neither majority exists, all members count as differing.
  */
 void verdicts_decide(struct examined *members, size_t count);

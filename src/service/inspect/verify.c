@@ -1,7 +1,8 @@
 /*
  * Compares the members' data, on the leader:
  *
- * 1. It sends each member, and itself, a hash request for the revision that it has applied.
+ * 1. The leader sends each member, including itself, a hash request for the revision that the
+ *    leader has applied.
  * 2. It waits for the answers. A member that sends no hash of exactly that revision is unchecked,
  *    so lag, history compaction and old versions cannot raise an alarm.
  * 3. It logs the verdicts, and replicates the alarms that have changed.
@@ -34,7 +35,7 @@ static uint64_t now(const struct call *call) {
     return call->service->host->now(call->service->host);
 }
 
-/* `reply` may end the call before this returns. */
+/* Sends a request to this node. `reply` may end `call` before this function returns. */
 static void submit_locally(struct call *call, const Raftkv__V1__Request *request,
                            service_reply reply) {
     struct verification *verification = call->state;

@@ -1,12 +1,12 @@
 /*
- * Requests with a token. Each stays on the connected node, which takes these steps by sending
- * requests of its own:
+ * Handles requests with an invitation token. They are not forwarded. Instead, the node that the
+ * guest is connected to takes these steps, by sending requests of its own:
  *
  * 1. Reads the invitation by its ID and the hash of the secret. Most refusals end here, before the
  *    certificate request is parsed and without a log entry.
- * 2. For use-invitation: records the hash of the caller's key in the log, which decides between
- *    simultaneous uses, and then signs. A user's certificate is also recorded with the user, so
- *    that it can be revoked when the invitation is long gone. For add-invited-voter: sends
+ * 2. For use-invitation: records the hash of the caller's key in the log, and then signs. The order
+ *    in the log decides between simultaneous uses. A user's certificate is also recorded with the
+ *    user, so that it can be revoked when the invitation is long gone. For add-invited-voter: sends
  *    add-voter, and then records that the node has joined.
  */
 #include <stdio.h>
@@ -31,7 +31,8 @@ struct guest_call {
     void (*next)(struct call *call, const Raftkv__V1__Response *response);
     bool step_writes, has_written; /* the current step writes; an earlier one has written */
     uint64_t configuration_index;
-    Raftkv__V1__Invitation *recording; /* whose certificate the step records; may be NULL */
+    /* The invitation whose certificate the step records; may be NULL. */
+    Raftkv__V1__Invitation *recording;
 };
 
 static void release_guest(void *state) {
@@ -189,7 +190,8 @@ static void look_up(struct call *call, const Raftkv__V1__InvitationProof *proof,
     take_step(call, REQUEST_OF(INVITATIONS, invitations, &body, .timeout_ms = LOOKUP_MS), next);
 }
 
-/* Refuses the call if the lookup has found nothing. */
+/* Returns the invitation that the lookup has found. If there is none, refuses the call and returns
+ * NULL. */
 static const Raftkv__V1__Invitation *require_found(struct call *call,
                                                    const Raftkv__V1__Response *response) {
     if (response->invitations->n_invitations == 1)

@@ -70,8 +70,8 @@ static void prepare_create(struct call *call) {
     }
 }
 
-/* How a user named root is recorded as a creator. Plain "root" means the machine's root, but etcd's
- * administrator has that name too. */
+/* The creator that is recorded when a user named root creates an invitation. Plain "root" means the
+ * machine's root account, but etcd's administrator has that name too. */
 static char user_named_root[] = "user root";
 
 static const char *missing_role(const struct call *call) {
@@ -83,9 +83,9 @@ static const char *missing_role(const struct call *call) {
     return NULL;
 }
 
-/* Returns the user's record if the invitation would make it lose certificates or revocations, or
- * else NULL. An invitation with roles replaces the record, so in that case the roles are set by a
- * separate command. */
+/* Returns the user's record if the invitation would erase certificates or revocations from it, or
+ * else NULL. An invitation with roles replaces the whole record. So if a record is returned, the
+ * roles are set by a separate command. */
 static const Raftkv__V1__User *find_record_to_keep(const struct call *call) {
     const Raftkv__V1__CreateInvitationRequest *request = call->request->create_invitation;
     const struct kv_user *found = kv_find_user(call->service->access, request->name);

@@ -22,8 +22,8 @@ void service_set_rotator(struct service *service, struct rotator *rotator) {
     list_init(&rotator->waiting);
 }
 
-/* Whether the machine's certificate still gives access. An expired one does as long as the machine
- * has an open connection. */
+/* Whether the machine's certificate still gives access. An expired certificate gives access as long
+ * as the machine has an open connection. */
 static bool is_admitted(const struct service *service, const struct client_machine *machine) {
     const struct signer *signer = service->signer;
     struct asker asker = {.certificate = machine->id};
@@ -37,7 +37,7 @@ static bool is_admitted(const struct service *service, const struct client_machi
     return machine->connections > 0 || machine->certificate.expires > (int64_t)invite_now(service);
 }
 
-/* `body` has room for all machines. */
+/* Adds the machines to the response. `body` must have room for all of them. */
 static void add_machines(const struct service *service, const struct list *machines,
                          const struct rotation_issuers *issuers,
                          Raftkv__V1__RotateAuthorityResponse *body) {

@@ -7,7 +7,9 @@
 #include "service/core/core.h"
 #include "service/invite/invite.h"
 
-/* An invitation that was created after the member's removal is meant for its successor. */
+/* Whether the invitation is still open or used, and belongs to a removed member. One that was
+ * created after the member's removal does not count, because it is meant for the member's
+ * successor. */
 static bool is_of_former_member(const struct invite *invite,
                                 const Raftkv__V1__Invitation *invitation) {
     if (invitation->kind != INVITATION_KIND(NODE) || (invitation->state != INVITATION_STATE(OPEN) &&

@@ -29,7 +29,7 @@ enum {
 
 struct former_member {
     char name[MEMBER_NAME_MAX + 1];
-    uint64_t index; /* of a configuration that lacks the member; 0: the entry is unused */
+    uint64_t index; /* the index of a configuration without the member; 0 if the entry is unused */
 };
 
 struct invite {
@@ -55,8 +55,8 @@ void former_members_flush(struct service *service);
 /*
  * Writes the hash of the secret, followed by the CA's fingerprint, so that a token is valid only
  * with its CA. The secret is random, so a fast hash without a salt suffices. Before protocol 7, an
- * invitation has only the hash. After a rotation the hash is keyed, so that no earlier record can
- * match it.
+ * invitation has only the hash. After a rotation of the CA, the hash is an HMAC, so that no earlier
+ * invitation can match it.
  */
 void invite_hash_secret(const uint8_t secret[static INVITATION_SECRET_SIZE],
                         const struct signer *signer, uint8_t ret[static BOUND_HASH_SIZE]);

@@ -10,8 +10,9 @@
 enum { CLIENT_MACHINES_MAX = 10000 };
 
 struct client_machine {
-    /* `user`, `id` and `address` identify the machine. Of `id`, only the invitation counts: a
-     * renewed certificate keeps it, and each key has its own. */
+    /* `user`, `id` and `address` identify the machine. Within `id`, only the field `invitation`
+     * counts: a renewed certificate keeps its invitation, and each key has a different
+     * invitation. */
     char user[USER_NAME_MAX + 1];
     struct certificate_id id;
     char address[sizeof((struct asker *)NULL)->address];
@@ -40,5 +41,6 @@ void machines_client_closed(struct service *service, struct service_client *clie
 
 /* Notes that the machine has a certificate of this CA now. */
 void machine_note_issuer(struct client_machine *machine, uint64_t issuer, uint64_t now);
-/* Returns the milliseconds since the machine last had a certificate of this CA, or UINT64_MAX. */
+/* Returns the milliseconds since the machine last had a certificate of this CA, or UINT64_MAX if
+ * none is recorded. */
 uint64_t machine_issuer_age(const struct client_machine *machine, uint64_t issuer, uint64_t now);

@@ -25,8 +25,8 @@ struct rotator {
      * the files cannot be loaded or lack the CA's key. A node without a signer needs no preview,
      * and reports the CRLs in use. */
     void (*add_preview)(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response);
-    /* Fills in all but the users and machines, with borrowed strings. Sets *ret_issuers if there is
-     * a rotation. */
+    /* Fills in the response, except for its users and machines. The strings are not copied. Sets
+     * *ret_issuers if there is a rotation. */
     void (*describe)(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response,
                      struct rotation_issuers *ret_issuers);
 

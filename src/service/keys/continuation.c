@@ -17,8 +17,8 @@ static uint32_t add_bytes(uint32_t checksum, struct bytes bytes) {
     return crc32c(crc32c(checksum, &size, sizeof size), bytes.data, bytes.size);
 }
 
-/* The checksum covers the bound at which the list ends, but not its start, which only the first
- * page uses. */
+/* Returns a checksum of the list's options. It covers the bound at which the list ends. It omits
+ * the bound at which the list starts, because only the first page uses that bound. */
 static uint32_t list_checksum(const struct kv_list_options *list) {
     uint8_t order = (uint8_t)(list->sort << 1 | list->reverse);
     uint32_t checksum = crc32c(0, &order, sizeof order);

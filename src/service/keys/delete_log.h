@@ -14,7 +14,7 @@ struct delete_log {
     uint64_t omitted;
 };
 
-/* Does nothing unless the request has a range, and keys were deleted. */
+/* Logs a delete, but only if the request has a range and has deleted keys. */
 void log_delete(struct call *call, const Raftkv__V1__DeleteRequest *request,
                 const Raftkv__V1__DeleteResponse *response, uint64_t revision);
 /* Calls log_delete() for each delete that a transaction has executed. */

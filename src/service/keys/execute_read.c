@@ -114,7 +114,8 @@ static int step_list(struct read *read, size_t *bytes) {
                : kv_list(&read->slice, &data->options, &page->list);
     if (r == 0 && total > 0)
         page->list.total = total;
-    /* Count the items read ahead only for the first page. Later, the stream has reserved them. */
+    /* Count the memory of the items that were read ahead only for the first page. For later pages,
+     * the stream has already reserved that memory. */
     *bytes += memory_of(&page->list) + (stream_has_begun(stream) ? 0 : page->ahead.bytes);
     return r;
 }

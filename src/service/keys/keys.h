@@ -27,10 +27,12 @@ int measure_write(struct kv_slice *slice, const Raftkv__V1__Request *request);
 
 /* Answers a delete. `at_least` means that not all deleted keys were counted. */
 void answer_deleted(struct call *call, uint64_t revision, uint64_t deleted, bool at_least);
-/* Proposes a transaction, or a put or delete with options that the plain commands lack.
- * The rules of `protocol` apply if all members speak it, and otherwise those of version 2. */
+/* Proposes a transaction, or a put or delete with options that the plain commands lack. A
+ * transaction follows the rules of `protocol` if all members speak it, and otherwise those of
+ * version 2. A put or delete ignores `protocol`, and uses version 5 in its place. */
 void transaction_propose(struct call *call, uint32_t protocol);
-/* Answers with the result of a transaction, whose continuations it completes in place. */
+/* Answers with the result of a transaction. First completes the continuations in `response`, in
+ * place. */
 void answer_transacted(struct call *call, Raftkv__V1__TransactionResponse *response);
 
 /* Answers TooLarge, and names the limit. */

@@ -1,7 +1,7 @@
 /*
  * Recognizes the writes that take a lock or enter an election. Clients build both from ordinary
  * requests: a small, conditional put with a lease. libraftkv and etcd's clients also end the key
- * with the ID of that lease. Patroni does not, so its writes cannot be told from Kubernetes'
+ * with the ID of that lease. Patroni does not, so its writes are indistinguishable from Kubernetes'
  * events, and both count as LOCK_WRITE_MAYBE.
  */
 #include <inttypes.h>
@@ -32,7 +32,7 @@ static bool is_named_after_lease(const Raftkv__V1__PutRequest *put) {
     return ends_with(put->key, decimal) || ends_with(put->key, hexadecimal);
 }
 
-/* Returns whether the write may still be that of a lock. */
+/* Adds a put to the summary. Returns false if the put rules out that the write takes a lock. */
 static bool add_put(struct put_summary *summary, const Raftkv__V1__PutRequest *put) {
     summary->bytes += put->key.len + put->value.len;
     if (put->lease == 0 || summary->bytes > LOCK_WRITE_SIZE_MAX ||

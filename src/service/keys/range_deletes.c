@@ -36,8 +36,8 @@ static const struct phase phase_counting = {
     .expire = answer_so_far,
 };
 
-/* Makes the call wait until the delete is complete. A forwarded call expires a tenth earlier, so
- * that its response arrives before the forwarding member's deadline. */
+/* Makes the call wait until the delete is complete. The timeout of a forwarded call is shortened by
+ * a tenth, so that its response arrives before the forwarding member's deadline. */
 static void wait_for_end(struct call *call) {
     call_wait(call, &phase_counting, &call->service->range_deletes->calls);
     if (call->from)
@@ -114,8 +114,9 @@ static void look_work(struct job *job) {
     work->result = kv_next_range_delete(work->state, &work->next);
 }
 
-/* The lane's jobs complete in order, so later batches are reported after this read. If the read
- * failed for lack of space, the next batch repeats it. */
+/* Takes the result of reading the unfinished deletes from the state. The lane's jobs complete in
+ * order, so later batches are reported after this read. If the read failed for lack of space, it is
+ * repeated after the next batch. */
 static void look_done(struct job *job) {
     struct range_delete_work *work = container_of(job, struct range_delete_work, job);
     uint64_t next = work->next;

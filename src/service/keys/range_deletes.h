@@ -27,7 +27,7 @@ struct delete_count {
 struct range_deletes {
     struct kv_step step,
         later_step; /* how much of a range the first entry removes, and each later entry */
-    uint64_t term;  /* in which this member is the serving leader; otherwise 0 */
+    uint64_t term;  /* the term in which this member is the serving leader; otherwise 0 */
     bool known;     /* the state has been read in this term */
     uint64_t next;  /* revision of the delete that needs an entry; 0: none does */
     struct range_delete_work *work; /* in flight; NULL: none */

@@ -14,7 +14,9 @@ struct total {
     struct counted_range range;
     uint64_t revision; /* the revision at which the range was counted */
     struct kv_total total;
-    uint64_t gap_keys_max; /* the most keys to subtract for a narrower range; 0: same range only */
+    /* The most keys that may be subtracted to derive the total of a narrower range; if 0, the total
+     * is only used for the same range. */
+    uint64_t gap_keys_max;
 };
 
 struct total_ring {
@@ -111,8 +113,8 @@ void totals_remember(struct totals *totals, const struct total_derivation *deriv
                      const struct kv_list_options *options, const struct kv_list *page) {
     struct total *rest;
 
-    /* Skip a last page, unless its total was derived by scanning a gap. A client may poll the end
-     * of a range, and must not cause that scan each time. */
+    /* Do not remember the total of a last page, unless it was derived by scanning a gap. A client
+     * may poll the end of a range, and must not cause that scan each time. */
     if (!derivation->is_wanted || (!page->more && !derivation->has_gap))
         return;
     if (derivation->is_latest)

@@ -16,7 +16,8 @@ struct totals;
 struct totals *totals_new(void);
 struct totals *totals_free(struct totals *totals);
 
-/* The keys from `first` on and before `end`; an empty end is after all keys. */
+/* The keys from `first` up to, but not including, `end`. An empty `end` means that there is no
+ * upper bound. */
 struct counted_range {
     struct buffer first, end;
 };
@@ -24,7 +25,7 @@ struct counted_range {
 /* The state of one list. While it is zeroed, the functions below derive and remember nothing. */
 struct total_derivation {
     bool is_wanted, is_latest;
-    struct counted_range own;     /* of the list */
+    struct counted_range own;     /* the range of this list */
     struct counted_range earlier; /* the range whose total is in `update` */
     struct kv_total_update update;
     bool has_gap; /* `earlier` is wider than `own` */

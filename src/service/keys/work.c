@@ -27,7 +27,7 @@ static int survey_value(struct survey *survey, ProtobufCBinaryData key) {
     return add_work(survey, record.value_size / KV_BYTES_PER_WORK);
 }
 
-/* The work on the keys of a range beyond scanning them. */
+/* The work that the keys of a range cause in addition to being scanned. */
 struct range_work {
     uint64_t per_key;
     bool reads_values;

@@ -11,7 +11,7 @@ enum { LOOKUPS_MAX = 1024, SLICE_SIZE = 64 * 1024 };
 struct write_log {
     struct kv_interests keys; /* the keys whose writes are logged */
     struct arena memory;      /* backs `keys` */
-    struct list lookups;      /* the first has a job in flight */
+    struct list lookups;      /* the first lookup has a job in flight */
     size_t lookup_count;
     struct write_messages messages;
 };
@@ -26,7 +26,8 @@ struct lookup {
 
     struct job job;
     struct state *state;
-    struct kv_interests keys; /* a copy in `memory`, because a reload replaces the log's */
+    /* A copy of write_log.keys in `memory`, because a reload replaces the original. */
+    struct kv_interests keys;
     struct arena memory;
     struct kv_event_slice slice;
     int result;

@@ -1,9 +1,9 @@
 /*
  * LogWrites=: tells the administrator who has changed a key.
  *
- * The member that proposed an entry logs the changes that the state machine reports for it, which
- * are those that a watch gets. A failed condition or a retry in a session has none, and only one
- * member knows the author (core/authors.h), so no change is logged twice.
+ * The member that proposed an entry logs the changes that the state machine reports for that entry.
+ * These are the same changes that a watch gets. No change is logged twice: a failed condition or a
+ * retry in a session causes no changes, and only one member knows the author (core/authors.h).
  *
  * The state machine does not list all keys of a large range delete, or of a very large batch. The
  * keys of such a revision are read from the history afterwards, in slices.

@@ -37,7 +37,7 @@ static void age_counts(struct write_messages *messages, uint64_t now) {
             messages->recent[row][column] >>= halvings;
 }
 
-/* Counts the hash in the sketch, and returns about how often it was counted shortly before. */
+/* Counts the hash in the sketch, and returns an estimate of its recent count before this call. */
 static uint64_t count_hash(struct write_messages *messages, uint64_t hash) {
     uint64_t least = UINT8_MAX;
 

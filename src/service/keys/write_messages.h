@@ -26,7 +26,7 @@ struct write_messages {
     /* The recent writes by key, and by key and origin, in a count-min sketch (Cormode and
      * Muthukrishnan). */
     uint8_t recent[SKETCH_ROWS][SKETCH_COLUMNS];
-    uint64_t period; /* in which `recent` was last halved */
+    uint64_t period; /* the period in which `recent` was last halved */
 
     uint64_t report_at; /* when write_messages_report() is due; 0: nothing was omitted */
     struct omitted_key omitted[OMITTED_KEYS_MAX];
@@ -38,7 +38,7 @@ struct write_messages {
 /* Logs the change of one key, or counts it as omitted. */
 void write_messages_add(struct write_messages *messages, const struct kv_change *change,
                         const struct write_origin *origin, uint64_t now);
-/* Counts a revision whose keys could not be determined as omitted. */
+/* Counts a revision as omitted because its keys could not be determined. */
 void write_messages_add_unknown(struct write_messages *messages, uint64_t now);
 /* Logs how many writes were omitted, and frees the copies of their keys. */
 void write_messages_report(struct write_messages *messages);

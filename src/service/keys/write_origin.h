@@ -6,7 +6,7 @@
 
 /* Fields that do not apply are empty. */
 struct write_origin {
-    struct audit_name user;                          /* empty: a lease has expired */
+    struct audit_name user;                          /* empty if the write is a lease's expiry */
     char address[sizeof((struct asker){0}).address]; /* of a TCP client */
     char account[sizeof "4294967295"];               /* of a D-Bus client */
     char member[MEMBER_NAME_MAX + 1];                /* the member that received the request */

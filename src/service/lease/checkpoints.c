@@ -11,7 +11,8 @@ enum {
      * that further crashes cannot extend it again. */
     IDLE_AFTER_CRASH_MS = 500,
     PERIOD_MS = 1000,   /* between reviews; also the least time between saves of the clock */
-    SAVES_PER_TTL = 20, /* saves of the clock in the TTL of the shortest saved lease */
+    /* How often the clock is saved within the TTL of the shortest saved lease. */
+    SAVES_PER_TTL = 20,
     HANDOVER_MAX_MS = 1000,
     RETRY_MS = 100,
     ITEMS_MAX = 4096, /* the most items in a checkpoint, and reviews in one turn */
@@ -88,7 +89,7 @@ void checkpoints_inherit(struct service *service, struct lease *lease,
 
     lease->idle_ms = IDLE_AFTER_CRASH_MS;
     /* Trust a saved expiry only if this cluster saved it. After a restore or recovery, the entry
-     * that cleared it may have been lost. */
+     * that cleared the expiry may have been lost. */
     if (stored->expires_at > 0 && stored->cluster_id == service->identity->cluster_id) {
         lease->expires_at = stored->expires_at;
         lease->idle_ms = stored->idle_ms;
@@ -125,7 +126,8 @@ static bool review_is_due(const struct leases *leases) {
            leases->time >= leases->checkpoints.review_at;
 }
 
-/* Saves the leases that are idle, or all during a handover. Returns whether it has finished. */
+/* Saves the expiries of the idle leases, or of all leases during a handover. Returns whether it has
+ * finished. */
 static bool review(struct leases *leases) {
     struct checkpoints *checkpoints = &leases->checkpoints;
     uint64_t until = checkpoints->handover == HANDOVER_NONE ? leases->time : UINT64_MAX;

@@ -3,7 +3,7 @@
  *
  * A checkpoint is a log entry that saves the lease clock, and the expiry of leases that have become
  * idle. Before a transfer or a stop it saves the expiry of all leases. The next leader trusts a
- * saved expiry, so a renewal is not acknowledged until a checkpoint has cleared it.
+ * saved expiry, so a renewal is not acknowledged until a checkpoint has cleared the saved expiry.
  */
 #pragma once
 
@@ -16,7 +16,8 @@ void checkpoints_inherit(struct service *service, struct lease *lease,
                          const struct kv_lease *stored);
 void checkpoints_remove(struct leases *leases, struct lease *lease);
 
-/* Call before a renewal moves the expiry. The renewal must wait for lease->cleared_by. */
+/* Clears the lease's saved expiry, if it has one. Call it before a renewal moves the expiry. The
+ * renewal must then wait until the checkpoint item lease->cleared_by has been applied. */
 void checkpoints_renew(struct leases *leases, struct lease *lease);
 bool checkpoints_have_applied(const struct leases *leases, uint64_t item);
 

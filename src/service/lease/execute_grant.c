@@ -51,8 +51,9 @@ static bool within_limit(struct call *call) {
     return true;
 }
 
-/* Each run of a node counts from a random start. The IDs are above all revisions, which older
- * releases use as IDs, and below 2^53, so that they are exact as numbers in JSON. */
+/* Returns a new lease ID. After each start, a node counts up from a random number. The IDs are
+ * above all revisions, because older releases use revisions as IDs. They are below 2^53, so that
+ * they are exact as numbers in JSON. */
 static uint64_t generate_id(struct service *service) {
     const uint64_t lowest = UINT64_C(1) << 52;
     uint64_t *last = &service->leases->last_id;

@@ -112,7 +112,8 @@ static void execute_renew_leases(struct call *call) {
 
 static const struct phase phase_renewing = {.name = "waiting for a lease to be written"};
 
-/* Returns false if the renewal cannot be answered yet; it waits then, or has been routed again. */
+/* Whether the renewal can be answered now. If not, the call has been made to wait, or has been
+ * routed again. */
 static bool renewal_is_settled(struct call *call) {
     struct renewal *renewal = call->state;
     const Raftkv__V1__RenewLeasesRequest *renew = call->request->renew_leases;
@@ -350,8 +351,9 @@ static bool is_readable(void *data, struct bytes key) {
     return search->found;
 }
 
-/* Only administrators may list leases. Under etcd's rules, so may a user who can read all keys of
- * the listed leases. If there are too many keys to check quickly, they count as unreadable. */
+/* Only administrators may list leases. Under etcd's access rules, a user who can read all keys of
+ * the listed leases may list them too. If there are too many keys to check quickly, they count as
+ * unreadable. */
 static int check_listed_keys(struct read *read, const struct leases_read *found) {
     struct readable_search search = {.read = read, .found = true};
     struct failure unused;

@@ -1,6 +1,7 @@
 /*
  * Counts the leases of each client connection. A lease does not belong to a connection, so it is
- * counted for the one that last created or renewed it through this node, until either of them ends.
+ * counted for the connection that last created or renewed it through this node. It stays counted
+ * until the lease or that connection ends.
  */
 #pragma once
 

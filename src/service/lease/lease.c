@@ -8,7 +8,8 @@
  * 3. A renewal counts from its arrival. It is answered once a majority has confirmed the leader's
  *    term, so a deposed leader accepts none.
  * 4. A lease is ended no earlier than one step of the clock after it expires, so that renewals that
- *    arrived in time have been read. Later ones wait for the outcome.
+ *    arrived in time have been read. Later renewals wait until it is known whether the lease has
+ *    ended.
  */
 #include "metrics/statistics.h"
 #include "proto/transactions.h"
@@ -139,9 +140,10 @@ static void leases_applied(struct service *service, const struct service_batch *
 
 /* ---- loading leases from the state ---- */
 
-/* The lane's jobs complete in order. So a change that a page lacks is in a batch that is reported
- * after the page. A page may also include changes that were already reported. Adding or dropping a
- * lease twice is harmless: grants and ends are reported in order, so the last one decides. */
+/* A job that reads one page of leases from the state. The lane's jobs complete in order. So if the
+ * page lacks a change, the batch with that change is reported after the page. A page may also
+ * include changes that were already reported. Adding or dropping a lease twice is harmless: grants
+ * and ends are reported in order, so the last one decides. */
 struct leases_page {
     struct job job;
     struct service *service; /* NULL if the page is no longer needed */

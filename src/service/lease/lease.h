@@ -14,7 +14,7 @@ extern const struct request_handler grant_handlers[], lease_handlers[];
 
 /* Returns false if not all leases are loaded yet. The call then waits, and is routed again. */
 bool leases_ready(struct call *call);
-/* NULL if the lease does not exist, or the caller may not renew it. */
+/* Returns the lease. Returns NULL if it does not exist, or if the caller may not renew it. */
 struct lease *leases_find_for(const struct call *call, uint64_t id);
 /* Gives the leases of a renewal their full TTL from now, and fills in the call's struct renewal. */
 void leases_renew(struct call *call);

@@ -94,8 +94,9 @@ static void prepare(struct read *read) {
     }
 }
 
-/* Checks about as many keys as one lease can have. The remaining leases keep their `unrenewable`
- * flag, and do not count as shared. */
+/* Checks the keys of the leases, but stops after about as many keys as one lease can have. The
+ * unchecked leases keep their `unrenewable` flag, and the caller may not renew those that belong to
+ * other users. */
 static int step(struct read *read, size_t *bytes) {
     struct permission_read *found = read->data;
     size_t keys = 0;

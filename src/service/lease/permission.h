@@ -16,11 +16,11 @@
 int lease_check_keys(struct state *state, const struct kv_access *access, uint64_t lease,
                      uint64_t owner, size_t *keys, bool *ret_unrenewable);
 
-/* Whether a renewal needs permission_reader: it names a lease of its caller that may be
- * unrenewable, or another user's lease that the caller might share. */
+/* Whether a renewal needs permission_reader. It does if it names one of the caller's leases that
+ * may be unrenewable, or another user's lease that the caller might be allowed to renew. */
 bool renewal_needs_check(const struct call *call);
 /* Whether permission_reader has found that the caller may renew this lease of another user. */
 bool renewal_may_share(const struct call *call, uint64_t id);
-/* Checks the keys of the leases for which renewal_needs_check(), and then calls the handler's
- * confirmed(). */
+/* Checks the keys of the leases that made renewal_needs_check() return true, and then calls the
+ * handler's confirmed(). */
 extern const struct reader permission_reader;
