@@ -1,4 +1,5 @@
-# The manual pages, in scdoc's form; tests/unit/project/test_pages.py compares them with what the programs say of themselves.
+# The manual pages, in scdoc's format. tests/unit/project/test_pages.py compares them with the programs' own
+# descriptions of themselves.
 pages = {
   'raftkv-client.conf.5': files('raftkv-client.conf.5.scd'),
   'raftkv-etcd.8': files('raftkv-etcd.8.scd'),

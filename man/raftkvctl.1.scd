@@ -70,9 +70,9 @@ If the local node requires TLS and you lack the files for it, or your certificat
 anyone can see the status, and
 root can do everything. This does not apply to *lock*, *elect*, *push* and *pull*, or if a user or a TLS directory is set.
 
-On a node from *init* or *join*, root needs no certificate of its own. *raftkvctl* signs one for the user admin in memory whenever
-it cannot use D-Bus: if you name members as endpoints or give *--user*=, if the command keeps running, or if the local node is
-down, hangs or has no leader. The other members are in _/etc/raftkv/NAME/members_, which *join* writes and root's commands keep current.
+On a node from *init* or *join*, root needs no certificate of its own. Whenever *raftkvctl* cannot use D-Bus, it signs a certificate
+for the user admin, and keeps it in memory. This happens for long-running commands, if you name members as endpoints or give *--user*=, or if
+the local node is down, hangs or has no leader. The other members' addresses are in _/etc/raftkv/NAME/members_, which *join* writes and root's commands keep current.
 No certificate is signed if you choose TLS files, or set _RAFTKV\_TLS=no_.
 
 With *--config*= or _$RAFTKV\_CONFIG_, the default is always 127.0.0.1:4711.

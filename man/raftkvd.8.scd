@@ -121,8 +121,9 @@ terminal and as a service.
 	that any client has seen.
 
 *--replaces*=_IDS_
-	With *--restore*= or *--recover*: the clusters that clients refuse once they have met the new one, as up to 16 IDs with commas
-	between them. Use *none* for a copy. The default is the cluster that wrote the data, and the clusters that it had replaced. If most
+	With *--restore*= or *--recover*, name the clusters that the new cluster replaces, as a comma-separated list of up to 16 IDs. A client
+	that has connected to the new cluster refuses those clusters from then on.
+	Use *none* for a copy. The default is the cluster that wrote the data, and the clusters that it had replaced. If most
 	members of that cluster still answer, the default is *none*.
 
 *--continue-revisions*
