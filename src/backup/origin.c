@@ -5,7 +5,7 @@
 
 #include "base/address.h"
 
-/* docs/internals/disk-format.md has the encoding of a configuration. */
+/* Parses the raft configuration in the header. docs/internals/disk-format.md has its encoding. */
 size_t backup_members(const struct backup_header *header,
                       struct backup_member ret[static MEMBERS_MAX]) {
     enum { HEADER_SIZE = 1 + 8, ID_SIZE = 8, END_SIZE = 1 + 1 };
@@ -39,8 +39,8 @@ struct cluster_ids backup_clusters(const struct backup_source *source,
 
 char *backup_describe_origin(const struct backup_source *source,
                              const struct backup_header *header) {
-    /* For an archive, use the time of the point. Its header is the base's, which may be much
-     * older. */
+    /* For an archive, use the time of the point that is being restored. `header` belongs to the
+     * archive's base backup, which may be much older. */
     uint64_t date =
         source->kind == BACKUP_SOURCE_ARCHIVE ? source->point.position.time : header->taken;
 

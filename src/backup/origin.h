@@ -7,13 +7,14 @@ struct backup_member {
     char name[ADDRESS_MAX + 1], peer_address[ADDRESS_MAX + 1], client_address[ADDRESS_MAX + 1];
 };
 
-/* Lists the members in a backup's header, and returns their number. That is 0 for a salvage or a
- * snapshot of etcd. */
+/* Lists the members in a backup's header, and returns their number. Returns 0 for a file from
+ * "raftkvd --salvage", and for a snapshot of etcd. */
 size_t backup_members(const struct backup_header *header,
                       struct backup_member ret[static MEMBERS_MAX]);
 
-/* The clusters that a restore replaces: the cluster in the source's header, the clusters that it
- * had replaced, and an archive's last cluster. */
+/* Returns the IDs of the clusters that are replaced by restoring `source`. These are the cluster in
+ * `header`, the clusters that this cluster had itself replaced, and, for an archive, the last
+ * cluster in the archive. */
 struct cluster_ids backup_clusters(const struct backup_source *source,
                                    const struct backup_header *header);
 

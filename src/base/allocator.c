@@ -6,13 +6,14 @@
 #include "base/memory.h"
 
 enum {
-    MAPPED_MIN = 12 * 1024 * 1024, /* larger allocations use mmap; above the largest message */
-    KEPT_MAX = 16 * 1024 * 1024,   /* free bytes at the end of an arena */
+    MAPPED_MIN = 12 * 1024 * 1024, /* larger allocations use mmap; every message is smaller */
+    KEPT_MAX = 16 * 1024 * 1024,   /* how many free bytes malloc keeps at the end of an arena */
     TRIGGER_SIZE = 128 * 1024,     /* freeing this much makes malloc check the end of the arena */
 };
 
-/* Sets malloc's mmap threshold, and then its trim threshold. If the first is refused, as on 32-bit
- * systems, the second is not set either: setting it would stop malloc from adapting the first. */
+/* Sets malloc's mmap threshold, and then sets its trim threshold to `bytes`. If the mmap threshold
+ * is refused, as on 32-bit systems, the trim threshold is left alone too, because setting it would
+ * stop malloc from adjusting the mmap threshold dynamically. */
 static bool keep_at_most(int bytes) {
     return mallopt(M_MMAP_THRESHOLD, MAPPED_MIN) == 1 && mallopt(M_TRIM_THRESHOLD, bytes) == 1;
 }

@@ -12,9 +12,9 @@ struct arena {
     size_t last_size;
 };
 
-/* Starts with the caller's buffer, which must be aligned for any type. */
+/* Initializes an arena that first allocates from `memory`, which must be aligned for any type. */
 void arena_init(struct arena *arena, uint8_t *memory, size_t size);
-/* The result is aligned for any type. */
+/* Allocates `size` bytes, aligned for any type. */
 void *arena_take(struct arena *arena, size_t size);
 /* Returns the number of bytes allocated from the heap. */
 size_t arena_allocated(const struct arena *arena);

@@ -27,7 +27,7 @@ struct calendar {
     bool has_clock;
     bool has_offset;
     long offset;   /* seconds east of UTC */
-    char zone[64]; /* its name or abbreviation */
+    char zone[64]; /* the time zone's name or abbreviation */
 };
 
 /* ---- reading; a function that returns false has consumed nothing ---- */
@@ -122,7 +122,7 @@ static bool take_date_with_year(struct calendar *calendar) {
     size_t digits = count_digits(calendar->text);
 
     if (digits == 8) {
-        /* The first form is that of the names of backups and of an archive's files. */
+        /* The form with a time of day is used in the file names of backups and archives. */
         if (calendar->has_clock || !take_part(calendar, "%Y%m%dT%H%M%S"))
             return take_part(calendar, "%Y%m%d");
         return calendar->has_clock = true;
@@ -227,7 +227,8 @@ static bool take_clock(struct calendar *calendar) {
     return calendar->has_clock = true;
 }
 
-/* Go prints the zone's abbreviation after the offset, and JavaScript its name in parentheses. */
+/* Skips a zone's name after an offset. Go prints the zone's abbreviation there, and JavaScript
+ * prints its full name in parentheses. */
 static void skip_zone_remark(struct calendar *calendar) {
     const char *text = calendar->text + strspn(calendar->text, " ");
     size_t length = strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
@@ -295,7 +296,8 @@ static struct tm local_parts(int64_t time) {
     return parts;
 }
 
-/* Returns the time as if the zone were UTC; 0 if there is no such day. */
+/* Fills in the missing parts of the date from `now`. Returns the result in seconds since the epoch,
+ * computed as if the time zone were UTC, or 0 if there is no such day. */
 static int64_t complete(const struct calendar *calendar, int64_t now) {
     struct tm parts = calendar->parts, today = local_parts(now);
     int days_back = calendar->days_back;
@@ -303,8 +305,8 @@ static int64_t complete(const struct calendar *calendar, int64_t now) {
 
     if (calendar->has_offset)
         gmtime_r(&(time_t){(time_t)(now + calendar->offset)}, &today);
-    /* Without a year, a later month means last year. A later day of this month does not, because it
-     * is more likely a mistake. */
+    /* If no year is given, a month after the current one is taken to be in last year. A later day
+     * of the current month stays in this year, because it is more likely a mistake. */
     if (calendar->lacks_year)
         parts.tm_year = today.tm_year - (parts.tm_mon > today.tm_mon);
     if (days_back < 0 && calendar->weekday >= 0)
@@ -321,7 +323,8 @@ static int64_t complete(const struct calendar *calendar, int64_t now) {
     return calendar->weekday < 0 || calendar->weekday == parts.tm_wday ? time : 0;
 }
 
-/* Converts a time in the zone of $TZ, where a change of the offset repeats or skips some times. */
+/* Converts a time in the zone of $TZ to seconds since the epoch. Sets calendar->problem if a change
+ * of the zone's offset, as for daylight saving time, has skipped or repeated that time. */
 static int64_t convert_local(struct calendar *calendar, int64_t now) {
     int64_t wall = complete(calendar, now);
     int64_t early = wall - local_parts(wall - DAY).tm_gmtoff;
@@ -356,7 +359,7 @@ static int64_t convert_in_zone(struct calendar *calendar, const char *path, int6
 }
 
 /* Looks up a zone's abbreviation. Abbreviations that the local zone uses within half a year of the
- * time take precedence over the table. */
+ * time `around` take precedence over the table below. */
 static bool find_abbreviation(struct calendar *calendar, int64_t around) {
     static const struct {
         const char *name;

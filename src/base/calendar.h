@@ -4,6 +4,7 @@
 
 #include <stdint.h>
 
-/* Returns seconds since the epoch, or 0 or less. If the text is refused because it has two meanings
- * or names a time that was skipped, *ret_problem is set to the end of a sentence that says so. */
+/* Parses `text`, and returns seconds since the epoch, or 0 or less if the text is refused. If the
+ * text is ambiguous, or names a time that a clock change has skipped, *ret_problem is set to the
+ * reason. That is the end of a sentence, such as "does not exist, because ...". */
 int64_t calendar_parse(const char *text, int64_t now, const char **ret_problem);

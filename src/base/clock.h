@@ -1,4 +1,5 @@
-/* Reads a clock of clock_gettime(2). raft, service and node use base/host.h instead. */
+/* Reads a clock with clock_gettime(2). Code in src/raft, src/service and src/node gets the time
+ * from base/host.h instead. */
 #pragma once
 
 #include <stdint.h>

@@ -105,7 +105,8 @@ static int refuse_missing_value(const struct command_line *line, int index) {
     return COMMAND_LINE_ERROR;
 }
 
-/* Checks a value that is a word of its own, as in "--prefix VALUE". */
+/* Checks an option's value that is a separate word, as in "--prefix VALUE". Refuses "--" or a known
+ * option as the value, and warns if the value looks like some other option. */
 static int check_separate_value(const struct command_line *line, int index, const char *value) {
     const struct command_option *option = &line->options[index];
     size_t dashes = strspn(value, "-");

@@ -35,7 +35,8 @@ struct command_option {
 };
 
 struct command_line {
-    /* Set by the caller. `excluded`, `command` and `expects_value` may change after an argument. */
+    /* The caller sets these fields. It may change `excluded`, `command` and `expects_value` after
+     * command_line_next() has returned COMMAND_LINE_ARGUMENT. */
     const char *program;
     const char *command; /* the subcommand, for messages; NULL: none */
     const struct command_option *options;
@@ -61,6 +62,6 @@ int command_line_next(struct command_line *line, char **ret_value);
 /* Describes an option for --help. */
 void command_line_print_option(FILE *file, const struct command_option *option);
 
-/* Prints text for --help and a newline, wrapped at spaces. The cursor is at column `indent`, where
- * continuation lines start too. */
+/* Prints `text` for --help, wrapped at spaces and followed by a newline. The cursor must already be
+ * at column `indent`. Continuation lines are indented to that column. */
 void command_line_print_text(FILE *file, const char *text, int indent);

@@ -17,7 +17,8 @@ static uint64_t hash_of(const char *text) {
     return hash ? hash : 1;
 }
 
-/* Returns whether the message occurred recently. A new one replaces the oldest in the table. */
+/* Records an occurrence of the message with this hash, and returns whether it has also occurred
+ * recently. A message that is not in the table replaces the oldest entry. */
 static bool said_before(struct complaints *complaints, uint64_t now, uint64_t hash) {
     int oldest = 0;
 

@@ -24,7 +24,8 @@ int connector_new(const struct host_addresses *found, unsigned port, struct conn
     return 0;
 }
 
-/* Does not change the epoll set, which a forked process may still be using. */
+/* Closes the sockets without removing them from the epoll set, because a forked process may still
+ * be using that set. */
 struct connector *connector_free(struct connector *c) {
     if (!c)
         return NULL;
@@ -73,8 +74,8 @@ static void start_attempt(struct connector *c, size_t index, uint64_t now) {
         note_failure(c, index, fd);
 }
 
-/* Removes the socket from the epoll set, and returns it. Closing it would not remove it from the
- * set if the process has forked. */
+/* Removes an attempt's socket from the epoll set, and returns the socket. If the process has
+ * forked, close() alone would leave the socket in the set. */
 static int end_attempt(struct connector *c, size_t index) {
     int fd = c->sockets[index];
 

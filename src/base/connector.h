@@ -17,7 +17,7 @@
 struct connector {
     int fd;                         /* an epoll set of the attempts in flight */
     uint64_t next_at;               /* CONNECTOR_NEVER: no address is left to try */
-    size_t connected;               /* the index of the address that connected last */
+    size_t connected;               /* the index of the most recently connected address */
     int errors[HOST_ADDRESSES_MAX]; /* a negative errno for each address that failed, otherwise 0 */
 
     /* Private. */
@@ -34,11 +34,13 @@ int connector_new(const struct host_addresses *found, unsigned port, struct conn
 struct connector *connector_free(struct connector *connector);
 
 /*
- * Returns a connected, non-blocking socket with TCP_NODELAY, which the caller owns; -EINPROGRESS;
- * or, when no address is left, the error of the last one that failed. A connection cancels the
- * other attempts. If the caller rejects it, further steps try the other addresses that have not
- * failed.
+ * Collects the results of the attempts to connect, and starts the next attempt if it is due.
+ * Returns a connected, non-blocking socket with TCP_NODELAY, which the caller owns. Returns
+ * -EINPROGRESS while attempts are in flight. When no address is left, returns the last error.
+ *
+ * A successful attempt cancels the others. If the caller does not want that connection, it can call
+ * this function again to try the other addresses that have not failed.
  */
 int connector_step(struct connector *connector, uint64_t now);
-/* Starts another attempt at the address that connected last. Call connector_step() next. */
+/* Starts to connect again to the most recently connected address. Call connector_step() next. */
 void connector_repeat(struct connector *connector, uint64_t now);

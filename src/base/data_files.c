@@ -13,7 +13,8 @@ enum {
     WRITABLE = DATA_FILE_MUST_BE_WRITABLE,
 };
 
-/* A repair moves the files in this order. The cluster tests fail on a name that is not here. */
+/* A repair moves the files aside in this order. The cluster tests fail if a data directory has a
+ * file that is not listed here. */
 const struct data_file data_files[] = {
     {"identity", .flags = DISTINCTIVE | WRITABLE, .lost_with = DAMAGE_MEMBER},
     {"founding", .lost_with = DAMAGE_MEMBER},
@@ -81,7 +82,8 @@ static void note_store_name(struct findings *found, const struct data_file *stor
     found->foreign |= fnmatch(store->contents, name, FNM_EXTMATCH) != 0;
 }
 
-/* `store` is NULL for the top of the data directory. */
+/* Classifies the names in the subdirectory `store` of the data directory `top`, and updates
+ * `found`. If `store` is NULL, it classifies the names in `top` itself. */
 static int note_names(struct findings *found, const char *top, const struct data_file *store) {
     _cleanup_free_ char *path = store ? xasprintf("%s/%s", top, store->name) : xstrdup(top);
     _cleanup_closedir_ DIR *directory = opendir(path);

@@ -1,6 +1,6 @@
 /*
- * data_files: the names at the top of a data directory. Whatever classifies, moves or deletes these
- * files asks this table. docs/internals/disk-format.md describes their contents.
+ * data_files: the table of the names at the top of a data directory. All code that classifies,
+ * moves or deletes these files uses it. docs/internals/disk-format.md describes their contents.
  */
 #pragma once
 
@@ -11,8 +11,8 @@
 
 /* A file is replaced through a temporary one with this suffix. */
 #define DATA_FILE_TEMPORARY ".new"
-/* Holds the data that raftkvctl has set aside. The node reads only the names in it, which begin
- * with the ids of the cluster and the member. */
+/* The directory for data that raftkvctl has set aside. The node reads only the names of its
+ * entries, which begin with the IDs of the cluster and the member. */
 #define DATA_FILE_FORMER "former"
 #define DATA_FORMER_PREFIX "%016" PRIx64 "-%016" PRIx64 "-"
 
@@ -28,10 +28,12 @@ enum {
 struct data_file {
     const char *name;
     unsigned flags;
-    /* A repair of this or worse damage moves the file aside. DAMAGE_NONE: no repair moves it. */
+    /* A repair moves the file aside if the damage is of this kind or worse. DAMAGE_NONE means that
+     * no repair moves the file. */
     enum damage lost_with;
-    /* Only for the stores, which may be mount points or links: the distinctive file that describes
-     * the store, and an extended fnmatch(3) pattern for all names in it. */
+    /* These are set only for the stores: subdirectories such as "log", which may be mount points or
+     * links. `head` names the file that describes the store, and counts as DATA_FILE_DISTINCTIVE.
+     * `contents` is an extended fnmatch(3) pattern that matches all names in the store. */
     const char *head, *contents;
 };
 
@@ -46,8 +48,8 @@ bool data_file_is_ignored(const char *name);
 
 /* What a directory holds. Temporary files do not count. */
 struct data_survey {
-    bool has_data;   /* anything that a node without an identity does not have */
-    bool is_of_node; /* it has a distinctive file, or no file of another program */
+    bool has_data;   /* it holds a file that a node would not have before it has an identity */
+    bool is_of_node; /* it holds a DATA_FILE_DISTINCTIVE file, or no file of another program */
 };
 
 /* Examines a directory. A missing one counts as empty. Returns a negative errno if it cannot be

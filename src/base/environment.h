@@ -6,8 +6,8 @@
 /* The value of a variable, or NULL if it is unset or empty. */
 const char *environment_value(const char *name);
 
-/* As the parameter `environment`, selects this process's variables. Any other value is a list like
- * environ, such as that of a unit. */
+/* Pass this as the parameter `environment` to use this process's own variables. Otherwise that
+ * parameter is a list in the format of environ(7), such as the environment of a systemd unit. */
 #define OWN_ENVIRONMENT NULL
 /* Like getenv() and environment_value(), for the given environment. */
 const char *environment_find(char *const *environment, const char *name);
@@ -17,10 +17,12 @@ const char *environment_value_in(char *const *environment, const char *name);
 char *home_directory(char *const *environment);
 /* Whether root has the $HOME of another user, as under "sudo -E". */
 bool home_is_borrowed(void);
-/* A path below the caller's home directory (malloc'd), or NULL if there is none. With a borrowed
- * $HOME, it is below root's own home, unless it already exists in $HOME. */
+/* Returns the path `relative` below the caller's home directory (malloc'd), or NULL if there is no
+ * home directory. If home_is_borrowed(), root's own home is used instead of $HOME, unless the path
+ * already exists in $HOME. */
 char *path_in_own_home(const char *relative);
-/* The user's directory for what clients remember, which may not exist yet (malloc'd), or NULL. */
+/* Returns the directory in which clients keep the user's state (malloc'd), or NULL. The directory
+ * may not exist yet. */
 char *user_state_directory(void);
 
 /* Resolves a relative path against the working directory. An empty path stays as it is, and so does

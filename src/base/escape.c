@@ -10,7 +10,7 @@ bool escape_is_control(uint32_t character) {
         return true; /* the control characters of ASCII and Latin-1 */
     if (character >= 0x202a && character <= 0x202e)
         return true;                                   /* these override the direction of text */
-    return character >= 0x2066 && character <= 0x2069; /* these isolate its direction */
+    return character >= 0x2066 && character <= 0x2069; /* bidirectional isolates */
 }
 
 static bool is_line_separator(uint32_t character) {

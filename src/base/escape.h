@@ -24,8 +24,8 @@ bool escape_is_needed(const char *text);
  * rest becomes \\, \n, \r, \t or \xNN. Returns a malloc'd string.
  */
 char *text_escape(const uint8_t *data, size_t size);
-/* At most `size_max` bytes of the text, escaped as by text_escape() and in quotes, for a message.
- * "..." follows if the text is longer. Returns a malloc'd string. */
+/* Quotes `text` for a message, with the escapes of text_escape(). A text of more than `size_max`
+ * bytes is truncated, and "..." follows the closing quote. Returns a malloc'd string. */
 char *escape_quoted(struct bytes text, size_t size_max);
 /* Calls escape_quoted() for the first 100 bytes of a key. */
 char *escape_excerpt(struct bytes key);

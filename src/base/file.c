@@ -12,9 +12,9 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 
-/* The prefix of file_save()'s temporary names. Backups and archives must use another prefix. They
- * do not lock their temporary files, so file_remove_incomplete() would remove those. And they
- * remove all files with their own prefix, even locked ones. */
+/* The prefix of file_save()'s temporary names. Backups and archives must use another prefix, for
+ * two reasons. They do not lock their temporary files, so file_remove_incomplete() would remove
+ * those files. And their own clean-up ignores locks, so it would remove file_save()'s files. */
 #define SAVING_PREFIX ".raftkv-saving"
 
 enum { READ_SIZE_MIN = 4096 };
@@ -122,8 +122,8 @@ void file_remove_incomplete(const char *path) {
             remove_unless_locked(dirfd(directory), entry->d_name);
 }
 
-/* The lock protects the file from file_remove_incomplete() in other processes. One of them may
- * remove the file just before it is locked, and then another file is created. */
+/* Creates a temporary file, and locks it so that file_remove_incomplete() in other processes leaves
+ * it alone. If such a process removes the file just before it is locked, creates another file. */
 static int open_locked(struct new_file *file, const char *directory) {
     _cleanup_free_ char *prefix = xasprintf("%s/" SAVING_PREFIX, directory);
     struct stat status;
@@ -144,8 +144,9 @@ static int open_locked(struct new_file *file, const char *directory) {
     }
 }
 
-/* O_TMPFILE would leave nothing behind. But if btrfs syncs a file before it has a name, the file
- * can be empty after a power failure. */
+/* Writes `data` to a named temporary file, and renames that file to `path`. O_TMPFILE would leave
+ * nothing behind after a crash. But on btrfs, a file that is synced before it has a name can be
+ * empty after a power failure. */
 static int save(const char *path, struct bytes data, const struct file_options *options) {
     _cleanup_(new_file_close) struct new_file file = {0};
     _cleanup_free_ char *copy = xstrdup(path);
@@ -162,7 +163,7 @@ static int save(const char *path, struct bytes data, const struct file_options *
     return fd_write(file.fd, data) ?: commit(&file, AT_FDCWD, path, options->exclusive);
 }
 
-/* Signals are blocked meanwhile, so that only SIGKILL or a crash can leave a temporary file. */
+/* Blocks all signals while saving, so that only SIGKILL or a crash can leave a temporary file. */
 int file_save(const char *path, struct bytes data, const struct file_options *options) {
     sigset_t all, before;
     int r;

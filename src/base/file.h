@@ -17,8 +17,9 @@ bool path_exists(const char *path);
 /* Appends to the buffer until it has `size` bytes, or the input ends. */
 int fd_read(int fd, struct buffer *buffer, size_t size);
 int fd_write(int fd, struct bytes data);
-/* Appends a file to the buffer, and a NUL that its size does not count. `flags` are added to those
- * of open(). -EFBIG: the file is too large, and the buffer has max + 1 bytes. */
+/* Appends a file's contents to the buffer, followed by a NUL that buffer->size does not count.
+ * `flags` are additional flags for open(). Returns -EFBIG if the file is too large; the buffer then
+ * has `max` + 1 bytes. */
 int file_load(const char *path, int flags, size_t max, struct buffer *buffer);
 /* Syncs a directory. The arguments are those of openat(). */
 int sync_directory_at(int at, const char *path);
@@ -45,6 +46,6 @@ struct file_options {
 
 /* Writes a whole file atomically and durably. Calls file_remove_incomplete() for its directory. */
 int file_save(const char *path, struct bytes data, const struct file_options *options);
-/* Removes the temporary files that killed calls of file_save() have left in a directory, as far as
- * it can. They may hold private keys. */
+/* Removes leftover temporary files from the directory `path`, and ignores errors. Such a file
+ * remains if a process is killed during file_save(), and may hold a private key. */
 void file_remove_incomplete(const char *path);

@@ -8,7 +8,8 @@
 #include "base/environment.h"
 #include "base/memory.h"
 
-/* An entry of the record is this checksum, followed by the letter of its kind. */
+/* Returns the checksum of a variable (malloc'd). Each entry in INHERITED_VARIABLE is such a
+ * checksum, followed by a letter from enum inheritance. */
 static char *checksum_of(const char *name, const char *value) {
     return xasprintf("%08" PRIx32, crc32c(crc32c(0, name, strlen(name) + 1), value, strlen(value)));
 }

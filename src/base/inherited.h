@@ -1,7 +1,8 @@
 /*
- * inherited: tells the variables that raftkvctl has passed to a child from those that the child has
- * set itself. INHERITED_VARIABLE has a checksum of each name and value that was passed, so a
- * variable with another value is the child's own.
+ * inherited: lets a child process of raftkvctl find out whether an environment variable came from
+ * raftkvctl, or was set by the child itself. INHERITED_VARIABLE holds a checksum of the name and
+ * value of each variable that raftkvctl has passed. A variable that matches none of these checksums
+ * is the child's own.
  */
 #pragma once
 
@@ -19,6 +20,6 @@ enum inheritance inheritance_of(char *const *environment, const char *name);
 /* Whether the variable is set, and not inherited. */
 bool variable_is_own(char *const *environment, const char *name);
 
-/* Sets a variable, and adds it to `record`, the next value of INHERITED_VARIABLE. That is malloc'd,
- * or NULL at first. */
+/* Sets an environment variable, and appends its entry to *record, which collects the next value of
+ * INHERITED_VARIABLE. *record is a malloc'd string, or NULL before the first call. */
 void inheritance_pass(char **record, const char *name, const char *value, enum inheritance kind);

@@ -59,7 +59,8 @@ static int64_t parse_epoch(const char *text) {
     return time > 0 && !*end ? time : 0;
 }
 
-/* Pasted text may have space around it, and browsers put a no-break space before "PM". */
+/* Returns a malloc'd copy of `text` with white space trimmed, and reduced to single spaces. Pasted
+ * text may have space around it, and browsers put a no-break space before "PM". */
 static char *normalize_spaces(const char *text) {
     char *copy = xstrdup(text), *end = copy;
 

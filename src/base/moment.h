@@ -5,10 +5,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* A point in the history. The state at a time has the changes that were made before that second. */
+/* A point in the history, given as either a revision or a time. A time selects the state that
+ * includes all changes made before that second. */
 struct point {
-    uint64_t revision; /* 0: it is a time */
-    int64_t time;      /* if `revision` is 0 too, there is no point */
+    uint64_t revision; /* 0 if the point is a time */
+    int64_t time;      /* if both fields are 0, the point is empty */
 };
 
 static inline bool point_is_empty(struct point point) {
@@ -28,7 +29,8 @@ bool point_parse(const char *text, int64_t now, struct point *ret);
  * sentence that says so. Otherwise NULL. */
 char *point_explain(const char *text, int64_t now);
 
-/* Seconds, or numbers with units such as "1min 30s". Returns 0 if the text is neither. */
+/* Parses a time span, which is a number of seconds, or numbers with units such as "1min 30s".
+ * Returns the seconds, or 0 if the text is invalid. */
 double seconds_parse(const char *text);
 
 struct moment_text {

@@ -4,8 +4,9 @@
 
 #include "base/released_phrases.h"
 
-/* These codes are results of the state machine. InvalidArgument and TooLarge may also come from
- * validation, but then the earlier attempts were refused in the same way. */
+/* The state machine returns these codes when it applies a write. A node may also return
+ * InvalidArgument or TooLarge when it validates the request, but then the earlier attempts have
+ * failed the same validation. */
 bool error_ends_doubt(enum error_code code) {
     return code == ERROR_COMPARE_FAILED || code == ERROR_NOT_FOUND || code == ERROR_TOO_LARGE ||
            code == ERROR_INVALID_ARGUMENT || code == ERROR_ALREADY_EXISTS ||

@@ -97,8 +97,8 @@ void persistent_tree_unref(Node *tree, const Type *type) {
     free(tree);
 }
 
-/* Replaces a node that another version of the tree shares with a copy. Its parent must be writable
- * already. */
+/* Returns the node *link, ready to be modified. If another version of the tree also uses that node,
+ * it is first replaced by a copy. The node's parent must be writable already. */
 static Node *make_writable(Node **link, const Type *type) {
     Node *shared = *link, *copy;
 
@@ -123,7 +123,7 @@ static void recount(Node *node) {
     node->count = (unsigned)(weight(node, LEFT) + weight(node, RIGHT) - 1);
 }
 
-/* The child on this side takes the place of its parent. */
+/* Rotates the subtree at *link, so that the child on `side` takes the place of its parent. */
 static void rotate(Node **link, const Type *type, int side) {
     Node *parent = make_writable(link, type), *child = make_writable(&parent->children[side], type);
 

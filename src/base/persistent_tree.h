@@ -1,7 +1,8 @@
 /*
- * persistent_tree: a sorted set of pointers, whose versions share what has not changed. Keeping a
- * version takes one reference. A change copies only the shared nodes on its path, so other threads
- * may read and release their versions meanwhile. NULL is the empty tree.
+ * persistent_tree: a sorted set of pointers with copy-on-write versions, which share their
+ * unchanged nodes. To keep a version, take a reference to it. A change copies the shared nodes on
+ * its path instead of modifying them, so other threads may read and release their versions
+ * meanwhile. NULL is the empty tree.
  */
 #pragma once
 
@@ -19,7 +20,7 @@ struct persistent_tree_type {
     void (*unref)(void *item);
 };
 
-/* Returns its argument. */
+/* Takes a reference to this version of the tree, and returns `tree`. */
 struct persistent_tree *persistent_tree_ref(struct persistent_tree *tree);
 void persistent_tree_unref(struct persistent_tree *tree, const struct persistent_tree_type *type);
 
@@ -31,7 +32,7 @@ void persistent_tree_remove(struct persistent_tree **tree, const struct persiste
                             const void *item);
 
 size_t persistent_tree_count(const struct persistent_tree *tree);
-/* Returns NULL after the last item. */
+/* Returns the item at `index` in sorted order, or NULL if `index` is past the last item. */
 void *persistent_tree_at(const struct persistent_tree *tree, size_t index);
 /* For persistent_tree_find() and persistent_tree_count_before(), `compare` must agree with the
  * order of the tree, but may match several items. */

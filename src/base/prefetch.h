@@ -3,7 +3,7 @@
 
 #include <stddef.h>
 
-/* Without inlining, gcc takes the function for one without effect and drops the call. */
+/* Must be inlined, or gcc decides that the function has no effect, and drops the call. */
 __attribute__((always_inline)) static inline void prefetch_bytes(const void *data, size_t size) {
     enum { LINE = 64 };
 

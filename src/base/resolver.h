@@ -12,15 +12,16 @@ struct host_addresses {
     int error;    /* for gai_strerror(3); 0: there is at least one address */
     size_t count; /* in order of preference, without duplicates, with port 0 */
     struct sockaddr_storage addresses[HOST_ADDRESSES_MAX];
-    char name[256]; /* of a reverse query, which finds no addresses; otherwise empty */
+    char name[256]; /* the result of a reverse query, which sets no addresses; otherwise empty */
 };
 
-/* May block for a long time. An empty host has the wildcard addresses. */
+/* Looks up the addresses of `host`, which may block for a long time. An empty `host` resolves to
+ * the wildcard addresses. */
 void resolve_host(const char *host, struct host_addresses *ret);
 /* Resolves localhost and numeric addresses, which never blocks. Returns false for other hosts. */
 bool resolve_literal(const char *host, struct host_addresses *ret);
 
-/* Runs on the query's thread. */
+/* Receives the result of a background query. It runs on that query's thread. */
 typedef void (*resolver_cb)(void *data, const struct host_addresses *found);
 
 /*

@@ -3,5 +3,5 @@
 
 #include <stdint.h>
 
-/* Half of 2^53, up to which JSON numbers are exact. The other half is left for later revisions. */
+/* JSON numbers are exact up to 2^53. This is half of that, to leave room for later revisions. */
 #define REVISION_MINIMUM_MAX (UINT64_C(1) << 52)

@@ -53,7 +53,7 @@ bool endpoint_lists_overlap(const char *list, const char *other) {
     return false;
 }
 
-/* `count` is the length of the list. */
+/* Inserts `address` at a random position in *list, which has `count` entries. */
 static void insert_at_random(char **list, unsigned count, const char *address) {
     _cleanup_free_ char *old = TAKE(*list);
     const char *rest = old ?: "";
@@ -101,7 +101,8 @@ bool saved_endpoints_are_from_join(const char *text) {
     return has_first_line(text, ENDPOINTS_FIRST_LINE);
 }
 
-/* Returns the text (malloc'd), or NULL unless it has this first line. */
+/* Returns the contents of the file (malloc'd). Returns NULL if the file cannot be read, or does not
+ * start with `first_line`. */
 static char *load(const char *path, const char *first_line) {
     struct buffer contents = BUFFER_NULL;
     int r = file_load(path, O_NONBLOCK, FILE_SIZE_MAX - 1, &contents);
@@ -110,8 +111,8 @@ static char *load(const char *path, const char *first_line) {
     return r == 0 && has_first_line(text, first_line) ? TAKE(text) : NULL;
 }
 
-/* Returns the newline before the last line that sets this key. The syntax is that of
- * raftkv.conf(5), whose parser libraftkv does not have. */
+/* Finds the last line that sets `key`, and returns the newline before it, or NULL. The syntax is
+ * that of raftkv.conf(5). The full parser for it cannot be used, because libraftkv lacks it. */
 static const char *find_last(const char *text, const char *key) {
     const char *last = NULL;
 
@@ -128,7 +129,7 @@ static const char *find_last(const char *text, const char *key) {
     return last;
 }
 
-/* The valid addresses in the last line with this key. `text` may be NULL. */
+/* Returns a list of the valid addresses in the last line that sets `key`. `text` may be NULL. */
 static char *list_in(const char *text, const char *key) {
     const char *line = find_last(text, key);
     _cleanup_free_ char *value = NULL;

@@ -3,8 +3,8 @@
  * libraftkv reads them too. They are in one of two files:
  *
  * - client.conf, if "raftkvctl join" has written it. The user may add addresses to its Endpoints=,
- *   so a comment records which ones are the members'. A file with another first line is left to its
- *   author.
+ *   so a comment records which ones are the members'. raftkvctl changes this file only if it still
+ *   has the first line that "raftkvctl join" wrote.
  * - members, for a user who has no Endpoints= because there is a node on the same machine. Root
  *   without a certificate keeps it next to the node's TLS files.
  */
@@ -19,20 +19,21 @@
 /* The start of the comment in client.conf. */
 #define SAVED_MEMBERS_COMMENT "# Members: "
 
-/* For lists of addresses that are separated by spaces. They are malloc'd, or NULL if empty. */
+/* An endpoint list is a malloc'd string of addresses separated by spaces, or NULL if empty. */
 bool endpoint_list_has(const char *list, const char *address);
 void endpoint_list_add(char **list, const char *address);
-/* Adds the addresses that are missing. */
+/* Appends those addresses of `other` that *list does not have yet. */
 void endpoint_list_merge(char **list, const char *other);
 bool endpoint_lists_overlap(const char *list, const char *other);
-/* Returns the members in the order of `earlier`, which may be NULL, and the others at random
- * places. Clients start with their first endpoint, so this spreads them over the cluster. */
+/* Returns `members` in a new order. Those that are also in `earlier`, which may be NULL, keep the
+ * order that they have there. The others are inserted at random positions. Clients start with their
+ * first endpoint, so this spreads the clients over the cluster. */
 char *endpoint_list_spread(const char *earlier, const char *members);
 
 /* Whether the text of a client.conf still has the first line that lets raftkvctl change it. */
 bool saved_endpoints_are_from_join(const char *text);
-/* Return a list of addresses like endpoint_list_add(): from a client.conf, from a members file, or
- * from whichever a directory has. */
+/* These functions return the saved addresses as an endpoint list. The first reads a client.conf,
+ * the second a members file, and the third whichever of the two is in `directory`. */
 char *saved_endpoints_read(const char *path);
 char *saved_members_read(const char *path);
 char *saved_endpoints_find(const char *directory);
@@ -49,9 +50,10 @@ char *saved_endpoints_revise(const char *path, const char *members, bool changes
 char *saved_members_revise(const char *path, const char *members);
 
 /*
- * Names a file that "raftkvctl lock" or "watch" keeps current for its command, whose environment
- * cannot change. The first line has the $RAFTKV_ENDPOINTS that raftkvctl has set, the second the
- * members, and the third the replaced clusters.
+ * "raftkvctl lock" and "raftkvctl watch" cannot change the environment of a running command. So
+ * they keep the current members in a file, whose path is in this variable. The file has three
+ * lines: the value that raftkvctl has set for $RAFTKV_ENDPOINTS, the members' addresses, and the
+ * IDs of the replaced clusters.
  */
 #define INHERITED_MEMBERS_VARIABLE "RAFTKV_MEMBERS_FILE"
 #define INHERITED_MEMBERS_FORMAT "%s\nEndpoints=%s\nreplaces=%s\n"

@@ -1,4 +1,4 @@
-/* shortage: tells a lack of resources, which passes, from errors that need an administrator. */
+/* shortage: distinguishes a temporary lack of resources from errors that need an administrator. */
 #pragma once
 
 #include <errno.h>

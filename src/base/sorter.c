@@ -28,7 +28,7 @@ struct run {
 /* A run that is being merged. */
 struct cursor {
     struct run unread;
-    size_t number; /* earlier runs have the earlier items */
+    size_t number; /* the run's index; among equal keys, the lower index comes first */
     struct item_header header;
     uint8_t key[SORTER_KEY_MAX];
     size_t at, size; /* in the block */

@@ -17,8 +17,8 @@ enum {
 
 struct sorter;
 
-/* Uses about `memory` bytes, plus the largest item. `directory` is borrowed, and is not touched
- * while everything fits. */
+/* Creates a sorter that uses about `memory` bytes, plus the largest item. It creates temporary
+ * files in `directory` only if the items do not fit in memory. `directory` is borrowed. */
 struct sorter *sorter_new(const char *directory, size_t memory);
 struct sorter *sorter_free(struct sorter *sorter);
 
@@ -26,7 +26,7 @@ static inline void sorter_freep(struct sorter **sorter) {
     sorter_free(*sorter);
 }
 
-/* Copies an item. The value has less than 4 GiB. Not allowed after sorter_next(). */
+/* Adds a copy of an item. `value` must be smaller than 4 GiB. Not allowed after sorter_next(). */
 int sorter_add(struct sorter *sorter, struct bytes key, struct bytes value,
                struct failure *failure);
 /* Returns the next item, which is valid until the next call, or ERROR_NOT_FOUND after the last. */

@@ -1,4 +1,5 @@
-/* The lines `key=value` of the small files in a data directory. raftkvctl reads them too. */
+/* Parses the `key=value` lines of the small files in a data directory. raftkvctl reads these files
+ * too. */
 #pragma once
 
 #include <stddef.h>

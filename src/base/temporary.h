@@ -7,7 +7,7 @@
 /* $TMPDIR, or else /var/tmp, because /tmp may be in memory. */
 const char *temporary_directory(void);
 
-/* These return a negative errno with a message that names the directory. */
+/* On failure, these functions return a negative errno, and set a message that names `directory`. */
 
 /* Creates a temporary file, and returns its descriptor. */
 int temporary_open(const char *directory, struct failure *failure);

@@ -5,7 +5,7 @@
 
 #include "client/transport/tcp_stream.h"
 
-enum { STEP_MS = 2000 }; /* for the lookup, and again for connecting */
+enum { STEP_MS = 2000 }; /* the timeout for the name lookup, and again for connecting */
 
 int endpoint_reach(const char *endpoint, struct sockaddr_storage *ret, socklen_t *ret_size,
                    struct failure *failure) {

@@ -15,7 +15,8 @@ static void count_item(struct snapshot_writer *writer, size_t size, struct buffe
     writer->items++;
 }
 
-/* Concatenated protobuf messages decode as one, so each item is encoded as soon as it is read. */
+/* Encodes `message` at the end of the open chunk. Concatenated protobuf messages decode as one, so
+ * each item can be encoded separately, as soon as it is read. */
 static void append(struct snapshot_writer *writer, const Raftkv__V1__SnapshotChunk *message,
                    struct buffer *chunk) {
     size_t size = encoded_size(&message->base);
@@ -29,9 +30,10 @@ static void append(struct snapshot_writer *writer, const Raftkv__V1__SnapshotChu
 
 enum { CHUNK_RECORDS = 6, CHUNK_OLD_VERSIONS = 11 }; /* field numbers, as in snapshot.proto */
 enum { KEY = 1, VALUE, CREATE_REVISION, MODIFY_REVISION, VERSION, LEASE, END };
-enum { FIELD_SIZE_MAX = 1 + VARINT_SIZE_MAX }; /* of a tag with a number or a length */
+enum { FIELD_SIZE_MAX = 1 + VARINT_SIZE_MAX }; /* a field's tag, and its number or length */
 
-/* A field that is zero or empty is omitted. */
+/* Returns the encoded size of a field's tag and `number`, which is the field's value or length. A
+ * field that is zero or empty is omitted, and so has the size 0. */
 static size_t field_size(uint64_t number) {
     return number == 0 ? 0 : 1 + varint_size(number);
 }

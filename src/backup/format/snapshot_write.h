@@ -7,7 +7,8 @@
 
 #include "backup/format/snapshot.h"
 
-/* Set the first fields, and zero the rest. It owns no memory. */
+/* The state of a snapshot that is being encoded. Set `index`, `protocol` and `history`, and zero
+ * the rest. The struct owns no memory. */
 struct snapshot_writer {
     uint64_t index;
     uint32_t protocol; /* as in the header; lease IDs chosen by clients need version 5 */
@@ -19,7 +20,8 @@ struct snapshot_writer {
     size_t items, size; /* of the open chunk */
 };
 
-/* These append to the open chunk, which is at the end of *chunk. */
+/* These functions append one item to the open (unfinished) chunk, which is at the end of the buffer
+ * `chunk`. */
 void snapshot_write_record(struct snapshot_writer *writer, const struct snapshot_record *record,
                            struct buffer *chunk);
 void snapshot_write_shared(struct snapshot_writer *writer, const struct snapshot_shared *shared,

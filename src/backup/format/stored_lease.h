@@ -1,8 +1,8 @@
-/* The shared record of a lease, as backups and archives have it. */
+/* Decodes the shared record in which backups and archives store a lease. */
 #pragma once
 
 #include "base/memory.h"
 #include "proto/unpack.h"
 
-/* False if the name or the data is invalid. */
+/* Decodes a lease from its shared record. Returns false if `name` or `data` is invalid. */
 bool lease_decode(struct bytes name, struct bytes data, Raftkv__V1__StoredLease *ret);

@@ -1,4 +1,5 @@
-/* What identifies a user's certificate when it is revoked. Renewals keep all of it. */
+/* The fields by which a revocation identifies a user's certificate. They all stay the same when the
+ * certificate is renewed. */
 #pragma once
 
 #include <stdint.h>
@@ -13,6 +14,7 @@ struct certificate_id {
      * earlier user of the same name. */
     uint64_t invitation;
     uint64_t first_issued; /* seconds since 1970; 0: unknown, as for another CA's certificate */
-    uint8_t serial[CERTIFICATE_SERIAL_SIZE]; /* by which a CRL lists it; only with first_issued */
+    /* The serial number under which a CRL lists the certificate. Set only if `first_issued` is. */
+    uint8_t serial[CERTIFICATE_SERIAL_SIZE];
     char holder[USER_NAME_MAX + 1];
 };

@@ -19,13 +19,14 @@ struct cluster_ids_text {
 };
 
 bool cluster_ids_have(const struct cluster_ids *list, uint64_t id);
-/* These skip 0 and known IDs. A full list drops its oldest. */
+/* These functions append IDs, except 0 and those already listed. If the list is full, its oldest ID
+ * is dropped. */
 void cluster_ids_add(struct cluster_ids *list, uint64_t id);
 void cluster_ids_add_all(struct cluster_ids *list, const uint64_t *ids, size_t count);
 
 struct cluster_ids_text cluster_ids_format(const struct cluster_ids *list);
 /* Parses the form of struct cluster_ids_text. Returns false for any other text. */
 bool cluster_ids_parse(const char *text, struct cluster_ids *ret);
-/* The list in the line "replaces=" of a text (base/store_text.h). Empty if there is no valid one.
- */
+/* Returns the IDs in the line "replaces=" of `lines`, a text in the format of base/store_text.h.
+ * Returns an empty list if that line is missing or invalid. */
 struct cluster_ids cluster_ids_find_replaced(const char *lines);

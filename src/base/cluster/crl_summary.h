@@ -1,11 +1,11 @@
-/* A summary of a node's CRLs, by which the members compare theirs. */
+/* A summary of a node's CRLs. Members compare these summaries to find out if their CRLs differ. */
 #pragma once
 
 enum { CRL_SUMMARY_SIZE = 48 };
 
-/* Each is "none", or the number of entries with a hash of them. */
+/* Each field is either "none", or a text with the number of CRL entries and a hash of them. */
 struct crl_summary {
     char all[CRL_SUMMARY_SIZE];
-    /* Without the entries that repeat the cluster's own revocations. */
+    /* Like `all`, but without the entries that repeat revocations stored in the cluster. */
     char local[CRL_SUMMARY_SIZE];
 };

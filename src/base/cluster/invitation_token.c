@@ -20,7 +20,8 @@ static_assert(sizeof(struct invitation_token) + VARINT_SIZE_MAX + CHECKSUM_SIZE 
               "every token fits");
 static_assert(MEMBER_NAME_MAX <= USER_NAME_MAX, "a token has room for either name");
 
-/* Base32 (RFC 4648), because terminals select letters and digits as one word. */
+/* Tokens use Base32 (RFC 4648). It has only letters and digits, so a terminal selects a whole token
+ * as one word. */
 static const char alphabet[] = "abcdefghijklmnopqrstuvwxyz234567";
 
 struct content {

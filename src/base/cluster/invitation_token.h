@@ -1,6 +1,6 @@
 /*
- * The token of an invitation: all that a new node or user needs to find the cluster, recognize it,
- * and prove the invitation. docs/internals/invitations.md describes the format.
+ * An invitation token holds all that a new node or user needs to find the cluster, to authenticate
+ * it, and to prove that they were invited. docs/internals/invitations.md describes the format.
  */
 #pragma once
 
@@ -18,7 +18,7 @@ enum {
 };
 
 struct invitation_token {
-    bool is_node;                                     /* or a user */
+    bool is_node;                                     /* false: a user is invited */
     uint8_t fingerprint[INVITATION_FINGERPRINT_SIZE]; /* SHA-256 of the CA's certificate */
     uint64_t cluster_id;
     uint64_t id;
@@ -30,8 +30,8 @@ struct invitation_token {
 
 /* Returns a malloc'd word of lower-case letters, digits and underscores. */
 char *invitation_token_format(const struct invitation_token *token);
-/* Ignores white space and case. Returns 0, or ERROR_INVALID_ARGUMENT with a failure that does not
- * quote the text. The name and the addresses of the result are valid. */
+/* Parses a token, ignoring white space and case, and validates its name and addresses. Returns 0 or
+ * ERROR_INVALID_ARGUMENT. The message in `failure` does not quote `text`. */
 int invitation_token_parse(const char *text, struct invitation_token *ret, struct failure *failure);
 /* Erases the secret. For _cleanup_(). */
 void invitation_token_erase(struct invitation_token *token);

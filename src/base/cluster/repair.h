@@ -1,4 +1,5 @@
-/* What a damaged member and the leader share; see docs/internals/repair.md. */
+/* Definitions for repairs, which both a damaged member and the leader use; see
+ * docs/internals/repair.md. */
 #pragma once
 
 #include <stdbool.h>
@@ -6,20 +7,21 @@
 
 #include "base/error.h"
 
-/* Repair= */
+/* The values of the setting Repair=. */
 enum repair_policy { REPAIR_NO, REPAIR_YES, REPAIR_EMPTY };
 
 enum {
     REPAIR_TEXT_SIZE = 256,
-    /* A member gets this many repairs in a row. A period without one starts the count again. */
+    /* A member gets at most this many repairs in a row. The count is reset after REPAIR_PERIOD_MS
+     * without a repair. */
     REPAIRS_MAX = 3,
     REPAIR_PERIOD_MS = 24 * 3600 * 1000,
 };
 
 /*
- * Returns `count`, the number of repairs in a row, or 0 if the last one is no longer recent. `last`
- * and `now` are both from the wall clock of the repaired machine. If `last` is far in the future,
- * that clock was wrong, and the result is 0 too.
+ * Returns `count`, the number of repairs in a row, or 0 if REPAIR_PERIOD_MS has passed since the
+ * last repair. `last` is the time of that repair. Like `now`, it is from the wall clock of the
+ * repaired machine. If `last` is far in the future, that clock was wrong, and the result is 0 too.
  */
 static inline uint32_t repairs_recent(uint32_t count, uint64_t last, uint64_t now) {
     return (now > last ? now - last : last - now) < REPAIR_PERIOD_MS ? count : 0;

@@ -1,8 +1,10 @@
 /*
- * The shared settings of a node, as they travel in its status, in invitations and in backups:
- * KEY=VALUE, with one space between two. An empty value means that the key is not set. A space
- * within a value travels as a tab. Releases before 0.9.0 skip each setting whose value has other
- * characters than letters and digits, and all settings if the text exceeds SETTINGS_TEXT_SIZE.
+ * The text form of a node's shared settings, which is used in its status, in invitations and in
+ * backups. It is a list of KEY=VALUE words, separated by single spaces. An empty value means that
+ * the key is not set. A space within a value is encoded as a tab.
+ *
+ * Releases before 0.9.0 skip a setting unless its value has only letters and digits. They skip all
+ * settings if the text exceeds SETTINGS_TEXT_SIZE.
  */
 #pragma once
 
@@ -23,5 +25,5 @@ void settings_text_append(char text[static SETTINGS_TEXT_SIZE], struct shared_se
 /* Copies the next well-formed setting, and advances past it. Returns false at the end. */
 bool settings_text_next(const char **text, struct shared_setting *ret);
 bool settings_text_find(const char *text, const char *key, struct shared_setting *ret);
-/* Returns the setting's value as a message shows it. */
+/* Returns the setting's value for use in a message, or "not set" if it is empty. */
 const char *shared_setting_describe(const struct shared_setting *setting);

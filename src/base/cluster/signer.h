@@ -1,6 +1,6 @@
 /*
- * signer: a node's copy of the CA, as the service sees it. The daemon's is in src/tls/certificates;
- * the simulator and unit tests have their own.
+ * signer: the interface through which the service uses the node's copy of the CA. The daemon's
+ * implementation is in src/tls/certificates; the simulator and unit tests have their own.
  *
  * The functions run on the loop thread. They use no disk, and take about a millisecond. They return
  * 0, or a positive enum error_code with a failure. Certificates, requests and keys are in PEM
@@ -18,11 +18,11 @@ struct signing_order {
     bool for_node;
     const char *name;
     const char *addresses; /* of a node: hosts, separated by commas; may be NULL */
-    struct bytes request;  /* gives only the key */
-    /* For a repeated order: the time of the first one, in seconds since 1970, so that the
-     * repetition cannot undo a revocation. 0: now. */
+    struct bytes request;  /* the certificate request, of which only the public key is used */
+    /* If this order repeats an earlier one, the time of the first order, in seconds since 1970.
+     * That keeps the repetition from undoing a revocation. 0 means the current time. */
     int64_t first_issued;
-    uint64_t invitation; /* of a user; see struct certificate_id */
+    uint64_t invitation; /* the ID of a user's invitation; see struct certificate_id */
 };
 
 struct signer {
@@ -30,7 +30,8 @@ struct signer {
     uint64_t lifetime_ms;                  /* of the certificates that it issues */
     struct bytes trusted;                  /* the certificates of all CAs that the node trusts */
     bool is_rotating;                      /* the CA is being replaced */
-    /* Only for a CA from "certificate rotate": a secret that is derived from its key. */
+    /* `invitation_key` is a secret that is derived from the CA's key. Only a CA that was created by
+     * "certificate rotate" has one. */
     bool has_invitation_key;
     uint8_t invitation_key[SIGNER_HASH_SIZE];
 

@@ -1,5 +1,5 @@
-/* What members need to know of each other after disks were rolled back; see
- * docs/internals/rollbacks.md. */
+/* A standing is the summary of its log that a node sends to other nodes. Members need it after a
+ * disk was rolled back to an older state; see docs/internals/rollbacks.md. */
 #pragma once
 
 #include <stdbool.h>

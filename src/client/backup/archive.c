@@ -59,7 +59,7 @@ struct archiver {
     Position received, stored;
     bool more;          /* the last response has left out changes */
     unsigned pause_ms;  /* before the next request */
-    uint64_t store_due; /* of transport_now() */
+    uint64_t store_due; /* when to store the received changes, on the clock of transport_now() */
 
     /* `clock_time` is the cluster's current time as last reported, or 0 if no response has reported
      * it yet. `clock_read_at` is the transport_now() at which that response was requested. */
@@ -118,7 +118,8 @@ static int begin_timeline(struct archiver *archiver, const Position *position,
     return r;
 }
 
-/* Continues the newest span, unless a gap has ended it. A damaged file shortens it. */
+/* Resumes archiving at the end of the newest span, unless a gap has ended that span. If a damaged
+ * file is found, the span is shortened first. */
 static void resume(struct archiver *archiver) {
     const struct archive *archive = &archiver->archive;
     Position position = RAFTKV__V1__CHANGE_POSITION__INIT;
@@ -194,8 +195,8 @@ static int end_span(struct archiver *archiver, const char *reason, struct failur
 /*
  * Returns a sentence if the `time` in a response shows that the cluster's clock was set, and
  * otherwise NULL. The leader reports such a step itself, unless it runs an older release or was
- * restarted meanwhile. A backward step shows only if `is_current`: a response with changes has the
- * time of those changes, which may be earlier than the current time.
+ * restarted meanwhile. A backward step can be detected only if `is_current` is true. Otherwise
+ * `time` is that of the changes in the response, which may be earlier than the current time.
  */
 static const char *find_clock_step(const struct archiver *archiver, uint64_t time,
                                    bool is_current) {
@@ -333,7 +334,8 @@ static int take_page(struct archiver *archiver, const Raftkv__V1__ChangesRespons
     return 0;
 }
 
-/* Without `after`, the response has only the cluster's current position. */
+/* Requests the changes that follow the position `after`. If `after` is NULL, the response has only
+ * the cluster's current position. */
 static int request_changes(struct archiver *archiver, Position *after, uint64_t deadline,
                            Response **ret, struct failure *failure) {
     Raftkv__V1__ChangesRequest body = RAFTKV__V1__CHANGES_REQUEST__INIT;
@@ -352,8 +354,8 @@ static void reconnect(struct archiver *archiver) {
     archiver->transport = route_connect(&archiver->route, 0);
 }
 
-/* Saves the endpoints that the transport knows now in the route, because each base backup is taken
- * over a new connection. */
+/* Copies the transport's current endpoints into the route. Each base backup opens a new connection
+ * with that route. */
 static void note_members(struct archiver *archiver) {
     if (archiver->route.bus)
         return;

@@ -103,8 +103,9 @@ static void count_back(uint64_t start, uint64_t *time, uint64_t *seconds) {
     *seconds -= counted;
 }
 
-/* Finds the last point that is at least this many seconds older than the end of the listed archive;
- * all zero if there is none. Removes the pauses and skews that precede all files. */
+/* Sets *ret to the last point that is at least `seconds` older than the end of the archive, or to
+ * all zeros if there is none. The archive's files must have been listed. Also removes the records
+ * of pauses and of clock differences (skews) that precede all files. */
 static int archive_find_horizon(const struct archive *archive, uint64_t seconds,
                                 struct archive_horizon *ret, struct failure *failure) {
     _cleanup_(buffer_deinit) struct buffer list = BUFFER_NULL;
@@ -174,8 +175,9 @@ static bool precedes(const struct archive_file *file, const struct archive_file 
     return archive_position_compare(file->through, base->through) < 0;
 }
 
-/* Returns how many files, from the first on, may be removed if they precede the base. Changes whose
- * base is missing stay while they are recent, because that base may be put back. */
+/* Returns how many files at the start of the archive's list are candidates for removal. Of these,
+ * the caller removes only those that precede `base`. Changes whose own base is missing are kept
+ * until they expire, because that base may be put back. */
 static size_t count_old_files(const struct archive *archive, const struct archive_file *base,
                               struct archive_horizon horizon) {
     size_t first = 0;
@@ -202,7 +204,8 @@ static bool has_expired_files(const struct archive *archive, const struct archiv
     return false;
 }
 
-/* Bases go first, so that an interruption leaves none whose changes are missing. */
+/* Removes the expired files that precede `base`. Base backups are removed first, so that an
+ * interruption cannot leave a base without its changes. */
 static int remove_before(const struct archive *archive, const struct archive_file *base,
                          struct archive_horizon horizon, struct failure *failure) {
     static const enum archive_kind order[] = {ARCHIVE_BASE, ARCHIVE_CHANGES, ARCHIVE_GAP};

@@ -291,7 +291,8 @@ static int save(struct invocation *invocation, struct remote *remote, const char
     return fail_local(invocation, "%s: %s", path, target_strerror(r));
 }
 
-/* $RAFTKV_USER and $RAFTKV_PASSWORD_FILE are for raftkv, and must not be sent to another server. */
+/* Saves the backup, and logs in to etcd only with credentials from the command line. $RAFTKV_USER
+ * and $RAFTKV_PASSWORD_FILE are for raftkv, and must not be sent to another server. */
 static int log_in_and_save(struct invocation *invocation, struct remote *remote) {
     const struct arguments *arguments = invocation->arguments;
     bool has_file = arguments->given[OPTION_PASSWORD_FILE];
@@ -312,7 +313,8 @@ static int log_in_and_save(struct invocation *invocation, struct remote *remote)
     return status;
 }
 
-/* Returns what is wrong, or NULL. The URL is not repeated, because it may contain a password. */
+/* Parses etcd's URL and checks the other arguments. Returns an error message, or NULL. The message
+ * does not quote the URL, which may contain a password. */
 static const char *parse_arguments(const struct arguments *arguments, char **ret_address,
                                    bool *ret_secure) {
     const char *url = arguments->positional[0];

@@ -49,7 +49,8 @@ static void catch_signals(void) {
     signal(SIGPIPE, SIG_IGN);
 }
 
-/* Keeps the handler from running while the file and `to_remove` disagree. Returns the old mask. */
+/* Blocks all signals, and returns the old mask. This keeps remove_and_die() from running between a
+ * change of the temporary file and the matching update of `to_remove`. */
 static sigset_t block_signals(void) {
     sigset_t all, before;
 

@@ -52,7 +52,8 @@ static int read_request(const char *path, X509_REQ **ret, struct failure *failur
     return r != 0 ? r : certificate_request_check(*ret, failure);
 }
 
-/* Prints the certificate with the CA and its CRL; what was signed goes to standard error. */
+/* Signs a certificate request. Prints the new certificate, the CA's certificate and the CA's CRL in
+ * PEM format. A summary of the new certificate goes to standard error. */
 int certificate_sign(struct certificate_task *task) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
     _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;

@@ -90,7 +90,8 @@ static int select_by_name(struct certificate_task *task, const struct issuer *is
         issuer->directory, task->words[0], wanted->name);
 }
 
-/* CAs after the first certificate are its chain, and are not revoked. */
+/* Adds the certificates in the PEM `text` to `selected`, for revocation. It skips CA certificates
+ * that follow the first certificate, because they are only its chain. */
 static int select_from_text(struct bytes text, const struct issuer *issuer,
                             STACK_OF(X509) * selected, struct failure *failure) {
     _cleanup_(certificates_free) STACK_OF(X509) *found = NULL;
@@ -351,7 +352,8 @@ static bool is_for_cluster(const struct revocation *revocation) {
     return revocation->holder.name || sk_X509_num(revocation->selected) > 0;
 }
 
-/* Call this after the cluster has recorded the revocation. */
+/* Updates this machine's CRL if `has_authority`, and reports the result to the user. Call this
+ * after the cluster has recorded the revocation. */
 static void update_crl_and_report(struct revocation *revocation, bool has_authority) {
     _cleanup_free_ char *old_members = local_cluster_list_old_members(&revocation->cluster);
     const Raftkv__V1__AccessResponse *access = revocation->cluster.access->access;

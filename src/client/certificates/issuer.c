@@ -161,7 +161,8 @@ int issuer_count(const struct issuer *issuer, const EVP_PKEY *key, bool revoked)
     return count;
 }
 
-/* Failure is only a warning, so that a CA on read-only media can sign. */
+/* Saves the CA's copies of the certificates that it has issued. A failure causes only a warning, so
+ * that a CA on read-only media can sign. */
 static void save_issued(const struct issuer *issuer) {
     /* How long the copy of an expired certificate is kept. A link between nodes can outlive its
      * certificate. */

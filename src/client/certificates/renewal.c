@@ -195,7 +195,7 @@ static void tracker_reload(struct tracker *tracker) {
     tracker->transport = route_connect(route, 0);
 }
 
-/* Brings the file and the route up to date. */
+/* Updates the saved endpoints and the route with the cluster's current members. */
 static void track_members(struct tracker *tracker) {
     struct failure failure;
     int r;

@@ -33,8 +33,9 @@ static Raftkv__V1__Health *ask(struct transport *transport) {
     return response ? health_of_status(response->status) : NULL;
 }
 
-/* Like ask(), but with a short timeout unless the output is a terminal. The timeout is extended by
- * the time since `start`, which confirming the leader took, to allow for a slow network. */
+/* Like ask(), but with a short timeout unless the output is a terminal. To allow for a slow
+ * network, the timeout is extended by the time that it took to confirm the leader, which is the
+ * time since `start`. */
 static Raftkv__V1__Health *ask_once(const struct invocation *invocation, uint64_t start,
                                     uint64_t deadline) {
     uint64_t now = transport_now();
@@ -53,7 +54,8 @@ static uint64_t highest_commit_index(const Raftkv__V1__StatusResponse *status) {
     return highest;
 }
 
-/* Whether a member has a problem that may pass in a moment. */
+/* Whether any member has a problem that may end in a moment, such as not having applied the index
+ * `target` yet. */
 static bool is_catching_up(const Raftkv__V1__StatusResponse *status, uint64_t target) {
     for (size_t i = 0; i < status->n_members; i++) {
         const Raftkv__V1__MemberStatus *member = status->members[i];
@@ -136,7 +138,8 @@ static void output_led(const struct output *output,
         output_health(output, health);
 }
 
-/* `error` is NULL if no node could be reached. `health` may be NULL. */
+/* Prints the JSON result for an unhealthy cluster. `error` is the name of the error, or NULL if no
+ * node could be reached. `health` may be NULL. */
 static void output_unhealthy(const struct output *output, const char *error, const char *message,
                              const Raftkv__V1__Health *health) {
     _cleanup_free_ char *shown = secrets_conceal(message);
@@ -176,7 +179,8 @@ static Raftkv__V1__Health *judge_unconfirmed(struct transport *transport, int r)
     return health;
 }
 
-/* `r` is the error of a request. Some errors, such as a wrong password, allow no verdict. */
+/* Reports that a request has failed with the error `r`, and returns an exit status. Some errors,
+ * such as a wrong password, allow no verdict on the cluster's health. */
 static int report_unanswered(struct invocation *invocation, int r, bool has_leader,
                              const struct failure *failure) {
     _cleanup_(health_free) Raftkv__V1__Health *health = NULL;

@@ -23,16 +23,17 @@ static uint64_t derive_lease_id(const char *key, uint64_t ttl_ms) {
     SHA256((const uint8_t *)text, strlen(text), digest);
     for (size_t i = 0; i < sizeof id; i++)
         id = id << 8 | digest[i];
-    return id >> 11; /* readers of JSON keep 53 bits */
+    return id >> 11; /* JSON parsers keep only 53 bits of a number */
 }
 
-/* The upper bits that the IDs of the key's single-use leases share. These IDs are lower than those
- * that the cluster generates. */
+/* Returns the upper bits of the ID of every single-use lease for `key`. Such IDs are lower than the
+ * lease IDs that the cluster generates. */
 static uint64_t single_use_mark(const char *key) {
     return derive_lease_id(key, 0) >> (RANDOM_BITS + 1);
 }
 
-/* *ret is 0 if the ID is in use. A grant that is sent twice does no harm. */
+/* Grants a lease with this ID, and sets *ret to the ID, or to 0 if the ID is already in use. The
+ * request is safe to retry, because a second grant does no harm. */
 static int grant_lease(struct invocation *invocation, uint64_t id, uint64_t *ret) {
     Raftkv__V1__GrantLeaseRequest body = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -53,7 +54,8 @@ static int grant_lease(struct invocation *invocation, uint64_t id, uint64_t *ret
     return status;
 }
 
-/* *ret is 0 if the lease does not exist, is another user's, or has another TTL. */
+/* Renews the lease `id`, and sets *ret to `id`. Sets *ret to 0 instead if the lease does not exist,
+ * belongs to another user, or has a TTL other than --ttl=. */
 static int renew_lease(struct invocation *invocation, uint64_t id, uint64_t *ret) {
     Raftkv__V1__RenewLeasesRequest body = RAFTKV__V1__RENEW_LEASES_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -72,7 +74,8 @@ static int renew_lease(struct invocation *invocation, uint64_t id, uint64_t *ret
     return 0;
 }
 
-/* Asks for a lease. *ret has an error if the lease does not exist, or is hidden from the user. */
+/* Requests the details of a lease. The response *ret has an error if the lease does not exist, or
+ * is hidden from the user. */
 static int show_lease(struct invocation *invocation, uint64_t id, Response **ret,
                       struct failure *failure) {
     Raftkv__V1__LeasesRequest body = RAFTKV__V1__LEASES_REQUEST__INIT;
@@ -85,8 +88,8 @@ static bool has_keys(const Raftkv__V1__LeasesResponse *shown) {
     return shown->n_leases > 0 && shown->leases[0]->key_count > 0;
 }
 
-/* *ret is 0 if the key has no lease, does not exist, or may not be read. A list, unlike a get, can
- * omit the value. */
+/* Sets *ret to the ID of the key's lease, or to 0 if the key has no lease, does not exist, or may
+ * not be read. It sends a list request, which unlike a get can omit the value. */
 static int read_lease_of_key(struct invocation *invocation, const char *key, uint64_t *ret) {
     Raftkv__V1__ListRequest body = RAFTKV__V1__LIST_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -107,8 +110,8 @@ static int read_lease_of_key(struct invocation *invocation, const char *key, uin
     return status;
 }
 
-/* Like read_lease_of_key(), but does not read the key if the lease `likely` is in use. A node would
- * log each refused read of a user who may only write. */
+/* Like read_lease_of_key(), but if the lease `likely` has keys, assumes that it is the key's lease.
+ * That avoids reading the key: if the user may only write, a node would log each refused read. */
 static int find_lease_of_key(struct invocation *invocation, const char *key, uint64_t likely,
                              uint64_t *ret) {
     _cleanup_(response_free) Response *response = NULL;
@@ -136,7 +139,7 @@ static bool is_administrator(struct invocation *invocation) {
     return r == 0 && response->who_am_i->administers;
 }
 
-/* Administrators own their leases jointly, as owner 0. */
+/* Whether the lease belongs to this user. Administrators own their leases jointly, as owner 0. */
 static bool is_own_lease(struct invocation *invocation, uint64_t id) {
     _cleanup_(response_free) Response *shown = NULL;
     struct failure failure = {0};
@@ -172,7 +175,7 @@ static int obtain_reusable(struct invocation *invocation, const char *key,
     return 0;
 }
 
-/* *ret is 0 if the ID that was drawn is in use. */
+/* Grants a single-use lease with a random ID. Sets *ret to that ID, or to 0 if it is in use. */
 static int grant_single_use(struct invocation *invocation, const char *key, uint64_t *ret) {
     uint32_t bits;
 
@@ -188,7 +191,8 @@ int key_lease_obtain(struct invocation *invocation, const char *key, bool is_con
     int status;
 
     invocation_restart_timeout(invocation);
-    /* A put whose condition is false must not prolong the key, so it renews nothing. */
+    /* A conditional put renews no lease, because it must not extend the key's life if its condition
+     * turns out to be false. */
     status = is_conditional ? read_lease_of_key(invocation, key, &lease.replaced)
                             : obtain_reusable(invocation, key, &lease);
     while (status == 0 && lease.id == 0)

@@ -5,7 +5,7 @@
 #include "client/core/invocation.h"
 
 struct key_lease {
-    uint64_t id;       /* for the put; it has its whole TTL left */
+    uint64_t id;       /* the lease for the put, which has its whole TTL left */
     uint64_t replaced; /* the lease that the key has now; 0 if it has none, or cannot be read */
 };
 

@@ -83,7 +83,8 @@ static void print_table(const struct output *output, const Raftkv__V1__ClientsRe
     table_free(table);
 }
 
-/* A node before 0.9.0 reports no address. Returns a malloc'd string. */
+/* Formats the user's busiest client address and its cost, in a malloc'd string. The string is empty
+ * if the node reports no address, as releases before 0.9.0 do. */
 static char *describe_busiest(const Raftkv__V1__UserLoad *load) {
     _cleanup_free_ char *address = text_cell(load->address);
 

@@ -40,7 +40,8 @@ struct occasion {
 
 /* ---- the command's environment and input ---- */
 
-/* Returns false, and unsets the variable, if the bytes are too long or contain NUL. */
+/* Sets the environment variable `name` to `bytes`. If the bytes are too long or contain NUL, unsets
+ * the variable and returns false. */
 static bool set_bytes(const char *name, const ProtobufCBinaryData *bytes) {
     char text[VARIABLE_MAX + 1];
 
@@ -85,7 +86,8 @@ static void set_environment(const struct watch_command *command, const struct oc
         set_bytes("RAFTKV_PREVIOUS", &event->previous->value);
 }
 
-/* Uses a file in memory, because a pipe would block if the command does not read it. */
+/* Returns a descriptor for the command's standard input, which holds `event` unless that is NULL.
+ * It is a file in memory, because writing to a pipe would block if the command does not read it. */
 static int make_input(const struct watch_command *command, const Raftkv__V1__Event *event) {
     int fd = memfd_create("event", MFD_CLOEXEC), copy;
     struct output output = command->output;
@@ -165,7 +167,8 @@ struct watch {
     uint64_t retry_ms;       /* 0: the last run succeeded */
 };
 
-/* Waits out a lack of descriptors, processes or memory, unless a signal ends the watch. */
+/* Runs the command. If it cannot be started for lack of descriptors, processes or memory, keeps
+ * retrying until it starts or a signal ends the watch. */
 static int run_command(struct watch *watch, const struct occasion *occasion) {
     struct pollfd signals = {.fd = watch->command.signals, .events = POLLIN};
     int r = watch_command_run(&watch->command, occasion);

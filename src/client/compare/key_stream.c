@@ -50,7 +50,8 @@ static int call_for_page(struct key_stream *stream, Response **ret, struct failu
                           ret, failure);
 }
 
-/* Errors over D-Bus do not carry the compacted revision. */
+/* Reports that the stream's revision has been compacted. `oldest` is the earliest revision that can
+ * be read. Errors over D-Bus do not carry it, so if it is 0, it is taken from the node's status. */
 static int report_compacted(const struct key_stream *stream, uint64_t oldest) {
     _cleanup_(response_free) Response *response = NULL;
     struct failure failure = {0};

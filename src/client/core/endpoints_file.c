@@ -37,8 +37,8 @@ static bool can_replace(const struct stat *status) {
     return status->st_uid == geteuid() && (!group_matters || status->st_gid == getegid());
 }
 
-/* This function and the next return the path to write (malloc'd), or NULL if the caller must not
- * write the file. */
+/* Returns the path at which to write the file (malloc'd), or NULL if the caller must not write it.
+ * This function is for a client.conf, and members_target() does the same for a members file. */
 static char *endpoints_target(const char *path, mode_t *ret_mode) {
     _cleanup_free_ char *saved = path ? saved_endpoints_read(path) : NULL;
     struct stat status;

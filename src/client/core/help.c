@@ -17,7 +17,7 @@ static void print_row(FILE *file, const struct command *row) {
     fprintf(file, "%-*s%s\n", SUMMARY_COLUMN, usage, row->summary);
 }
 
-/* `page` is 0 or COMMAND_RARE. */
+/* Lists commands by group: the common ones if `page` is 0, the rare ones if it is COMMAND_RARE. */
 static void print_commands(FILE *file, const struct command *commands, unsigned page) {
     static const char *const headings[GROUP_COUNT] = {
         [GROUP_SETUP] = "Setting up",        [GROUP_KEYS] = "Keys",

@@ -26,7 +26,7 @@
 #define SEE_ROLES "See \"raftkvctl whoami\" for your roles, and \"raftkvctl help role\"."
 #define REPLACE_MEMBER "stop it, remove it, move its data directory away, and add it again."
 
-/* The first match counts. */
+/* A row in a table of hints. The first row that matches an error is used. */
 struct hint {
     enum error_code code; /* ERROR_OK: any */
     const char *part;     /* a substring of the error message */
@@ -230,8 +230,9 @@ static bool any_member_has(const Raftkv__V1__StatusResponse *status, enum alarm 
     return health_has_alarm(status->self, alarm);
 }
 
-/* Whether any voter may still have all the data: one without this alarm. That includes a voter that
- * does not answer, but not one with the alarm repair-blocked, which lacks some data. */
+/* Whether any voter may still have all the data. A voter qualifies if it has neither `alarm` nor
+ * the alarm repair-blocked, which means that it lacks some data. A voter that does not answer
+ * qualifies too. */
 static bool has_intact_voter(const Raftkv__V1__StatusResponse *status, enum alarm alarm) {
     for (size_t i = 0; i < status->n_members; i++)
         if (status->members[i]->role == RAFTKV__V1__ROLE__ROLE_VOTER &&

@@ -6,7 +6,7 @@
 
 enum verdict { REFUSE, WARN };
 
-/* `options` cannot be honoured together with the option `with`. */
+/* In each row, none of the `options` can take effect if the option `with` is given too. */
 static const struct conflict {
     const enum option_id *options;
     enum option_id with;

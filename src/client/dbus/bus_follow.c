@@ -123,7 +123,8 @@ static int on_numbered_changes(struct bus_follow *f, sd_bus_message *signal) {
     return number == f->received ? on_changes(f, signal) : fail_after_loss(f);
 }
 
-/* The signal's resume_revision is ignored, because it would skip a signal that the bus dropped. */
+/* Handles the signal with which the node ends the watch. Its resume_revision is ignored, because
+ * resuming there would skip the changes in any earlier signal that the bus has dropped. */
 static int on_end(struct bus_follow *f, sd_bus_message *signal) {
     const char *name = "", *message = "The node ended the watch.";
 
@@ -222,7 +223,8 @@ static int make_watch(struct bus_follow *f) {
     return 0;
 }
 
-/* Signals that arrive before run() stay queued in the connection. */
+/* Installs the handlers for the watch's signals, and for the node leaving the bus. Signals that
+ * arrive before run() is called stay queued in the connection. */
 static int listen_to_watch(struct bus_follow *f) {
     _cleanup_free_ char *gone =
         xasprintf("type='signal',sender='org.freedesktop.DBus',member='NameOwnerChanged',"
@@ -237,7 +239,8 @@ static int listen_to_watch(struct bus_follow *f) {
     return r < 0 ? r : 0;
 }
 
-/* The reply has the watch's starting revision, like the first response over TCP. */
+/* Asks the node to start sending signals. The reply has the watch's starting revision, and is
+ * handled like the first response over TCP. */
 static int start_watch(struct bus_follow *f) {
     _cleanup_message_ sd_bus_message *reply = NULL;
     Raftkv__V1__WatchResponse first;

@@ -68,7 +68,8 @@ static const char *type_of(const Etcd__Permission *permission, const char *both)
     return permission->permtype == ETCD__PERMISSION__TYPE__WRITE ? " write" : " read";
 }
 
-/* "raftkvctl role set" takes only prefixes, but the etcd port takes any range. */
+/* Adds an etcdctl command that grants `role` a range of keys. "raftkvctl role set" accepts only
+ * prefixes, but raftkv's etcd port accepts any range. */
 static void add_range(const struct accounts *accounts, const char *role,
                       const Etcd__Permission *permission) {
     const ProtobufCBinaryData key = permission->key, end = permission->range_end;

@@ -15,9 +15,10 @@ enum {
 };
 
 /*
- * etcd counts the whole range for every page, so paging to the end of the keyspace would take
- * quadratic time. A large range is therefore narrowed to the common prefix of the last page, and
- * that prefix is shortened whenever its keys are exhausted.
+ * The range of keys from which the next page is read. For every page, etcd counts all keys in the
+ * requested range, so always requesting the rest of the keyspace would take quadratic time. A large
+ * range is therefore narrowed to the prefix that the keys of the previous page have in common. When
+ * all keys with that prefix have been read, the range is widened by shortening the prefix.
  */
 struct cursor {
     struct buffer from, end;
@@ -90,7 +91,7 @@ int keyspace_read(struct remote *remote, struct keyspace *ret) {
     return 0;
 }
 
-/* Names the key whose value does not even fit into a response. */
+/* Sets a failure that names the key whose value is too large to fit into a response. */
 static void explain_huge_value(struct remote *remote, Etcd__RangeRequest *request) {
     _cleanup_(remote_response_free) Etcd__RangeResponse *page = NULL;
     _cleanup_free_ char *key = NULL;

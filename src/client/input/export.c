@@ -39,7 +39,7 @@ static int fail_format(struct failure *failure, struct place place) {
                    "--output=json\", \"etcdctl get -w json\" or \"consul kv export\".");
 }
 
-/* The format that an item's own members indicate. */
+/* Determines which program has exported an item, from the names of the item's JSON members. */
 static enum format format_of(struct json_object *object) {
     if (has(object, "mod_revision"))
         return FORMAT_ETCD;
@@ -130,7 +130,7 @@ static struct export_item *held_items(const struct reader *reader, size_t *ret_c
     return (void *)reader->held.data;
 }
 
-/* Takes over the item's key. */
+/* Holds back an item without a value in reader->held, which takes ownership of the item's key. */
 static int hold(struct reader *reader, struct place place, struct export_item *item,
                 struct failure *failure) {
     reader->held_bytes += sizeof *item + item->key.len;

@@ -13,7 +13,8 @@
  * to six characters ("\u001f"). */
 #define VALUE_TEXT_MAX (6 * (size_t)(VALUE_SIZE_MAX + KEY_SIZE_MAX) + 4096)
 
-/* json_parse_piece() scans all that it is given, even if the value ends much earlier. */
+/* How many bytes are parsed at a time. This is small because json_parse_piece() scans all of its
+ * input, even if the value ends much earlier. */
 enum { PIECE_SIZE = 256 };
 
 static void free_tokener(struct json_tokener **tokener) {

@@ -28,8 +28,8 @@ static void line_wipe(struct line *line) {
     explicit_bzero(line, sizeof *line);
 }
 
-/* Reads byte by byte, because the rest of standard input belongs to the command. Returns -EINTR
- * when `interrupt` (-1: none) becomes readable. */
+/* Reads one line, byte by byte, because the rest of standard input belongs to the command. Returns
+ * -EINTR if the descriptor `interrupt` becomes readable. `interrupt` may be -1. */
 static int read_line(int fd, int interrupt, struct line *line) {
     struct pollfd polled[] = {{.fd = fd, .events = POLLIN}, {.fd = interrupt, .events = POLLIN}};
 
@@ -134,8 +134,9 @@ static char *read_from_file(const char *path, bool is_new, struct failure *failu
 
 /* ---- the terminal ---- */
 
-/* Signals stay pending until echo is restored, and then have their usual effect. Returns -EINTR if
- * the process survives one, as after Ctrl-Z. getpass(3) would make Ctrl-C part of the password. */
+/* Prints the prompt, and reads a line with echo turned off. Signals stay pending until echo is
+ * restored, and then have their usual effect. Returns -EINTR if the process survives a signal, as
+ * after Ctrl-Z. getpass(3) is not used, because it would make Ctrl-C part of the password. */
 static int prompt_once(int fd, const char *prompt, struct line *line) {
     static const int numbers[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGTSTP};
     struct termios saved, silent;
@@ -143,8 +144,8 @@ static int prompt_once(int fd, const char *prompt, struct line *line) {
     bool is_terminal;
     int pending, r;
 
-    /* A background job is stopped by this call, before its signals are blocked, so that it can
-     * still be killed. */
+    /* If the process is a background job, tcdrain() stops it. That must happen before its signals
+     * are blocked, so that the stopped job can still be killed. */
     tcdrain(fd);
     is_terminal = tcgetattr(fd, &saved) == 0;
     sigprocmask(SIG_BLOCK, NULL, &mask);

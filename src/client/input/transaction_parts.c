@@ -239,8 +239,8 @@ bool field_set_relation(const struct part_field *member, const char *text) {
 
 /* ---- what has to be there ---- */
 
-/* As on the command line, an empty bound is refused: it may come from an unset variable, and would
- * delete more than intended. */
+/* Returns why a delete is invalid, or NULL. As on the command line, an empty bound is refused: it
+ * may come from an unset variable, and would delete more than intended. */
 static const char *wrong_delete(const Raftkv__V1__DeleteRequest *delete) {
     const Raftkv__V1__KeyRange *range = delete->range;
 

@@ -112,7 +112,7 @@ static void warn_of_other_quotes(const struct line *line) {
     }
 }
 
-/* Reads up to the closing quote, or without quotes up to white space. */
+/* Reads a word into `text`. A quoted word ends at its closing quote, any other at white space. */
 static int take_text(struct line *line, struct buffer *text, struct failure *failure) {
     size_t start = line->at;
     bool quoted = byte_at(line, start) == '"';
@@ -144,7 +144,7 @@ static int take_text(struct line *line, struct buffer *text, struct failure *fai
     return 0;
 }
 
-/* "--keys-only" becomes the name keys_only. */
+/* Reads an option's name, and converts it to a field name: "--keys-only" becomes keys_only. */
 static void take_option(struct line *line, struct word *word) {
     const char *name = (const char *)line->text.data + line->at + 2;
     size_t size = strcspn(name, "= \t\r");

@@ -83,7 +83,8 @@ static int walk_one(struct walk_entry *entry, const struct directory_walk *walk,
     return walk->leave(walk->data, entry, failure);
 }
 
-/* `parent` is NULL at the top. */
+/* Visits the contents of the directory `fd`. `parent` is that directory's entry, or NULL if it is
+ * the top directory. */
 static int walk_contents(int fd, const struct walk_entry *parent, const struct directory_walk *walk,
                          struct failure *failure) {
     _cleanup_free_ struct dirent **names = NULL;

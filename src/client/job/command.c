@@ -36,7 +36,8 @@ static int redirect_output(struct execution *execution) {
     return 0;
 }
 
-/* The reads are limited, so that endless output does not postpone the timeout. */
+/* Reads the command's pending output, and keeps its last part in the outcome. The number of reads
+ * is limited, so that endless output does not postpone the timeout. */
 static void take_output(const struct execution *execution) {
     struct job_outcome *outcome = execution->outcome;
 

@@ -67,7 +67,8 @@ static bool is_older_child(const struct descendants *which, const struct process
            (process->start < since || (process->start == since && process->pid < which->first));
 }
 
-/* Reads every process, because /proc/PID/task/TID/children is an optional feature of the kernel. */
+/* Lists the processes that may be descendants, and returns their number. It has to scan all of
+ * /proc, because /proc/PID/task/TID/children is an optional feature of the kernel. */
 static size_t read_candidates(const struct descendants *which, struct process **ret) {
     _cleanup_closedir_ DIR *directory = descendants_are_visible() ? opendir("/proc") : NULL;
     struct process *list = NULL, process;

@@ -25,7 +25,7 @@ static void fill_signals(sigset_t *ret) {
     sigaddset(ret, JOB_RELAY_SIGNAL);
 }
 
-/* Takes the signal's usual action, and returns when the process is continued. */
+/* Lets the stop signal `number` take its usual action. Returns when the process is continued. */
 static void suspend(const struct command_job *job, int number) {
     sigset_t one;
 
@@ -134,8 +134,9 @@ static int fork_and_wait(struct command_job *job,
     return job_exit_status(status);
 }
 
-/* A background job whose standard streams are all redirected, as by nohup(1), has no use for its
- * controlling terminal. In the foreground it may still prompt through /dev/tty. */
+/* Whether the job may use its controlling terminal. It may if a standard stream is connected to the
+ * terminal, or if it runs in the foreground, where it can prompt through /dev/tty. A background job
+ * whose streams are all redirected, as by nohup(1), has no use for the terminal. */
 static bool has_terminal(void) {
     _cleanup_close_ int terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 

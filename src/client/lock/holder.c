@@ -43,7 +43,8 @@ static void step(struct holder *holder, uint64_t until) {
 
 /* ---- showing who holds the lock ---- */
 
-/* Set the first two fields, and zero the rest. */
+/* The progress display of a process that waits for the lock. Set `client` and `claim`, and zero the
+ * rest. */
 struct queue_display {
     struct raftkv_client *client;
     const struct claim *claim;
@@ -108,7 +109,8 @@ static void request_queue(struct queue_display *display) {
                         (struct receiver){.take = take_queue, .data = display});
 }
 
-/* Call regularly; it never blocks. `lease` is the waiter's, or 0. */
+/* Refreshes the display if that is due, without blocking. Call this regularly. `lease` is the ID of
+ * the waiter's lease, or 0. */
 static void queue_display_update(struct queue_display *display, uint64_t lease) {
     display->lease = lease;
     if (!progress_is_enabled() || display->call || loop_now() < display->next_at)
@@ -218,7 +220,7 @@ static int acquire(struct holder *holder) {
 
 /* ---- holding it ---- */
 
-/* Why the lock can no longer be relied on; NULL: it can. */
+/* Returns the reason why the lock can no longer be relied on, or NULL if it is still safe. */
 static const char *find_loss(struct holder *holder) {
     const char *loss = contender_find_loss(&holder->contender);
     const struct command_job *job = holder->job;
@@ -292,7 +294,8 @@ static int hold(struct holder *holder) {
     }
 }
 
-/* Waits out a lack of descriptors, processes or memory, for as long as the lock is held. */
+/* Starts the command. If descriptors, processes or memory are lacking, retries for as long as the
+ * lock is held. */
 static int start_job(struct holder *holder) {
     for (bool has_warned = false;; has_warned = true) {
         int r;

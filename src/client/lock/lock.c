@@ -80,7 +80,7 @@ struct follower {
     struct raftkv_item shown; /* the candidate printed last; zeroed: none */
 };
 
-/* `item` is NULL if no candidate is elected. */
+/* Prints the elected candidate, whose key is `item`. `item` is NULL if none is elected. */
 static void print_line(const struct output *output, const struct raftkv_item *item,
                        uint64_t revision) {
     if (!output->json) {

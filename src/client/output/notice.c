@@ -24,7 +24,7 @@ void notice(const char *format, ...) {
     fprintf(stderr, "%s: %s\n", notice_program, shown);
 }
 
-/* See $JOURNAL_STREAM in systemd.exec(5). */
+/* Whether standard error goes to the journal; see $JOURNAL_STREAM in systemd.exec(5). */
 static bool logs_to_journal(void) {
     const char *stream = getenv("JOURNAL_STREAM");
     _cleanup_free_ char *own = NULL;

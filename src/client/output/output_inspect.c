@@ -73,7 +73,7 @@ static struct json_object *json_usage(const Raftkv__V1__UsageResponse *result) {
     return document;
 }
 
-/* As du -h prints it, so that sort -h understands it. */
+/* Formats a size as "du -h" does, so that "sort -h" understands it. */
 static char *size_cell(uint64_t bytes) {
     const char *unit = "KMGTPE";
     double size = (double)bytes / 1024;

@@ -214,7 +214,7 @@ void output_import(const struct output *output, uint64_t count, uint64_t leased,
 
 /* ---- events ---- */
 
-/* Prints an empty field for NULL. */
+/* Prints a tab and the escaped bytes. If `bytes` is NULL, prints only the tab. */
 static void print_field(const struct output *output, const ProtobufCBinaryData *bytes) {
     _cleanup_free_ char *text = bytes ? text_escape(bytes->data, bytes->len) : NULL;
 

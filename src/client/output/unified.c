@@ -58,14 +58,16 @@ static bool are_equal(const struct lines *a, long x, const struct lines *b, long
 
 /* ---- the shortest edit script ---- */
 
-/* Compares the `n` lines of `a` and the `m` lines of `b` that start at `first`. */
+/* The state of a search for the shortest diff. It compares `n` lines of `a` with `m` lines of `b`.
+ * Both ranges start at the line `first`. */
 struct search {
     struct lines *a, *b;
     long first, n, m;
     struct buffer reached; /* see furthest() */
 };
 
-/* How many lines of `a` a path with `d` edits covers on the diagonal k = x - y. */
+/* Returns the slot that records how far a path with `d` edits gets on the diagonal k = x - y. The
+ * distance is counted in lines of search->a. */
 static int32_t *furthest(const struct search *search, long d, long k) {
     return (int32_t *)(void *)search->reached.data + d * (d + 1) / 2 + (k + d) / 2;
 }
