@@ -18,7 +18,7 @@ struct raftkv_lock {
     struct raftkv_client *client;
     struct raftkv_session *session;
     TAILQ_ENTRY(raftkv_lock) entry;
-    struct list due;    /* of client->due_locks */
+    struct list due;    /* link in client->due_locks */
     bool has_successor; /* another lock waits to use the same key */
     /* The program has freed the lock; it is destroyed once its key is deleted. */
     bool freed;
@@ -27,7 +27,7 @@ struct raftkv_lock {
 
     char *folder; /* "locks/NAME/" */
     ProtobufCBinaryData value;
-    char *key;        /* the folder and the lease's id; NULL: not started */
+    char *key;        /* `folder` followed by the lease's id; NULL until the lock has started */
     uint64_t created; /* the key's create revision; 0: it does not exist */
     uint64_t token;   /* equals `created` once no older key is in the queue; otherwise 0 */
     bool may_exist;   /* the put of the key has failed with an unknown outcome */
@@ -35,7 +35,8 @@ struct raftkv_lock {
     struct failure failure; /* why it was lost; code 0 otherwise */
     struct raftkv_failure explained;
 
-    /* The preceding key in the queue. `before` is its create revision, or 0 if there is none. */
+    /* The search for the preceding key in the queue. `before` is that key's create revision, or 0
+     * if there is no such key. `revision` is the revision of the list's first page. */
     uint64_t before, revision;
     ProtobufCBinaryData before_key, continuation;
     bool listed; /* the list contained the lock's own key */
@@ -81,7 +82,8 @@ static void destroy(struct raftkv_lock *lock) {
     free(lock);
 }
 
-/* The call has no timeout: it waits for a node and a leader until the session ends. */
+/* Starts a call for the lock. The call has no timeout: it waits for a node and a leader until the
+ * session ends. */
 static struct raftkv_pending *begin(struct raftkv_lock *lock, const Request *request,
                                     call_taker take) {
     struct raftkv_pending *call = client_call_new(lock->client, request, CALL_WITHOUT_TIMEOUT,
@@ -97,7 +99,7 @@ static void take_deleted(void *data, Response **response, const struct failure *
     struct raftkv_lock *lock = data;
 
     (void)response;
-    (void)failure; /* the session has ended, which deletes the key */
+    (void)failure; /* a failure means that the session has ended, which deletes the key too */
     lock->call = NULL;
     lock->created = 0;
     lock->may_exist = false;
@@ -152,8 +154,8 @@ static void lose_key(struct raftkv_lock *lock) {
     lose(lock, &deleted);
 }
 
-/* Loses a held lock after a restore has brought back an earlier holder. The lock cannot go back to
- * waiting, because its program would not stop working. */
+/* Marks a held lock as lost after a restore has brought back an earlier holder. The lock cannot go
+ * back to waiting, because the program would then continue its work as if it held the lock. */
 static void lose_to_earlier_holder(struct raftkv_lock *lock) {
     struct failure restored;
 
@@ -305,7 +307,8 @@ static void put_key(struct raftkv_lock *lock) {
     session_take(lock->session, lock->call);
 }
 
-/* Starts the lock when its session is ready. Returns 0, or the error with which it is lost. */
+/* Puts the lock's key once the session has a lease. Returns 0, or an error code if the caller must
+ * mark the lock as lost. */
 static int check_session(struct raftkv_lock *lock, struct failure *failure) {
     const struct raftkv_failure *ended = raftkv_session_failure(lock->session);
     struct raftkv_lock **owner; /* the lock that uses this key */

@@ -1,12 +1,14 @@
 /*
- * Logs in on each new connection, and keeps passwords off connections where the node refuses them.
+ * Logs in on each new connection. A password is not sent on a connection on which the node does not
+ * accept passwords.
  *
  * 1. Without TLS, a probe comes first: a login with an empty user name and a dummy token. A node
  *    answers Unauthenticated if it accepts passwords on this connection, and PermissionDenied if
  *    not. Nodes that do not recognize a probe answer in the same way.
- * 2. The real login follows. Calls wait for it, but those that need no user overtake a slow login.
- *    A login needs a leader, and `status` is most useful when there is none.
- * 3. If the node stops accepting the login, it is repeated on the same connection.
+ * 2. The real login follows. Calls wait for it. If it is slow, calls that need no user are sent
+ *    without waiting, because a login needs a leader, and `status` is most useful when there is no
+ *    leader.
+ * 3. If the node stops accepting the login, the client logs in again on the same connection.
  *
  * A client without a user probes before the first call that contains a password.
  */
@@ -18,13 +20,14 @@
 #include "library/client.h"
 
 enum {
-    LOGIN_PAUSE_MAX_MS = 1000, /* after failed logins; each costs a node about 100 ms */
+    /* The longest pause after failed logins; each login costs a node about 100 ms. */
+    LOGIN_PAUSE_MAX_MS = 1000,
     LOGIN_SLOW_MS = 1000,
 };
 
 /* ---- failures ---- */
 
-/* Whether every other node would answer the same. */
+/* Whether this error is final, because every other node would answer the login with it too. */
 static bool is_refusal(enum error_code code) {
     return code == ERROR_UNAUTHENTICATED || code == ERROR_PERMISSION_DENIED ||
            code == ERROR_INVALID_ARGUMENT || code == ERROR_TOO_LARGE || code == ERROR_UNSUPPORTED;
@@ -51,8 +54,8 @@ static void tell_waiting(struct raftkv_client *client, const struct failure *fai
     }
 }
 
-/* `answered`: the failure is the node's answer, so the connection still works. It then stays open
- * until the calls in flight are answered. */
+/* Handles a failed login or probe. `answered` means that the failure is the node's answer, so the
+ * connection still works. The connection then stays open until the calls in flight are answered. */
 static void login_failed(struct connection *connection, const struct failure *failure,
                          bool answered) {
     struct raftkv_client *client = connection->client;
@@ -72,8 +75,8 @@ static void login_failed(struct connection *connection, const struct failure *fa
 
 /* ---- logging in ---- */
 
-/* Returns the timeout for a login. It ends with the latest deadline of the waiting calls, so that
- * the node's error arrives in time to be reported. */
+/* Returns the timeout for a login. The timeout ends at the latest deadline of the waiting calls, so
+ * that the node's error arrives in time to be reported. */
 static uint32_t login_timeout(const struct raftkv_client *client) {
     uint64_t now = loop_now(), end = now + LOGIN_SLOW_MS;
     const struct raftkv_pending *call;
@@ -101,8 +104,9 @@ static void authenticate(struct connection *connection, const char *user, const 
     connection->login_started = loop_now();
 }
 
-/* Whether the node has refused the login itself. An Unauthenticated error without a response does
- * not count: it has closed the connection, as a port that requires TLS does. */
+/* Whether the node has answered the login with Unauthenticated. The same error without a response
+ * does not count: it means that the node has closed the connection, as a port that requires TLS
+ * does. */
 static bool credentials_are_wrong(const Raftkv__V1__Response *response,
                                   const struct failure *failure) {
     return response && failure && failure->code == ERROR_UNAUTHENTICATED;

@@ -104,9 +104,9 @@ void loop_wake(struct loop *loop, uint64_t when) {
         arm(loop);
 }
 
-/* Tries to read a response without epoll_wait(). A program that calls without a timeout has seen an
- * event, and that is nearly always a response. EXPECTED_MAX keeps the other sources from
- * starving. */
+/* Tries to read a response without epoll_wait(). A program that runs the loop with a timeout of 0
+ * has already seen an event, and that event is nearly always a response. EXPECTED_MAX keeps the
+ * other sources from starving. */
 static bool take_expected(struct loop *loop) {
     if (++loop->expected < EXPECTED_MAX && loop->expect(loop))
         return true;
@@ -114,7 +114,8 @@ static bool take_expected(struct loop *loop) {
     return false;
 }
 
-/* Returns 0 or a negative errno. */
+/* Waits at most `milliseconds` for one event, and passes it to its source. Sets *ret_timer if the
+ * event is the timer's. Returns 0 or a negative errno. */
 static int take_event(struct loop *loop, int milliseconds, bool *ret_timer) {
     struct epoll_event event;
     int n = epoll_wait(loop->epoll, &event, 1, milliseconds);

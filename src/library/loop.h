@@ -3,8 +3,8 @@
  * raftkv-bench also link internal functions (internal.h). It never prints, ends the process only
  * when out of memory, and has no state outside its clients. May use base, config, proto and tls.
  *
- * loop: an epoll set that includes a timer. The program polls its one descriptor for both I/O and
- * timeouts.
+ * loop: an epoll set that includes a timer. The program thus polls only one descriptor for both I/O
+ * and timeouts.
  */
 #pragma once
 
@@ -44,12 +44,12 @@ int loop_init(struct loop *loop);
 /* Closes the epoll set and the timer. Removing a source or calling loop_wake() is still allowed
  * afterwards, and no longer touches either of them. */
 void loop_deinit(struct loop *loop);
-/* Returns the time in milliseconds. The clock also counts a suspend, during which leases run
- * out. */
+/* Returns the time in milliseconds. The clock keeps running while the machine is suspended, because
+ * leases expire during that time too. */
 uint64_t loop_now(void);
-/* The timeout for poll(2) to wait until this time, which may be LOOP_NEVER. */
+/* Converts the time `until`, which may be LOOP_NEVER, to a timeout for poll(2). */
 int loop_timeout(uint64_t until);
-/* Waits for these epoll events of the source from now on. Returns 0 or a negative errno. */
+/* Adds `source` to the epoll set, to be polled for `events`. Returns 0 or a negative errno. */
 int loop_add(struct loop *loop, struct source *source, uint32_t events);
 void loop_change(struct loop *loop, struct source *source, uint32_t events);
 /* Both functions remove the source from the loop and set source->fd to -1, unless it is -1 already.

@@ -24,14 +24,15 @@ static char *list_addresses(const Raftkv__V1__MembersResponse *response, bool lo
     return list;
 }
 
-/* Loopback addresses are used only if there are no others, because they lead to a different node on
- * each machine. */
+/* Returns the members' client addresses as a list of endpoints. Loopback addresses are used only if
+ * there are no others, because they lead to a different node on each machine. */
 char *members_list_addresses(const Raftkv__V1__MembersResponse *response) {
     return list_addresses(response, false) ?: list_addresses(response, true);
 }
 
-/* Handles a change of the cluster's ID. The watches must fail, because the new cluster would accept
- * a revision of the old one as soon as it has reached that number. */
+/* Handles a change of the cluster's ID. The watches must fail. Otherwise they would resume at a
+ * revision of the old cluster, which the new cluster accepts once its own revision has reached that
+ * number. */
 static void change_cluster(struct connection *connection, uint64_t cluster_id) {
     struct failure failure = {0};
 
@@ -76,8 +77,8 @@ static void take_members(void *data, Raftkv__V1__Response **response,
 
     connection->members_heard = connection->heard;
     connection->members_at = needs_login(failure) ? LOOP_NEVER : loop_now() + INTERVAL_MS;
-    /* If the node requires a login, let the waiting calls go. The node refuses them for the same
-     * reason, and they should report that error. */
+    /* If the node requires a login, send the waiting calls without knowing the cluster's ID. The
+     * node refuses them for the lack of a login too, and they should report that error. */
     if (needs_login(failure))
         connection->needs_cluster_id = false;
     if (failure && connection->needs_cluster_id)

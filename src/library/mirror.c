@@ -26,7 +26,7 @@ struct raftkv_mirror {
     unsigned round;
     bool begun; /* a node has responded, so the mirror now waits for nodes indefinitely */
     bool listed;
-    uint64_t listed_revision; /* of the last page */
+    uint64_t listed_revision; /* the revision of the list's last page */
     uint64_t applying;        /* the revision of the last event */
     uint64_t watched;         /* all changes up to this revision have arrived */
     uint64_t revision;        /* the revision that the copy reflects; 0 while it is incomplete */

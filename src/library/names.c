@@ -1,7 +1,7 @@
 /*
- * Keeps the addresses of host names. All names are looked up in advance, while the client still has
- * a node, because a name server may fail together with that node. Only a successful lookup replaces
- * what is known.
+ * Caches the addresses of host names. All names are looked up in advance, while the client still
+ * has a node, because a name server may fail together with that node. A failed lookup leaves the
+ * cached addresses unchanged.
  */
 #include <sys/epoll.h>
 

@@ -22,7 +22,8 @@ void item_deinit(struct raftkv_item *item) {
 
 /* ---- the list ---- */
 
-/* Finds the link at each level to the first entry at or after the key (`behind`: only after it). */
+/* For each level, finds the link that points to the first entry whose key is >= `key`, or > `key`
+ * if `behind` is set. */
 static void find_links(struct ordered *list, struct raftkv_bytes key, bool behind,
                        struct ordered_entry **links[ORDERED_LEVELS]) {
     struct ordered_entry **next = list->first;
@@ -47,7 +48,8 @@ struct ordered_entry *ordered_seek(const struct ordered *list, struct raftkv_byt
     return *links[0];
 }
 
-/* One in four entries of a level is also in the next. */
+/* Chooses the number of levels for a new entry at random. One in four entries of a level is also in
+ * the next higher level. */
 static unsigned choose_levels(struct ordered *list) {
     unsigned levels = 1;
 

@@ -12,8 +12,9 @@ enum { ORDERED_LEVELS = 16 };
 struct ordered_entry {
     struct raftkv_item item; /* owns its key and value; the value is empty if `deleted` is set */
     bool deleted;            /* the key was deleted at item.modify_revision */
-    /* A mirror counts how often it has listed its range. This is that count when the key was last
-     * seen. If it is out of date after a complete list, the key has been deleted. */
+    /* A mirror counts how often it has listed its range. `round` is the value of that counter when
+     * the key was last seen. If `round` is out of date after a complete list, the key has been
+     * deleted. */
     unsigned round;
     unsigned levels;
     struct ordered_entry *next[];

@@ -1,10 +1,10 @@
 /*
- * pace: when a further attempt may start beside those that are unanswered.
+ * pace: decides when another connection attempt may start while earlier ones are still unanswered.
  *
  * The kernel accepts connections both for a hung node and for a busy one with a long queue of
- * handshakes. Further attempts get past a hung node, but add to the load of a busy one. So the
- * delay grows with the number of unanswered attempts. It is shorter if the last node has gone
- * silent or lost its leader, and also if calls other than running watches are waiting.
+ * handshakes. Further attempts help to bypass a hung node, but they add to the load of a busy one.
+ * So the delay grows with the number of unanswered attempts. It is shorter if the last node has
+ * gone silent or lost its leader, and also if calls other than running watches are waiting.
  */
 #include <sys/param.h>
 
@@ -25,8 +25,9 @@ static const struct {
     [PACE_URGENT] = {{50, 1, 50}, {250, 1, 250}},
 };
 
-/* The delay before another attempt at the same member. It is long, because that attempt joins the
- * same queue, and helps only if something in between has lost the first connection. */
+/* The delay before another attempt at the same member. It is long, because the new attempt joins
+ * the same queue at that node. The attempt helps only if something between the client and the node
+ * has lost the first connection. */
 static const struct delay same_member = {30000, 2, 120000};
 
 /* The delays after unanswered dials. They are short, because a dial that is not accepted puts no

@@ -1,5 +1,6 @@
-/* probe: finds out a node's protocol version before it is sent an option that older nodes would
- * ignore (proto/versions.h). Requests without such options never wait for this. */
+/* probe: finds out a node's protocol version before the client sends a request with an option that
+ * older nodes would ignore (proto/versions.h). Requests without such options never wait for the
+ * probe. */
 #include "base/limits.h"
 #include "library/client.h"
 
@@ -66,9 +67,9 @@ static void take_trial(void *data, Raftkv__V1__Response **response, const struct
         conclude_without_leader(data, failure);
 }
 
-/* Sends a read-only transaction to tell protocol versions 1 and 3 apart, which were released
- * without reporting their number. The transaction also reveals a leader of version 1, to which a
- * node of version 3 would forward any option. */
+/* Sends a read-only transaction to distinguish protocol versions 1 and 3, because nodes of those
+ * versions do not report a version number. The transaction also reveals a leader of version 1, to
+ * which a node of version 3 would forward any option. */
 static void send_trial(struct connection *connection) {
     Raftkv__V1__TransactionRequest body = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
     Raftkv__V1__Compare compare = RAFTKV__V1__COMPARE__INIT, *compares = &compare;

@@ -32,8 +32,8 @@ struct raftkv_bytes {
     size_t size;
 };
 
-/* The keys that have the prefix and are >= from and < to, in byte order. An empty member sets no
- * bound, so a zeroed range has all keys. */
+/* The keys that start with `prefix` and are >= `from` and < `to`, in byte order. An empty member
+ * sets no bound, so a zeroed range contains all keys. */
 struct raftkv_range {
     struct raftkv_bytes prefix, from, to;
 };
@@ -90,7 +90,8 @@ enum raftkv_error {
  * INTERNAL or SESSION_ENDED. */
 struct raftkv_failure {
     int code;            /* enum raftkv_error */
-    int outcome_unknown; /* the write may or may not take effect; 0: nothing happened */
+    /* Nonzero if the write may or may not take effect; 0 if nothing happened. */
+    int outcome_unknown;
     const char *message; /* one human-readable sentence */
 };
 
@@ -107,10 +108,11 @@ const char *raftkv_library_version(void);
 struct raftkv_client;
 
 /*
- * Creates a client for the cluster with these endpoints, "HOST:PORT,HOST:PORT". With NULL, it uses
- * the environment variable RAFTKV_ENDPOINTS, or else 127.0.0.1:4711 and then the endpoints that
- * raftkvctl keeps next to the TLS files. The client connects when it has a request, to the
- * first node that responds, and fails over to the others.
+ * Creates a client for the cluster with these endpoints, "HOST:PORT,HOST:PORT". If `endpoints` is
+ * NULL, the client uses the environment variable RAFTKV_ENDPOINTS. Without that variable, it uses
+ * 127.0.0.1:4711 and then the endpoints that raftkvctl keeps next to the TLS files. The client
+ * connects only when it has a request. It uses the first node that responds, and fails over to the
+ * others.
  *
  * Returns 0, -EINVAL if the list is empty or invalid, or another negative errno if no file
  * descriptor is available.
@@ -122,15 +124,16 @@ int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) RAFTKV_
 int raftkv_client_new_like(struct raftkv_client **ret,
                            const struct raftkv_client *model) RAFTKV_USE_RESULT;
 /* Frees the client with its sessions, mirrors and calls in flight; their callbacks are not called
- * again. In a forked child that has not used the client, the parent's sessions are not affected.
- * Takes NULL; returns NULL. */
+ * again. If a forked child frees the client without having used it, the parent's sessions are not
+ * affected. Takes NULL; returns NULL. */
 struct raftkv_client *raftkv_client_free(struct raftkv_client *client);
 
 /*
  * Configures the client from raftkvctl's environment variables and files (raftkv-client.conf(5)):
  * the endpoints, the TLS directory and the user. Values that the program has set take precedence.
- * `file` is as for --config=, or NULL. Call it before the first request. Returns 0, or
- * RAFTKV_ERROR_INVALID_ARGUMENT, which raftkv_client_failure() explains.
+ * `file` is a configuration file as for raftkvctl's --config=, or NULL. Call this function before
+ * the first request. Returns 0, or RAFTKV_ERROR_INVALID_ARGUMENT, which raftkv_client_failure()
+ * explains.
  */
 int raftkv_client_configure(struct raftkv_client *client, const char *file) RAFTKV_USE_RESULT;
 /* Sets the total time for a request, including retries on other nodes. The default is 20000 ms. */
@@ -138,8 +141,8 @@ void raftkv_client_set_timeout(struct raftkv_client *client, uint32_t millisecon
 /*
  * Sets the PEM files for TLS: the trusted CAs, and the client's certificate and private key. Pass
  * NULL for the last two to present no certificate, and NULL for `authority` to disable TLS. The
- * files are read for each new connection, so renewed ones take effect with the next. If they are
- * invalid, requests fail with RAFTKV_ERROR_INVALID_ARGUMENT and the reason.
+ * files are read for each new connection, so renewed files take effect with the next connection. If
+ * they are invalid, requests fail with RAFTKV_ERROR_INVALID_ARGUMENT and the reason.
  *
  * By default, the client uses the user's files, as raftkvctl(1) does, and no TLS if there are none.
  */
@@ -147,36 +150,37 @@ void raftkv_client_set_tls(struct raftkv_client *client, const char *authority,
                            const char *certificate, const char *key);
 /*
  * Sets the user and the password or token for later connections; both are copied. With NULL for
- * both, the client does not log in, and its certificate identifies it. If they are wrong, requests
- * fail with RAFTKV_ERROR_UNAUTHENTICATED.
+ * both, the client does not log in, and its certificate identifies it. If the user or the password
+ * is wrong, requests fail with RAFTKV_ERROR_UNAUTHENTICATED.
  */
 void raftkv_client_set_user(struct raftkv_client *client, const char *user, const char *password);
-/* Whether requests wait until their timeout if no node can be reached. By default (0), they fail
- * with RAFTKV_ERROR_UNAVAILABLE once all endpoints have been tried. A watch, mirror or lock that
- * has started always waits. */
+/* Sets whether requests wait until their timeout if no node can be reached. By default (0), they
+ * fail with RAFTKV_ERROR_UNAVAILABLE once all endpoints have been tried. A watch, mirror or lock
+ * that has started always waits. */
 void raftkv_client_set_wait_for_nodes(struct raftkv_client *client, int wait);
 /* Sets whether the client gives up if the nodes refuse its certificate, as when it has expired or
  * is revoked. By default (0), it waits for a new certificate. With 1, all calls and objects that
  * wait for a node fail with RAFTKV_ERROR_UNAUTHENTICATED. The client assumes a refusal once all
- * endpoints have been failing for 5 s, at least half of them with a TLS error. Unusable TLS files
- * do not count, nor does a node's certificate that is out of date by this machine's clock. */
+ * endpoints have been failing for 5 s, at least half of them with a TLS error. Two kinds of error
+ * do not count as a refusal: unusable TLS files, and a node's certificate that is out of date by
+ * this machine's clock. */
 void raftkv_client_set_fail_if_refused(struct raftkv_client *client, int fail);
-/* Whether to find the leader and send requests to it. Every node accepts all requests, but writes
- * are faster on the leader. The default is 0. */
+/* Sets whether the client finds the leader and sends its requests there. Every node accepts all
+ * requests, but writes are faster on the leader. The default is 0. */
 void raftkv_client_set_follow_leader(struct raftkv_client *client, int follow);
-/* Whether to learn the addresses of the cluster's members, and use them as further
+/* Sets whether the client learns the addresses of the cluster's members, and uses them as further
  * endpoints. The default is 1. Set 0 before the first request to use only the given endpoints. */
 void raftkv_client_set_follow_members(struct raftkv_client *client, int follow);
 
 /*
- * Returns a file descriptor for the caller's event loop, which stays the same for the life of the
- * client. It becomes readable (POLLIN) on input and on timeouts. Then call raftkv_client_process(),
- * which does pending work without blocking and runs callbacks. Do not read from the descriptor or
- * close it.
+ * Returns a file descriptor for the caller's event loop. The descriptor stays the same for the life
+ * of the client. It becomes readable (POLLIN) on input and on timeouts. Then call
+ * raftkv_client_process(), which does pending work without blocking and runs callbacks. Do not read
+ * from the descriptor or close it.
  */
 int raftkv_client_descriptor(const struct raftkv_client *client);
 /* Does the client's pending work without blocking, and runs callbacks. Returns 0 or a negative
- * errno; -EDEADLK in a callback of this client. */
+ * errno, which is -EDEADLK if it is called from a callback of this client. */
 int raftkv_client_process(struct raftkv_client *client);
 /* For programs without an event loop: waits for pending work, at most `milliseconds` (-1: no
  * limit), and does it. Returns as raftkv_client_process() does. */
@@ -187,8 +191,9 @@ int raftkv_client_wait(struct raftkv_client *client, int milliseconds);
 struct raftkv_request;
 
 /*
- * Each of these creates a request, and copies the bytes passed to it. The function that receives
- * the request frees it. Keys have 1 to 4096 bytes, values at most 4 MiB.
+ * Each of these creates a request, and copies the bytes passed to it. The request is freed by the
+ * function to which you pass it, such as raftkv_call(). Keys have 1 to 4096 bytes, values at most 4
+ * MiB.
  */
 struct raftkv_request *raftkv_put(struct raftkv_bytes key,
                                   struct raftkv_bytes value) RAFTKV_USE_RESULT;
@@ -201,7 +206,8 @@ struct raftkv_request *raftkv_delete_range(struct raftkv_range range) RAFTKV_USE
 /* Lists the keys of the range with their values. The answer holds one page; use
  * raftkv_request_set_continuation() to get the next one. */
 struct raftkv_request *raftkv_list(struct raftkv_range range) RAFTKV_USE_RESULT;
-/* Executes the operations that raftkv_request_then() adds, atomically. */
+/* Creates a transaction, which atomically executes the operations added with
+ * raftkv_request_then(). */
 struct raftkv_request *raftkv_transaction(void) RAFTKV_USE_RESULT;
 /*
  * Watches the range, and the keys and ranges added with raftkv_request_add_key() and
@@ -218,8 +224,8 @@ struct raftkv_request *raftkv_watch_keys(void) RAFTKV_USE_RESULT;
 struct raftkv_request *raftkv_history(struct raftkv_bytes key) RAFTKV_USE_RESULT;
 /* Discards the history before a revision, on all members. */
 struct raftkv_request *raftkv_compact(uint64_t revision) RAFTKV_USE_RESULT;
-/* Asks when a revision was written, or the latest one for 0; see raftkv_answer_time(). Takes
- * RAFTKV_STALE. */
+/* Asks when `revision` was written; 0 stands for the latest revision. See raftkv_answer_time().
+ * Takes RAFTKV_STALE. */
 struct raftkv_request *raftkv_revision_time(uint64_t revision) RAFTKV_USE_RESULT;
 /* Asks which revision was current at `time`, in seconds since the epoch. The result,
  * raftkv_answer_revision(), includes all changes before that second. Takes RAFTKV_STALE. */
@@ -231,14 +237,15 @@ struct raftkv_request *raftkv_renew_lease(uint64_t lease) RAFTKV_USE_RESULT;
 struct raftkv_request *raftkv_revoke_lease(uint64_t lease) RAFTKV_USE_RESULT;
 /* Describes one lease, or all leases if `lease` is 0. */
 struct raftkv_request *raftkv_show_leases(uint64_t lease) RAFTKV_USE_RESULT;
-/* The status of the node that answers; with RAFTKV_CLUSTER that of all members. */
+/* Requests the status of the node that answers, or with RAFTKV_CLUSTER the status of all
+ * members. */
 struct raftkv_request *raftkv_status(void) RAFTKV_USE_RESULT;
 /*
  * Creates any request of the client protocol, including those without a function here, such as
  * membership changes, backups and statistics. `message` is an encoded raftkv.v1.Request
- * (raftkv.proto) without an ID; raftkv_answer_encoded() returns the Response. If it has `progress`
- * set and is passed to raftkv_call_async(), the callback also gets progress reports before the
- * final answer. raftkv_answer_has_more() is true for them.
+ * (raftkv.proto) without an ID; raftkv_answer_encoded() returns the Response. If the request has
+ * `progress` set and is passed to raftkv_call_async(), the callback also gets progress reports
+ * before the final answer. raftkv_answer_has_more() is true for them.
  */
 struct raftkv_request *raftkv_encoded_request(struct raftkv_bytes message) RAFTKV_USE_RESULT;
 
@@ -260,7 +267,7 @@ enum raftkv_flag {
     RAFTKV_CLUSTER = 1 << 7          /* status: ask all members */
 };
 void raftkv_request_set_flags(struct raftkv_request *request, unsigned flags);
-/* Overrides the client's timeout; at most an hour. */
+/* Overrides the client's timeout for this request. The timeout can be at most an hour. */
 void raftkv_request_set_timeout(struct raftkv_request *request, uint32_t milliseconds);
 /* get, list: makes the node delay its answer until it has applied this revision. */
 void raftkv_request_set_min_revision(struct raftkv_request *request, uint64_t revision);
@@ -269,15 +276,15 @@ void raftkv_request_set_min_revision(struct raftkv_request *request, uint64_t re
  * revision is in the future. To read all pages of a list at one revision, pass
  * raftkv_answer_revision() of the first page. */
 void raftkv_request_set_revision(struct raftkv_request *request, uint64_t revision);
-/* watch: the first revision to report. */
+/* watch: sets the first revision to report. */
 void raftkv_request_set_from_revision(struct raftkv_request *request, uint64_t revision);
 /* put: attaches the key to a lease, so that it is deleted when the lease ends.
  * grant_lease: chooses the lease's ID. Fails with RAFTKV_ERROR_ALREADY_EXISTS if it is in use. */
 void raftkv_request_set_lease(struct raftkv_request *request, uint64_t lease);
-/* put: keeps the key's lease, even if that belongs to another user. Fails with
+/* put: keeps the key's lease, even if the lease belongs to another user. Fails with
  * RAFTKV_ERROR_NOT_FOUND if the key does not exist. */
 void raftkv_request_keep_lease(struct raftkv_request *request);
-/* list, leases, history: the size of a page, at most 10000. The default is 1000. */
+/* list, leases, history: sets the number of items on a page, at most 10000. The default is 1000. */
 void raftkv_request_set_limit(struct raftkv_request *request, uint32_t items);
 /* list, leases, history: requests the next page. Pass raftkv_answer_continuation() of the previous
  * page. */
@@ -312,7 +319,8 @@ void raftkv_request_if_number(struct raftkv_request *request, struct raftkv_byte
                               uint64_t value);
 
 /* transaction: adds a get, list, put or delete to a branch, and takes ownership of it. The `then`
- * branch runs if all conditions hold, and the `otherwise` branch if not. Each takes at most 128. */
+ * branch runs if all conditions hold, and the `otherwise` branch if not. Each branch takes at most
+ * 128 operations. */
 void raftkv_request_then(struct raftkv_request *request, struct raftkv_request *operation);
 void raftkv_request_otherwise(struct raftkv_request *request, struct raftkv_request *operation);
 
@@ -322,17 +330,19 @@ struct raftkv_answer;
 struct raftkv_pending;
 
 /*
- * Executes a request and waits for its answer. Callbacks of other calls may run meanwhile. Returns
- * 0 and, unless `ret` is NULL, the answer; an enum raftkv_error, which raftkv_client_failure()
- * explains; -EDEADLK in a callback of this client; or -ECANCELED if a callback has freed the client
- * or the object waited for. Always frees the request.
+ * Executes a request and waits for its answer. Callbacks of other calls may run meanwhile. Always
+ * frees the request. On success, returns 0 and stores the answer in *ret, unless `ret` is NULL. If
+ * the request fails, returns an enum raftkv_error, which raftkv_client_failure() explains. Returns
+ * -EDEADLK if it is called from a callback of this client, and -ECANCELED if a callback has freed
+ * the client or the object waited for.
  */
 int raftkv_call(struct raftkv_client *client, struct raftkv_request *request,
                 struct raftkv_answer **ret);
 /* Why the last blocking function failed. The result is valid until the next blocking call. */
 const struct raftkv_failure *raftkv_client_failure(const struct raftkv_client *client);
 
-/* Receives a call's answer, which may be a failure. It is valid until the callback returns. */
+/* Receives a call's answer, which may be a failure. The answer is valid until the callback
+ * returns. */
 typedef void (*raftkv_callback)(void *data, const struct raftkv_answer *answer);
 
 /*
@@ -348,8 +358,8 @@ struct raftkv_pending *raftkv_call_async(struct raftkv_client *client,
  * still take effect. Takes NULL; returns NULL. */
 struct raftkv_pending *raftkv_pending_cancel(struct raftkv_pending *pending);
 /* Asks a watch to report its progress with an answer that has no events. The node sends that answer
- * once it has applied `min_revision` (may be 0) and has sent all changes so far. A new request
- * replaces an unanswered one. Returns 0, or -EINVAL if the call is not a running watch. */
+ * once it has applied `min_revision` (may be 0) and has sent all changes so far. A new request for
+ * progress replaces an unanswered one. Returns 0, or -EINVAL if the call is not a running watch. */
 int raftkv_pending_request_progress(struct raftkv_pending *pending, uint64_t min_revision);
 
 /* ---- answers ---- */
@@ -377,7 +387,8 @@ struct raftkv_lease {
     uint64_t ttl_ms;
     uint64_t remaining_ms;
     uint64_t key_count;
-    const struct raftkv_bytes *keys; /* its first 1000 keys; only if one lease was requested */
+    /* The lease's first 1000 keys; set only if a single lease was requested. */
+    const struct raftkv_bytes *keys;
     size_t keys_count;
 };
 
@@ -400,20 +411,21 @@ struct raftkv_member {
 struct raftkv_answer *raftkv_answer_free(struct raftkv_answer *answer);
 /* Why the request failed; NULL if it succeeded. */
 const struct raftkv_failure *raftkv_answer_failure(const struct raftkv_answer *answer);
-/* The revision of the write, or of the state that was read. For a watch, even a failed one: all
- * changes up to this revision have been delivered. 0: unknown. */
+/* Returns the revision of the write, or of the state that was read, or 0 if it is unknown. For a
+ * watch, even a failed one, all changes up to this revision have been delivered. */
 uint64_t raftkv_answer_revision(const struct raftkv_answer *answer);
 /* For history, compact and status: the oldest revision that can be read and watched from. */
 uint64_t raftkv_answer_compacted_revision(const struct raftkv_answer *answer);
 /* Returns a time in seconds since the epoch, or 0 if it is unknown. For history, it is the time of
- * the event with this index. For raftkv_revision_time() and raftkv_revision_at(), pass index 0 to
- * get the time of the last change up to the revision. */
+ * the event with the index `number`. For raftkv_revision_time() and raftkv_revision_at(), pass
+ * index 0 to get the time of the last change up to the revision. */
 uint64_t raftkv_answer_time(const struct raftkv_answer *answer, size_t number);
-/* For a watch: more events of the last event's revision may follow. For a range delete: it had more
- * keys than could be counted in time. For an encoded request: another answer follows. */
+/* Whether the answer is incomplete. For a watch, more events of the last event's revision may
+ * follow. For a range delete, the range had more keys than could be counted in time. For an encoded
+ * request, another answer follows. */
 int raftkv_answer_has_more(const struct raftkv_answer *answer);
-/* For a watch: whether changes may be delayed, because its node has no leader or it has had no node
- * for 5 s. The watch stays open, and gets an answer whenever this flag changes. */
+/* For a watch: whether changes may be delayed, because the watch's node has no leader, or the watch
+ * has had no node for 5 s. The watch stays open, and gets an answer whenever this flag changes. */
 int raftkv_answer_no_leader(const struct raftkv_answer *answer);
 /* These functions return the answer's element with the index `number`, starting at 0, or NULL after
  * the last one. The items are the keys that a request has read. For a put or delete with
@@ -422,16 +434,18 @@ const struct raftkv_item *raftkv_answer_item(const struct raftkv_answer *answer,
 const struct raftkv_event *raftkv_answer_event(const struct raftkv_answer *answer, size_t number);
 const struct raftkv_lease *raftkv_answer_lease(const struct raftkv_answer *answer, size_t number);
 const struct raftkv_member *raftkv_answer_member(const struct raftkv_answer *answer, size_t number);
-/* For raftkv_show_leases(): a number that stands for the user who owns the lease with this index.
- * It is 0 for all administrators, and for a lease that was granted before any role existed. */
+/* For raftkv_show_leases(): returns a number that identifies the user who owns the lease with the
+ * index `number`. It is 0 for all administrators, and for a lease that was granted before any role
+ * existed. */
 uint64_t raftkv_answer_lease_owner(const struct raftkv_answer *answer, size_t number);
 /* For a transaction: returns the result of the executed operation with this index, starting at 0,
  * or NULL after the last one. */
 const struct raftkv_answer *raftkv_answer_result(const struct raftkv_answer *answer, size_t number);
-/* For a put or delete: whether the key existed. For a transaction: whether all conditions held. */
+/* raftkv_answer_existed() returns whether the key of a put or delete existed.
+ * raftkv_answer_conditions_held() returns whether all conditions of a transaction held. */
 int raftkv_answer_existed(const struct raftkv_answer *answer);
 int raftkv_answer_conditions_held(const struct raftkv_answer *answer);
-/* How many keys were deleted, or counted on this page. */
+/* Returns how many keys a delete has removed, or how many keys a list has counted on this page. */
 uint64_t raftkv_answer_count(const struct raftkv_answer *answer);
 /* For a list: the argument for raftkv_request_set_continuation(); empty on the last page. */
 struct raftkv_bytes raftkv_answer_continuation(const struct raftkv_answer *answer);
@@ -463,9 +477,9 @@ typedef void (*raftkv_session_callback)(void *data, struct raftkv_session *sessi
  */
 struct raftkv_session *raftkv_session_new(struct raftkv_client *client, uint64_t ttl_ms,
                                           raftkv_session_callback callback, void *data);
-/* Frees the session. It ends, and its keys are deleted, when the client's events are next processed
- * or the client is freed. During an outage, the client keeps trying to end the session until the
- * client itself is freed; the lease is then left to expire. Takes NULL; returns NULL. */
+/* Frees the session. The session ends, and its keys are deleted, when the client's events are next
+ * processed or the client is freed. During an outage, the client keeps trying to end the session
+ * until the client itself is freed; the lease is then left to expire. Takes NULL; returns NULL. */
 struct raftkv_session *raftkv_session_free(struct raftkv_session *session);
 /* Waits until the session has started. Returns as raftkv_call() does. */
 int raftkv_session_wait(struct raftkv_session *session);
@@ -489,8 +503,8 @@ typedef void (*raftkv_registration_callback)(void *data, struct raftkv_registrat
 /*
  * Puts a key with a lease of its own, and keeps it there as long as the program processes the
  * client's events. If the lease expires or the key is deleted, the key is put again. Any error in
- * the first attempt makes the registration fail. After that, temporary errors are retried, and only
- * the others make it fail. `callback` may be NULL.
+ * the first attempt makes the registration fail. After the first attempt, temporary errors are
+ * retried, and only other errors make the registration fail. `callback` may be NULL.
  */
 struct raftkv_registration *raftkv_registration_new(struct raftkv_client *client,
                                                     struct raftkv_bytes key,
@@ -503,7 +517,8 @@ struct raftkv_registration *raftkv_registration_free(struct raftkv_registration 
 /* Whether the key has been put, and its lease is known to exist. */
 int raftkv_registration_is_active(const struct raftkv_registration *registration);
 /* Changes the value, which is copied. The key is put as soon as possible and keeps its lease, and
- * the registration stays active meanwhile. Returns 0, or RAFTKV_ERROR_TOO_LARGE above 4 MiB. */
+ * the registration stays active meanwhile. Returns 0, or RAFTKV_ERROR_TOO_LARGE if the value is
+ * larger than 4 MiB. */
 int raftkv_registration_set_value(struct raftkv_registration *registration,
                                   struct raftkv_bytes value) RAFTKV_USE_RESULT;
 /* Whether the registration is active, and the key has been put with the latest value. */
@@ -531,14 +546,15 @@ enum raftkv_lock_state {
 typedef void (*raftkv_lock_callback)(void *data, struct raftkv_lock *lock, int state);
 
 /*
- * Queues for a lock. The session holds it until the lock is freed or the session ends. Waiters get
- * it in order of arrival. A lock has a name such as "locks/printer", which is also the lock of
- * `raftkvctl lock printer`. An election is a lock named "elections/NAME": its holder is elected,
- * and `value`, at most 4 MiB, identifies the holder to others. `callback` may be NULL.
+ * Joins the queue for a lock. Waiters get the lock in order of arrival. The session then holds it
+ * until the lock is freed or the session ends. A lock has a name such as "locks/printer";
+ * `raftkvctl lock printer` takes that same lock. An election is a lock named "elections/NAME": its
+ * holder is elected, and `value`, at most 4 MiB, identifies the holder to others. `callback` may be
+ * NULL.
  *
  * The protected resource may still get requests from an earlier holder that was suspended or
- * disconnected. To fence them off, send raftkv_lock_token() with each request, and refuse requests
- * with a lower token.
+ * disconnected. To fence them off, send raftkv_lock_token() with each request, and make the
+ * resource refuse a token that is lower than one it has already seen.
  */
 struct raftkv_lock *raftkv_lock_new(struct raftkv_session *session, const char *name,
                                     struct raftkv_bytes value, raftkv_lock_callback callback,
@@ -589,7 +605,8 @@ uint64_t raftkv_mirror_revision(const struct raftkv_mirror *mirror);
  * are next processed. */
 const struct raftkv_item *raftkv_mirror_get(const struct raftkv_mirror *mirror,
                                             struct raftkv_bytes key);
-/* The first item after this key, or the very first for an empty key; NULL if there is none. */
+/* Returns the first item after `key`, or the copy's first item if `key` is empty. Returns NULL if
+ * there is none. */
 const struct raftkv_item *raftkv_mirror_next(const struct raftkv_mirror *mirror,
                                              struct raftkv_bytes key);
 /* Returns the mirror's item with the lowest create revision, or NULL if there is none. In a mirror

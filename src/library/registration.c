@@ -1,5 +1,6 @@
 /* registration: a key that exists while its program runs. It is put with a session's lease, and
- * watched. When the session ends or the key is deleted, all starts again with a new session. */
+ * watched. When the session ends or the key is deleted, the registration starts over with a new
+ * session. */
 #include "base/limits.h"
 #include "base/outcome.h"
 #include "library/client.h"
@@ -17,7 +18,8 @@ struct raftkv_registration {
     raftkv_registration_callback callback;
     void *data;
 
-    struct raftkv_session *session; /* NULL: it has failed, or waits for restart_at */
+    /* NULL if the registration has failed, or waits for `restart_at`. */
+    struct raftkv_session *session;
     uint64_t restart_at;
     struct raftkv_pending *call; /* the put, and then the watch */
     bool is_put;                 /* the key has been put in the current session */
@@ -30,7 +32,8 @@ struct raftkv_registration {
     struct raftkv_answer *failed;
 };
 
-/* The callback may free the registration, so this comes last. */
+/* Calls the program's callback if there is a change to report. The callback may free the
+ * registration, so the caller must not use the registration afterwards. */
 static void report(struct raftkv_registration *registration) {
     bool is_active = raftkv_registration_is_active(registration);
     bool is_current = raftkv_registration_is_current(registration);

@@ -3,12 +3,12 @@
  *
  * 1. A node of the new cluster names the old ones in its first response on a connection. The client
  *    saves them before the program sees that response.
- * 2. A client that knows of any asks each node for its cluster before it sends a call. The old
- *    nodes know nothing of their replacement, and may run any release.
+ * 2. A client that knows of a replaced cluster asks each node for its cluster ID before it sends a
+ *    call. The nodes of the old cluster know nothing of their replacement, and may run any release.
  *
- * A cluster can replace only clusters with the same CA, because one with another CA may be a
- * staging copy. Clusters are told apart by their IDs, because --continue-revisions repeats
- * revisions.
+ * A cluster can replace only clusters with the same CA, because a cluster with another CA may be a
+ * staging copy. Clusters are distinguished by their IDs and not by their revisions, because
+ * --continue-revisions repeats revisions.
  */
 #include <inttypes.h>
 
@@ -30,7 +30,8 @@ static uint64_t authority_of(const struct connection *connection) {
     return replaced_authority_of(connection->tls ? tls_peer_certificate(connection->tls) : NULL);
 }
 
-/* In memory, one number stands for the cluster and the CA. Both IDs are random. */
+/* Combines the IDs of the cluster and of the connection's CA into one number, under which a
+ * replaced cluster is remembered in memory. An XOR is enough, because both IDs are random. */
 static uint64_t memory_key(const struct connection *connection, uint64_t cluster_id) {
     return cluster_id ^ authority_of(connection);
 }

@@ -32,7 +32,8 @@ uint64_t replaced_authority_in(const char *directory) {
     return replaced_authority_of(certificate);
 }
 
-/* systemd separates several state directories with colons. */
+/* Returns $STATE_DIRECTORY/raftkv (malloc'd), or NULL. If systemd has set several directories,
+ * separated by colons, the first one is used. */
 static char *service_state_directory(void) {
     const char *list = environment_value("STATE_DIRECTORY");
 
@@ -64,7 +65,8 @@ static char *record_line(uint64_t authority) {
     return xasprintf("%016" PRIx64 "\n", authority);
 }
 
-/* A record that cannot be read counts as empty. */
+/* Whether the record at `path` exists and applies to the CA `authority`. A record that is empty or
+ * cannot be read applies to all CAs. */
 static bool record_applies(const char *path, uint64_t authority) {
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     _cleanup_free_ char *line = record_line(authority);
@@ -98,9 +100,10 @@ char *replaced_files_find(const struct replaced_places *places, uint64_t cluster
     return found;
 }
 
-/* Creates the directory and its parents, but only below a directory that the caller owns. Root must
- * neither follow another user's links, nor leave directories that this user cannot write. A new
- * directory gets `mode` regardless of the umask, and an existing one is left unchanged. */
+/* Creates the directory and its parents, but only below a directory that the caller owns. This
+ * keeps root from following another user's links, and from leaving directories to which that user
+ * cannot write. A new directory gets `mode` regardless of the umask, and an existing one is left
+ * unchanged. */
 static bool make_own_directory(const char *path, mode_t mode) {
     _cleanup_free_ char *copy = xstrdup(path);
     const char *parent = dirname(copy);

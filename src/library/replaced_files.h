@@ -38,6 +38,6 @@ bool replaced_files_exist(const struct replaced_places *places);
 /* Returns the paths of the files that mark this cluster as replaced, as text for a message
  * (malloc'd). Returns NULL if there is no such file. */
 char *replaced_files_find(const struct replaced_places *places, uint64_t cluster_id);
-/* Records on disk that these clusters have been replaced. Returns false if none of the directories
- * accepts one of the records. */
+/* Records on disk that these clusters have been replaced. Returns false if a record could not be
+ * written to any of the directories. */
 bool replaced_files_save(const struct replaced_places *places, const struct cluster_ids *clusters);

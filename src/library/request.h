@@ -24,7 +24,7 @@ struct raftkv_request {
         Raftkv__V1__StatusRequest status;
     } body;
     Raftkv__V1__Request *encoded; /* from raftkv_encoded_request(); sent instead of `message` */
-    uint32_t timeout_ms;          /* 0: the client's timeout */
+    uint32_t timeout_ms;          /* 0 to use the client's timeout */
     struct raftkv_session *session;
     struct failure *wrong; /* why the request is invalid (the first error), or NULL */
 
@@ -39,7 +39,8 @@ struct raftkv_request {
 /* Allocates memory that lives as long as the request. */
 void *request_alloc(struct raftkv_request *request, size_t size);
 ProtobufCBinaryData request_copy(struct raftkv_request *request, struct raftkv_bytes bytes);
-/* Makes space for one more pointer or ProtobufCBinaryData in an array that the request owns. */
+/* Makes space for one more pointer or ProtobufCBinaryData in `array`, which has `count` elements
+ * and belongs to the request. Returns the array, which may have moved. */
 void *request_grow(struct raftkv_request *request, void *array, size_t count);
 /* Gives the transaction `request` ownership of `operation`. If the operation is invalid, the
  * transaction becomes invalid with the same error. */

@@ -214,7 +214,8 @@ struct raftkv_request *raftkv_status(void) {
     return make(BODY(STATUS), &raftkv__v1__status_request__descriptor);
 }
 
-/* The outer kind stays unset, so that setters for specific kinds refuse the request. */
+/* The kind of request->message stays unset, so that the setters for specific kinds refuse the
+ * request. */
 struct raftkv_request *raftkv_encoded_request(struct raftkv_bytes message) {
     struct raftkv_request *request = make(BODY(_NOT_SET), &raftkv__v1__status_request__descriptor);
     ProtobufCMessage *decoded = NULL;
@@ -232,7 +233,7 @@ struct raftkv_request *raftkv_encoded_request(struct raftkv_bytes message) {
 
 /* ---- setters ---- */
 
-/* Sets the flags that this kind of request supports. Returns the others. */
+/* Sets those of `flags` that this kind of request supports. Returns the unsupported flags. */
 static unsigned take_flags(struct raftkv_request *request, unsigned flags) {
     const struct {
         Raftkv__V1__Request__BodyCase kind;

@@ -4,7 +4,8 @@
 #include "base/arena.h"
 #include "base/limits.h"
 
-enum { PARTS_SIZE = 384 }; /* for a small response, in addition to its encoded size */
+/* Arena bytes for decoding a small response, in addition to its encoded size. */
+enum { PARTS_SIZE = 384 };
 
 struct memory {
     Raftkv__V1__Response response;

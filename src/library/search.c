@@ -2,7 +2,8 @@
  * search: starts connection attempts while the client needs a node. The attempts overlap, so a
  * candidate that is silent or hung does not keep the client from the others (RFC 8305, section 5).
  *
- * candidates.c has their order, pace.c the time between them, and trial.c picks the winner.
+ * candidates.c decides the order of the attempts, pace.c decides the time between them, and trial.c
+ * picks the winner.
  */
 #include "library/client.h"
 
@@ -54,8 +55,8 @@ static enum pace choose_pace(const struct raftkv_client *client, enum demand dem
 
 /* ---- attempts ---- */
 
-/* If the address has ATTEMPTS_MAX attempts, closes the newest. The older ones keep their places in
- * the node's queue. */
+/* If ATTEMPTS_MAX attempts to the candidate's address are open, closes the newest. The older ones
+ * keep their places in the node's queue. */
 static void make_room(const struct candidate *candidate) {
     struct connection *connection;
     size_t count = 0;
@@ -130,7 +131,7 @@ static void attempt(struct candidate *candidate, uint64_t now) {
         start_dial(candidate);
     else
         name_look_up(candidate->endpoint);
-    loop_wake(&client->loop, 0); /* to schedule the next one */
+    loop_wake(&client->loop, 0); /* to schedule the next attempt */
 }
 
 static bool is_due(struct raftkv_client *client, uint64_t when, uint64_t now) {
@@ -163,7 +164,8 @@ static struct candidate *choose(const struct raftkv_client *client, enum pace pa
     return chosen;
 }
 
-/* Dials all addresses of the preferred endpoint. Returns false while its lookup is awaited. */
+/* Dials all addresses of the preferred endpoint. Returns false if it is still waiting for the
+ * endpoint's name to be resolved. */
 static bool attempt_preferred(struct raftkv_client *client, uint64_t now) {
     struct endpoint *endpoint = client->preferred;
 

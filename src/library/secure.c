@@ -61,8 +61,8 @@ static int load(struct tls_credentials **ret, const struct secure_files *files,
     return files->authority ? tls_credentials_load(ret, &given, failure) : 0;
 }
 
-/* Appends the file's mode and contents. Returns false if the file is unreadable, or cannot be read
- * twice, like a pipe. */
+/* Appends the file's mode and contents to `text`. Returns false if the file is unreadable, or
+ * cannot be read twice, like a pipe. */
 static bool describe_file(const char *path, struct buffer *text) {
     struct stat status = {0};
 
@@ -86,8 +86,8 @@ static bool describe_directory(const struct tls_choice *choice, struct buffer *t
     return directory != NULL;
 }
 
-/* Computes a digest of all files that load() reads. Returns false if those are not known, as with
- * the system's CAs. */
+/* Computes a digest of all files that load() reads. Returns false if it is not known which files
+ * those are, as when the system's CAs are used. */
 static bool digest_files(const struct secure_files *files, uint8_t *ret) {
     _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
     bool is_known = files->given ? files->authority && describe_file(files->authority, &text) &&

@@ -28,11 +28,12 @@ struct secure_files {
 void secure_files_set(struct secure_files *files, const char *authority, const char *certificate,
                       const char *key);
 void secure_files_deinit(struct secure_files *files);
-/* The directory that has the CA file (malloc'd), or NULL. */
+/* Returns the directory that contains the CA file (malloc'd), or NULL. */
 char *secure_files_directory(const struct secure_files *files);
 
-/* Starts TLS with this address. The files are read each time, so that changes apply to the next
- * connection. *ret is NULL if TLS is not configured. Returns 0 or an error about the files. */
+/* Starts a TLS session with the node at `address`. The files are read each time, so that changes
+ * apply to the next connection. *ret is NULL if TLS is not configured. `can_wait` lets the node
+ * serve other handshakes first. Returns 0, or an error code if the files are unusable. */
 int secure_begin(struct tls **ret, struct secure_files *files, const char *address, bool can_wait,
                  struct failure *failure);
 
@@ -40,6 +41,7 @@ int secure_begin(struct tls **ret, struct secure_files *files, const char *addre
  * socket does not accept are buffered for the next call. The handshake must be complete. Returns
  * the total size of the pieces, or a negative errno. */
 ssize_t secure_write(struct tls *tls, int fd, const struct iovec *pieces, size_t count);
-/* Appends decrypted input to *ret. Returns 0 if the node has closed the connection, a positive
- * number even if nothing was appended, or a negative errno. For -EPROTO, see tls_reason(). */
+/* Reads from the socket, and appends the decrypted input to *ret. Returns a positive number on
+ * success, even if nothing was appended. Returns 0 if the node has closed the connection, or a
+ * negative errno. For -EPROTO, see tls_reason(). */
 ssize_t secure_read(struct tls *tls, int fd, struct buffer *ret);

@@ -12,7 +12,7 @@ enum { RENEWALS = 3, /* per TTL */ RENEW_AGAIN_MS = 100 };
 
 struct raftkv_session {
     struct raftkv_client *client;
-    LIST_ENTRY(raftkv_session) entry; /* until it is freed by the program */
+    LIST_ENTRY(raftkv_session) entry; /* in client->sessions until the program frees the session */
     bool freed;
     bool eager;       /* see session_set_eager() */
     bool refused;     /* a node has answered the grant with an error */
@@ -22,14 +22,16 @@ struct raftkv_session {
     bool ends_at_restore; /* see session_end_at_restore() */
     bool must_revoke;     /* the session has ended, but its lease may still exist */
 
-    Raftkv__V1__PendingGrant pending; /* term 0: the grant was not answered early */
+    Raftkv__V1__PendingGrant pending; /* its term is 0 unless the grant was answered early */
     bool replaces_lost;               /* see session_replaces_lost() */
 
     uint64_t ttl_ms;
     uint64_t lease;
     enum raftkv_session_state state, told;
     uint64_t confirmed_at; /* when the last successful grant or renewal was sent */
-    bool needs_spare;      /* set until a renewal succeeds without the spare client */
+    /* Set from the first renewal through the spare client until a renewal succeeds without that
+     * client. */
+    bool needs_spare;
     struct raftkv_pending *spare_call;
     uint64_t renew_at, spare_at;
     struct raftkv_pending *call;     /* the grant or renewal in flight */
@@ -61,8 +63,8 @@ static void number_writes(struct raftkv_session *session) {
     }
 }
 
-/* Revokes the lease of an abandoned session once nothing uses the session. While a lock still does,
- * the lease gives the lock's holder time to stop. */
+/* Revokes the lease of an abandoned session once nothing uses the session. While a lock still uses
+ * the session, the lease is kept, to give the lock's holder time to stop. */
 static void revoke_if_unused(struct raftkv_session *session) {
     if (session->must_revoke && session->users == 0)
         revoke_lease(session);
@@ -182,21 +184,22 @@ static void end(struct raftkv_session *session, const struct failure *failure) {
         fail_write(session, call);
 }
 
-/* The lease lasts for its TTL from when the last successful request was sent. A sixth of that is
- * reserved for clock drift, and for the program to stop its work. */
+/* Returns the time until which the lease certainly exists. The lease lasts for its TTL from when
+ * the last successful grant or renewal was sent. A sixth of the TTL is reserved for clock drift,
+ * and for the program to stop its work. */
 static uint64_t certain_until(const struct raftkv_session *session) {
     return session->confirmed_at + session->ttl_ms - session->ttl_ms / 6;
 }
 
-/* Returns a third of the TTL, or a sixth for an eager session. In both cases, half of the TTL is
- * left for a renewal before the program stops its work. */
+/* Returns the time between renewals: a third of the TTL, or a sixth for an eager session. In both
+ * cases, half of the TTL is left for a renewal before the program stops its work. */
 static uint64_t renewal_interval(const struct raftkv_session *session) {
     return session->ttl_ms / RENEWALS / (session->eager ? 2 : 1);
 }
 
 static void note_renewed(struct raftkv_session *session, uint64_t sent_at) {
-    /* First record the state that follows from the clock, because a lock may already have reported
-     * that state. */
+    /* The session may have become UNSURE just because time has passed. Record that state first,
+     * because a lock may already have reported it. */
     set_state(session, (enum raftkv_session_state)raftkv_session_get_state(session));
     if (sent_at > session->confirmed_at)
         session->confirmed_at = sent_at;
@@ -270,9 +273,9 @@ static void take_spare_renewed(void *data, Raftkv__V1__Response **response,
         take_renewal(session, *response, session->client->spare->sent_at);
 }
 
-/* Ends a session whose lease could not be granted. The node's message may name the grant, and say
- * that it can still take effect. Such a message is replaced with just the cause, because the
- * program did not request a lease, and an unused one expires. */
+/* Ends a session whose lease could not be granted. The node's error message may mention the grant
+ * request, and say that it can still take effect. Such a message is replaced with just the cause,
+ * because the program did not request a lease, and an unused lease expires. */
 static void fail_to_start(struct raftkv_session *session, const struct failure *failure) {
     const char *grant = request_kind(RAFTKV__V1__REQUEST__BODY_GRANT_LEASE)->name;
     bool names_grant = strstr(failure->message, grant) != NULL;
@@ -308,9 +311,10 @@ static void take_granted(void *data, Raftkv__V1__Response **response,
     number_writes(session);
 }
 
-/* Restarts the renewal's timeout when it is first sent. If the search for a node counted, the
- * renewal could time out while its answer is on the way. Later tries keep the deadline, because a
- * new renewal is better then: it starts without their growing delays. */
+/* Restarts the renewal's timeout when the renewal is first sent. If the time spent searching for a
+ * node counted, the renewal could time out while its answer is on the way. Retries keep the
+ * deadline: a new renewal is better than further retries, because the delays between retries
+ * grow. */
 static void on_renewal_sending(struct raftkv_pending *call) {
     if (call->tries <= 1)
         call_set_deadline(call, loop_now() + renewal_timeout(call->receiver.data));
@@ -331,8 +335,8 @@ static struct raftkv_pending *renew(struct raftkv_session *session, struct raftk
     return call;
 }
 
-/* The request is repeated until the cluster answers it, or the client is freed. It has no timeout,
- * because a lease does not run out while the cluster is down. */
+/* Revokes the session's lease. The request is repeated until the cluster answers it, or the client
+ * is freed. It has no timeout, because a lease does not run out while the cluster is down. */
 static void revoke_lease(struct raftkv_session *session) {
     Raftkv__V1__RevokeLeaseRequest body = RAFTKV__V1__REVOKE_LEASE_REQUEST__INIT;
     struct raftkv_pending *call;
@@ -393,7 +397,8 @@ static void check_time(struct raftkv_session *session, uint64_t now) {
         check_at(session, session->renew_at);
 }
 
-/* Searches from the start each time, because a callback may free any session. */
+/* Returns the first session whose state has not been reported to its callback, or NULL. Searches
+ * from the start each time, because a callback may free any session. */
 static struct raftkv_session *first_untold(const struct raftkv_client *client) {
     struct raftkv_session *session;
 

@@ -13,7 +13,7 @@
 enum { INTERVAL_MS = 5, WAIT_MAX_MS = 250 };
 enum { BACKLOG_MS = 50, BACKLOG_BYTES = 16 * 1024 };
 
-/* NULL: out of file descriptors. */
+/* Creates the spare client for `client`. Returns NULL if no file descriptor is available. */
 static struct raftkv_client *spare_new(const struct raftkv_client *client) {
     const struct secure_files *files = &client->files;
     struct raftkv_client *spare;

@@ -2,15 +2,16 @@
  * trial: decides which connection becomes the current one.
  *
  * 1. A connection on trial asks for the members, and carries no password or call yet. The answer
- *    shows that the node runs, and to which cluster it belongs. The address does not show that:
+ *    proves that the node runs, and names its cluster. The address does not identify the cluster:
  *    addresses are reused, and 127.0.0.1 means another node on each machine.
  * 2. If the last node was silent or had no leader, the new one must also confirm a leader. Both
- *    questions share one round trip, and the second is repeated until the node confirms one.
+ *    requests take one round trip together. The second request is repeated until the node confirms
+ *    a leader.
  * 3. The first connection to pass becomes the current one, and the other attempts are cancelled.
  *
  * A trial has no timeout, because a new connection would start at the end of a busy node's queue.
- * If the client has only one address, the trial is just the TLS handshake, if any. The full trial
- * applies there too once a node has been silent or a cluster has been replaced.
+ * If the client has only one address, the trial is just the TLS handshake, if any. Even such a
+ * client runs the full trial once a node has been silent or a cluster has been replaced.
  */
 #include "library/client.h"
 
@@ -43,8 +44,8 @@ void trials_stop(struct raftkv_client *client) {
     }
 }
 
-/* Makes the connection the current one. Without `is_good`, its node is only better than none, so
- * the other attempts continue. */
+/* Makes the connection the current one. If `is_good` is false, its node is used only for lack of a
+ * better one, so the other attempts continue. */
 static void adopt(struct connection *connection, bool is_good) {
     struct raftkv_client *client = connection->client;
 
@@ -99,10 +100,11 @@ static bool all_others_have_failed(const struct connection *connection) {
 }
 
 /*
- * Whether the client may use this node's cluster. It may if that is the known cluster, or names the
- * known one as replaced, as after a restore. Any other cluster is accepted only at an address that
- * the user has chosen, and only when the known cluster cannot be reached. It is not accepted while
- * the host name is being looked up, because the old addresses may belong to somebody else by now.
+ * Whether the client may use this node's cluster. That is allowed for the known cluster, and for a
+ * cluster that reports having replaced the known one, as after a restore. Any other cluster is
+ * accepted only at an address that the user has chosen, and only when the known cluster cannot be
+ * reached. Such a cluster is not accepted while the host name is being looked up, because the old
+ * addresses may belong to somebody else by now.
  */
 static bool is_acceptable(const struct connection *connection, const Raftkv__V1__Response *response,
                           const struct failure *failure) {
@@ -175,7 +177,7 @@ void trial_begin(struct connection *connection) {
         ask_for_leader(connection);
 }
 
-/* Gives the waiting calls an error to report. The attempt continues. */
+/* If the attempt is overdue, gives the waiting calls an error to report. The attempt continues. */
 static void report_silence(struct connection *connection, uint64_t now) {
     struct trial *trial = &connection->trial;
 

@@ -6,21 +6,22 @@
 #include "library/client.h"
 #include "library/position.h"
 
-/* A refusal of a future revision that arrives within this time counts as the leader's. Any other
- * node first waits for the revision. */
+/* If a node refuses a future revision within this time, the refusal is assumed to come from the
+ * leader. Any other node first waits for that revision. */
 enum { REFUSED_AT_ONCE_MS = 1000 };
-/* How long a watch may be without a node before the program is told. That is longer than a change
- * of nodes, which the program need not know about. */
+/* How long a watch may be without a node before the program is notified. This is longer than a
+ * switch to another node takes, which the program need not know about. */
 enum { UNSERVED_MS = 5000 };
 
 struct watch {
     struct raftkv_pending *call;
-    struct list unserved; /* of client->unserved_watches */
-    uint64_t report_at;   /* while it is in that list */
+    struct list unserved; /* link in client->unserved_watches */
+    uint64_t report_at;   /* while the watch is in that list: when to report `no_leader` */
     struct position position;
     size_t missed;            /* consecutive endpoints that failed */
     struct failure compacted; /* the Compacted error of one of those endpoints, if any */
-    uint32_t limit_ms;        /* 0: none */
+    /* How long a running watch may wait for a node before it fails; 0: no limit. */
+    uint32_t limit_ms;
     bool no_leader;           /* as last reported to the receiver */
     bool started;             /* its current node has answered */
     bool wants_progress;
@@ -141,7 +142,7 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
     call->deadline = LOOP_NEVER; /* the timeout applied only to the first response */
     watch->missed = 0;
     watch->compacted.code = ERROR_OK;
-    if (known > 0) /* `events` may be NULL */
+    if (known > 0) /* otherwise `events` may be NULL */
         changes->events += known;
     changes->n_events -= known;
     if (changes->n_events > 0 || watch->position.next > before || leader_changed || requested)
@@ -186,9 +187,9 @@ void watches_turn(struct raftkv_client *client, uint64_t now) {
     }
 }
 
-/* Whether a node that calls the watch's revision invalid is merely behind. A watch that has started
- * got its revision from the cluster, so only the leader's refusal counts. Any other node that
- * refuses it is behind without knowing it. */
+/* Whether a node has refused the watch's revision as invalid only because the node is behind. A
+ * watch that has started got its revision from the cluster, so only the leader's refusal counts.
+ * Any other node that refuses it is behind without knowing it. */
 static bool is_node_behind(const struct raftkv_pending *call, const Raftkv__V1__Error *error) {
     return (int)error->code == ERROR_INVALID_ARGUMENT && call->give_up == GIVE_UP_AT_DEADLINE &&
            (!*error->leader_name || loop_now() - call->sent_at >= REFUSED_AT_ONCE_MS);
@@ -250,8 +251,8 @@ static bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *re
 
 /* ---- another node ---- */
 
-/* Counts an endpoint that has failed the watch. Fails the watch, and returns true, once all have
- * been tried and one of them has compacted the changes that the watch needs. */
+/* Counts an endpoint on which the watch has failed. Once all endpoints have been tried, and one of
+ * them has compacted the changes that the watch needs, fails the watch and returns true. */
 static bool watch_missed(struct raftkv_pending *call) {
     struct watch *watch = call->owner;
 

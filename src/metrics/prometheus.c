@@ -17,7 +17,8 @@ struct number {
     char text[32];
 };
 
-/* Converts times to seconds in decimal, which is exact and independent of the locale. */
+/* Formats a value as a decimal number, with times converted to seconds. The result is exact and
+ * independent of the locale. */
 static struct number format_number(uint64_t value, enum metric_unit unit) {
     uint64_t scale = unit == UNIT_US ? 1000000 : unit == UNIT_MS ? 1000 : 1;
     struct number number = {""};
@@ -50,7 +51,8 @@ static void append_label(struct buffer *text, size_t position, const char *name,
     APPEND(text, "\"");
 }
 
-/* `bound` is NULL except for a bucket. */
+/* Appends one line of a metric to `text`. `bound` is the upper bound of a histogram's bucket, and
+ * NULL for all other lines. */
 static void append_line(struct buffer *text, const struct metric *metric,
                         const struct sample *sample, const char *suffix, const char *bound,
                         struct number value) {

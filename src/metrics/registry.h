@@ -139,14 +139,15 @@ enum statistic {
     STATISTIC_PEER_FAILURES,   /* by To */
     STATISTIC_PEER_ROUND_TRIP, /* by To */
     STATISTIC_CALLS_STARTED,   /* by grpc_type, grpc_service and grpc_method */
-    STATISTIC_CALLS_ENDED,     /* by the same and grpc_code */
-    STATISTIC_CALLS_LATENCY,   /* by the first three */
+    STATISTIC_CALLS_ENDED,     /* by grpc_type, grpc_service, grpc_method and grpc_code */
+    STATISTIC_CALLS_LATENCY,   /* by grpc_type, grpc_service and grpc_method */
     STATISTIC_COUNT
 };
 
 enum metric_type { METRIC_GAUGE, METRIC_COUNTER, METRIC_HISTOGRAM };
 
-/* The unit in which values are added, and which `stats` shows. Metrics show times in seconds. */
+/* The unit of the values that are passed to statistics_add(). `stats` shows them in this unit,
+ * whereas the Prometheus metrics show times in seconds. */
 enum metric_unit { UNIT_NONE, UNIT_BYTES, UNIT_S, UNIT_MS, UNIT_US };
 
 enum { METRIC_LABELS_MAX = 4 };
@@ -154,8 +155,10 @@ enum { METRIC_LABELS_MAX = 4 };
 struct metric {
     enum metric_type type;
     enum metric_unit unit;
-    const char *stats_name; /* each * stands for the value of a label; NULL: not in `stats` */
-    const char *name;       /* for Prometheus; NULL: none of raftkv's own */
+    /* The name in `stats`, where each * stands for the value of a label; NULL if `stats` omits the
+     * statistic. */
+    const char *stats_name;
+    const char *name;       /* the Prometheus name; NULL if raftkv has no such name of its own */
     const char *help;
     const char *labels[METRIC_LABELS_MAX];
 };

@@ -8,7 +8,9 @@
 
 enum {
     UPLOAD_BYTES = 64 * 1024, /* a holder with more bytes counts as an upload */
-    /* As fractions of a limit. Evicting sorts all holders, so it is done in batches. */
+    /* An eviction sorts all holders, so evictions are done in batches. A batch evicts down to
+     * 1/BATCH_DIVISOR below the limit. The next batch waits until input amounting to
+     * 1/GROWTH_DIVISOR of the limit has been added. */
     BATCH_DIVISOR = 16,
     GROWTH_DIVISOR = 64,
 };
@@ -132,7 +134,8 @@ static void sort_list(struct list *list, int (*compare)(const void *, const void
         list_append(list, ((struct list **)array.data)[i]);
 }
 
-/* Returns the bytes of the evicted holders. The caller has a reference to the account. */
+/* Evicts holders of the account until they add up to `wanted` bytes, or none is left. Returns the
+ * bytes of the evicted holders. The caller must hold a reference to the account. */
 static size_t evict_from(struct account *account, size_t wanted) {
     struct list candidates, *link;
     size_t evicted = 0;
@@ -152,7 +155,7 @@ static size_t evict_from(struct account *account, size_t wanted) {
     return evicted;
 }
 
-/* The max-min fair share of `total`, for accounts that are sorted by descending size. */
+/* Returns the max-min fair share of `total`. The accounts must be sorted by descending size. */
 static size_t fair_share(const struct accounts *accounts, size_t total) {
     struct list *link = accounts->all.previous;
 

@@ -10,26 +10,29 @@
 #include "base/list.h"
 
 struct account {
-    char name[USER_NAME_MAX + 1]; /* first, so that a name can be looked up */
+    /* Must be the first field, so that `by_name` can be searched with a plain string. */
+    char name[USER_NAME_MAX + 1];
     struct accounts *accounts;
     struct list link;    /* in accounts->all */
-    struct list holders; /* each has a reference */
+    struct list holders; /* each holder has a reference to the account */
     size_t held, references;
     size_t reserved_slots; /* see port_claim() */
 
     size_t executing;    /* for the port's owner: the bytes of the requests being executed */
-    struct list waiting; /* for the port's owner: requests that wait for those to finish */
+    /* For the port's owner: the requests that wait for the executing ones to finish. */
+    struct list waiting;
 };
 
-/* A connection or a stream. Embed it, zeroed, with `evict` set. */
+/* A connection or a stream that holds input in memory. Embed this struct, zero it, and set
+ * `evict`. */
 struct holder {
     /* Refuses the input, so that its memory is freed soon. Returns false if that is not possible.
      * May free any holder. */
     bool (*evict)(struct holder *holder);
-    struct account *account; /* NULL: it is not counted */
+    struct account *account; /* NULL if the holder's bytes are not counted */
     struct list link;
     size_t bytes;
-    uint64_t number; /* ascends with each holder_assign() */
+    uint64_t number; /* the order of assignment; a newer holder has a higher number */
     uint64_t active; /* time of the last holder_set() */
 };
 
@@ -48,7 +51,8 @@ struct accounts {
 enum { HOLDER_STALLED_MS = 1000 };
 
 void accounts_init(struct accounts *accounts, uv_loop_t *loop);
-/* Returns a new reference to the account of this name, or for NULL to the anonymous one. */
+/* Returns a new reference to the account called `name`, or to the anonymous account if `name` is
+ * NULL. */
 struct account *account_get(struct accounts *accounts, const char *name);
 /* Takes NULL; returns NULL. */
 struct account *account_unref(struct account *account);
@@ -59,7 +63,8 @@ void holder_assign(struct holder *holder, struct account *account);
 void holder_set(struct holder *holder, size_t bytes);
 bool holder_is_stalled(const struct holder *holder);
 
-/* In the following, `held` is all input of the port, and `limit` its limit. */
+/* In the functions below, `held` is the size of all input that the port holds in memory, and
+ * `limit` is the limit on that size. */
 
 static inline size_t accounts_anonymous_limit(size_t limit) {
     return limit / 8;
@@ -72,8 +77,8 @@ static inline bool accounts_are_overfull(const struct accounts *accounts, size_t
 
 /*
  * Evicts holders of the accounts that exceed their share: first stalled uploads, then the largest,
- * then the newest. Does nothing if little was added since the last time. If it has evicted any,
- * returns true with the name of the first affected account.
+ * then the newest. Does nothing if little input was added since the last eviction. Returns true if
+ * it has evicted a holder, and then stores the name of the first affected account in `ret_name`.
  */
 bool accounts_evict(struct accounts *accounts, size_t held, size_t limit,
                     char ret_name[static USER_NAME_MAX + 1]);

@@ -1,6 +1,7 @@
 /*
  * Bounds the memory that unsent output takes on one port, whatever its protocol. The owner of a
- * connection checks before it produces large output. By the share of the limit in use:
+ * connection checks before it produces large output. The answer depends on how much of the limit is
+ * in use:
  *
  *   below 1/4   a connection may send until its own window is full
  *   below 1/2   only a connection without unsent output may send
@@ -19,11 +20,11 @@ struct backpressure {
 };
 
 void backpressure_init(struct backpressure *backpressure, struct network *network, size_t limit);
-/* Whether to produce more output for a connection or stream with so many unsent bytes. After a
- * refusal, the turn() event tells when to ask again. Never closes a connection before it returns.
- */
+/* Whether a connection or stream that has `unsent` bytes of output may produce more. After a
+ * refusal, ask again at the next turn() event. No connection is closed from within this
+ * function. */
 bool backpressure_allows(struct backpressure *backpressure, size_t unsent, size_t window);
-/* Whether no connection may produce large output. */
+/* Whether at least half of the limit is in use, so that no connection may produce large output. */
 bool backpressure_is_congested(const struct backpressure *backpressure);
 /* Enforces the limit after output was added without backpressure_allows(). May end any connection
  * of the network. */

@@ -17,5 +17,6 @@ const char *caller_user(const struct connection *connection);
 struct certificate_id caller_certificate_id(const struct connection *connection);
 /* Describes the client's certificate. The result is zeroed unless the certificate names a user. */
 struct client_certificate caller_certificate(const struct connection *connection);
-/* Writes HOST:PORT, or nothing but a NUL if the connection is broken. */
+/* Writes the client's address to `text` as HOST:PORT, or an empty string if the connection is
+ * broken. */
 void caller_address(const struct connection *connection, char *text, size_t size);

@@ -1,6 +1,6 @@
 /*
- * lookup: queries of base/resolver.h on the node's event loop. Lookups of the same host share their
- * results, and the number of threads is limited.
+ * lookup: resolves host names with base/resolver.h, and delivers the results on the node's event
+ * loop. Lookups of the same host share their results, and the number of threads is limited.
  */
 #pragma once
 
@@ -9,9 +9,9 @@
 
 struct lookup;
 
-/* Resolves the host and calls done() once, never before returning; the lookup is then freed. The
- * result comes from the first of this host's queries to succeed, or from a recent one that finished
- * after its lookups were cancelled. */
+/* Resolves `host`, and calls done() once, but never from within this function. The lookup is then
+ * freed. The result comes from the first query for this host that succeeds. It may also come from a
+ * recent query that finished after its own lookups were cancelled. */
 struct lookup *lookup_start(struct network *network, const char *host,
                             void (*done)(void *data, const struct host_addresses *found),
                             void *data);

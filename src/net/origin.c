@@ -7,8 +7,8 @@
 #include "net/lookup.h"
 #include "tls/tls.h"
 
-/* The limit on concurrent lookups for one certificate, so that it cannot take the threads that
- * dialling needs. */
+/* The limit on concurrent lookups for one certificate, so that one check cannot use up the threads
+ * that dialling needs. */
 enum { LOOKUPS_MAX = 4 };
 
 struct query {
@@ -38,7 +38,8 @@ static void format_address(const struct sockaddr_storage *address,
         uv_inet_ntop(AF_INET6, ipv6, ret, INET6_ADDRSTRLEN);
 }
 
-/* A wildcard stands for any number of labels here. */
+/* Whether the host name `found` matches one of the certificate's names. Here, a wildcard stands for
+ * any number of labels. */
 static bool has_name(const struct origin_check *origin, const char *found) {
     char name[ADDRESS_MAX + 1];
 
@@ -65,7 +66,8 @@ static bool has_address(const struct origin_check *origin, const struct host_add
 
 static void on_found(void *data, const struct host_addresses *found);
 
-/* Returns whether any lookup is running. */
+/* Starts lookups for the certificate's next names in all free slots. Returns whether any lookup is
+ * running. */
 static bool start_lookups(struct origin_check *origin) {
     char name[ADDRESS_MAX + 1];
     bool is_running = false;

@@ -10,8 +10,9 @@
 
 struct origin_check;
 
-/* Returns NULL if the connection passes without a lookup. Otherwise done() is called once, never
- * before this returns, and the check is then freed. There is no time limit. */
+/* Starts to check the connection. Returns NULL if it passes without a lookup. Otherwise done() is
+ * called once, but never from within this function, and the check is then freed. There is no time
+ * limit. */
 struct origin_check *origin_check_start(const struct connection *connection,
                                         void (*done)(void *data, bool passed), void *data);
 /* Cancels a check, so that done() is not called. Accepts NULL, and returns NULL. */

@@ -12,10 +12,11 @@ enum {
     /* The most connections that a closing port accepts. This is more than the kernel queues for a
      * listener, so it is reached only if listener_shut() had no effect. */
     LAST_ACCEPTED_MAX = 2 * LISTEN_BACKLOG,
-    SILENCE_MS = 60 * 1000,     /* between two messages of a kind in the journal */
+    SILENCE_MS = 60 * 1000,     /* the minimum time between two journal messages of the same kind */
     CANDIDATE_MS = 10 * 1000,   /* the time that a candidate has to identify its user */
     RESERVE_DIVISOR = 10,       /* the reserve is 1/10 of the limit */
-    SMALL_RESERVE = 32,         /* but at least this many slots, up to 2/10 of the limit */
+    /* A smaller reserve is raised to this many slots, but to at most 2/10 of the limit. */
+    SMALL_RESERVE = 32,
     ADMINISTRATOR_DIVISOR = 16, /* 1/16 of the reserve is for administrators */
 };
 
@@ -82,7 +83,8 @@ static const char *cause_of_refusal(const struct port *port) {
     return free_slots(port) > 0 ? " The rest is reserved for other users." : "";
 }
 
-/* The words before port->max_connections in a message. */
+/* Returns the words that precede the value of port->max_connections in the journal message about
+ * refused clients. */
 static const char *describe_limit(const struct port *port) {
     unsigned configured = port->budget ? port->budget->configured : 0;
 
@@ -274,7 +276,7 @@ void port_release(struct port *port, struct port_slot *slot) {
 }
 
 /* Closes the listener once a poll has brought no connection, which shows that the kernel's queue is
- * empty. Two calls of this task can pass without a poll between them, so it waits for three. */
+ * empty. This task can run twice without a poll in between, so it waits for its third run. */
 static void close_listener(struct turn_task *task) {
     enum { LOOKS = 3 };
     struct port *port = container_of(task, struct port, last_look);

@@ -6,9 +6,10 @@
  * others. The user of a new connection is not known yet, so with only the reserve left:
  *
  * 1. port_admit() makes the connection a candidate, which is served but takes no slot.
- * 2. The owner calls port_claim() when it learns the user. No user gets more than half of what the
- *    others have left of the reserve. The very last slots are for administrators.
- * 3. A candidate without a user is turned away after a while, or when there are too many.
+ * 2. The owner calls port_claim() when it learns the user. A user gets at most half of the reserved
+ *    slots that other users do not hold. The very last slots are for administrators.
+ * 3. A candidate without a user is turned away after a while, or when there are too many
+ *    connections without a slot.
  */
 #pragma once
 
@@ -37,7 +38,7 @@ static inline bool port_slot_is_refused(const struct port_slot *slot) {
 }
 
 struct port_claimant {
-    const char *name; /* NULL: not known yet */
+    const char *name; /* the user's name; NULL if it is not known yet */
     bool administers;
 };
 
@@ -47,18 +48,18 @@ struct port_events {
     /* The port has changed the admission to PORT_FULL or PORT_OVERRUN by itself. The connection
      * may be closing already. */
     void (*turn_away)(struct port_slot *slot);
-    /* After port_close(): the port may be freed. */
+    /* Called when port_close() has completed. The port may then be freed. */
     void (*closed)(struct port *port);
 };
 
-/* The most connections without a slot on one port: candidates, and those that get time to read a
- * refusal. */
+/* The limit on connections without a slot on one port. These are the candidates, and the refused
+ * connections that are given time to read the refusal. */
 enum { PORT_TURNED_AWAY_MAX = 256 };
 
 /* The descriptors that one or more ports may use. */
 struct port_budget {
     size_t used, max;       /* descriptors of the admitted connections of all ports in the budget */
-    size_t turned_away_max; /* for each port, in place of PORT_TURNED_AWAY_MAX */
+    size_t turned_away_max; /* replaces PORT_TURNED_AWAY_MAX for each of the ports */
     unsigned configured;    /* MaxConnections=, for messages; 0 if it does not apply to the ports */
 };
 
@@ -68,7 +69,8 @@ struct port {
     struct backpressure backpressure;
     bool starts_held;           /* may be set before port_open(); see listen_sockets.held */
     bool keeps_reserve;         /* may be set if the owner calls port_claim() */
-    unsigned max_connections;   /* may be changed; open connections stay */
+    /* May be changed at any time; a lower value closes no open connection. */
+    unsigned max_connections;
     struct port_budget *budget; /* may be set before the first connection; it outlives the port */
     size_t connections;         /* admitted connections that have not closed yet */
     size_t turned_away;         /* connections that were not admitted, including candidates */
@@ -83,7 +85,7 @@ struct port {
     bool closing;
     struct turn_task last_look; /* closes the listener once the kernel's queue is empty */
     unsigned last_looks;        /* runs of last_look since a connection last came in */
-    unsigned last_accepted;     /* while closing */
+    unsigned last_accepted;     /* connections accepted since port_close() */
 };
 
 /* Opens a zero-initialised port. Fails like listen_bind(), and then needs no port_close(). With a
@@ -95,12 +97,13 @@ void port_admit(struct port *port, struct port_slot *slot);
 /* Claims a slot of the reserve for a candidate. Returns false if its admission has become
  * PORT_FULL. */
 bool port_claim(struct port *port, struct port_slot *slot, struct port_claimant claimant);
-/* Counts the input of a new connection. For `evict`, see struct holder. */
+/* Starts to charge a new connection's input to the account of unidentified callers. For `evict`,
+ * see struct holder. */
 void port_count_input(struct port *port, struct connection *connection,
                       bool (*evict)(struct holder *holder));
 /* Sets the TLS rules, for open connections too. Call it before the old credentials are freed. */
 void port_set_rules(struct port *port, const struct secure_rules *rules);
 void port_release(struct port *port, struct port_slot *slot);
-/* Starts to close the port. Connections that the kernel has queued still come in, and the owner has
- * to end all of them. */
+/* Starts to close the port. Connections that the kernel has queued are still accepted. The owner
+ * has to end all connections itself. */
 void port_close(struct port *port);

@@ -1,6 +1,6 @@
 /*
- * recheck: verifies the open TLS connections again after a reload. Each costs a signature check, so
- * thousands of them are spread over several turns of the loop.
+ * recheck: verifies the open TLS connections again after a reload. Each check verifies a signature,
+ * so the checks of thousands of connections are spread over several turns of the loop.
  */
 #pragma once
 

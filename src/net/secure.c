@@ -9,7 +9,7 @@
 #include "net/recheck.h"
 
 enum {
-    READ_SIZE = 4096,           /* per read, until the handshake is complete */
+    READ_SIZE = 4096,           /* bytes per read until the handshake is complete */
     SLICE_NS = 5 * 1000 * 1000, /* time for handshakes in one turn of the loop */
     SLOW_MS = 1000,             /* a younger handshake is never evicted */
     QUIET_TURNS = 2,            /* turns without input after which the loop counts as idle */
@@ -38,8 +38,8 @@ static void stop_counting(struct connection *c) {
         deadline_stop(&handshakes->deadline);
 }
 
-/* Notifies the owner, unless it is already closing the connection. `reason` must be a static
- * string. */
+/* Marks the connection as refused. Notifies the owner, unless the owner is already closing the
+ * connection. `reason` must be a static string. */
 static void refuse(struct connection *c, const char *reason) {
     stop_counting(c);
     c->secure.refused = true;
@@ -78,8 +78,9 @@ static bool has_input(struct secure *secure) {
                                         ioctl(fd, FIONREAD, &unread) == 0 && unread > 0);
 }
 
-/* Evicts the oldest handshake only if it is waiting for the other side. When all clients of a
- * failed node reconnect at once, they are waiting for this node, and none is evicted. */
+/* If there are too many handshakes, evicts the oldest, but only if it is waiting for the other
+ * side. When all clients of a failed node reconnect at once, their handshakes are waiting for this
+ * node, so none is evicted. */
 static void evict_oldest_handshake(struct handshakes *handshakes, uint64_t now) {
     struct secure *oldest = TAILQ_FIRST(&handshakes->under_way);
 
@@ -131,7 +132,8 @@ static void step(struct secure *secure) {
     secure->has_turn = false;
 }
 
-/* Takes at least one step, so that neither queue can starve the other. */
+/* Runs handshake steps from `queue` until the time `end`. Runs at least one step, so that no queue
+ * can starve another. */
 static void run_queue(struct handshake_queue *queue, uint64_t end) {
     while (!TAILQ_EMPTY(queue)) {
         step(TAILQ_FIRST(queue));
@@ -140,8 +142,8 @@ static void run_queue(struct handshake_queue *queue, uint64_t end) {
     }
 }
 
-/* Whether handshakes must wait for the loop's other work. They wait for one turn, and while the
- * loop stays busy, for as long as their last slice took. */
+/* Whether handshakes must wait for the loop's other work. They always wait for one turn. If the
+ * loop stays busy, they wait for as long as their last slice took. */
 static bool must_yield(struct network *network) {
     struct handshakes *handshakes = &network->handshakes;
 
@@ -180,7 +182,8 @@ static void on_handshake_turn(struct turn_task *task) {
         network_at_turn_end(network, task);
 }
 
-/* Returns whether the input belongs to an incoming handshake, and has to wait for a slice. */
+/* If the input belongs to an incoming handshake and has to wait for a slice, queues the handshake
+ * and returns true. */
 static bool defer_step(struct connection *c, const uint8_t *data, size_t size) {
     struct handshakes *handshakes = &c->network->handshakes;
     struct secure *secure = &c->secure;

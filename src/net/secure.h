@@ -34,23 +34,24 @@ struct schemes {
 
 struct secure {
     enum secure_state state;
-    struct handshake_queue *queue; /* where it waits for its next step; may be NULL */
+    /* The queue in which the handshake waits for its next step, or NULL. */
+    struct handshake_queue *queue;
     TAILQ_ENTRY(secure) queue_entry;
     bool has_turn;   /* the next step of its handshake is running */
-    struct tls *tls; /* NULL: none yet */
+    struct tls *tls; /* NULL until a TLS session has been created */
     bool answered;   /* the other side speaks TLS */
-    bool counted;    /* in network->handshakes */
-    /* In network->handshakes. */
+    bool counted;    /* the handshake is counted in network->handshakes */
+    /* The link in network->handshakes.under_way. */
     TAILQ_ENTRY(secure) entry;
     uint64_t since;        /* when it was added to network->handshakes */
     struct buffer waiting; /* input deferred to a later turn of the loop */
     bool admits_guests;    /* the owner may set it before input arrives; see tls_is_guest() */
-    bool needs_tls;        /* of an accepted connection */
+    bool needs_tls;        /* an accepted connection is refused unless it uses TLS */
     uint8_t first_byte;    /* the first byte received, if the port has TLS */
-    const char *host;      /* to be dialled; the owner sets it for connection_start() */
+    const char *host;      /* the host to dial; the owner sets it before connection_start() */
     bool refused;          /* further input is ignored */
     enum { RECHECK_NONE, RECHECK_QUEUED, RECHECK_AFTER_HANDSHAKE } recheck;
-    LIST_ENTRY(secure) recheck_entry; /* of network->to_recheck */
+    LIST_ENTRY(secure) recheck_entry; /* link in network->to_recheck */
 };
 
 /* What a port accepts, and the credentials with which it dials. */
@@ -59,8 +60,8 @@ struct secure_rules {
     bool plain_too; /* accept plain connections, and redial without TLS if a peer lacks it */
     bool nodes;     /* both ends present node certificates; otherwise the dialler is a client */
     enum tls_demand demand;                 /* what clients must present */
-    const struct tls_credentials *outgoing; /* NULL: it dials with `credentials` */
-    bool ignores_names;                     /* a common name identifies no node or user */
+    const struct tls_credentials *outgoing; /* for dialling; NULL to use `credentials` */
+    bool ignores_names; /* a certificate's common name is not taken as the name of a node or user */
     bool checks_origin;                     /* apply origin.h to links and HTTP clients */
 };
 
@@ -79,8 +80,8 @@ enum secure_result {
     SECURE_END, /* data, possibly empty, after which the other side has closed */
 };
 
-/* Replaces the received bytes with their plaintext, which is valid until the next call for any
- * connection. */
+/* Decrypts received bytes, and points *data and *size to the plaintext. The plaintext is valid
+ * until this function is next called for any connection. */
 enum secure_result secure_receive(struct connection *connection, const uint8_t **data,
                                   size_t *size);
 /* Returns how many bytes to read at once, at most `size`. */
@@ -93,5 +94,5 @@ size_t secure_pending(const struct connection *connection);
 size_t secure_memory(const struct connection *connection);
 
 /* Limits the number of incoming handshakes. A handshake beyond the limit evicts the oldest, unless
- * that is less than a second old. */
+ * the oldest is less than a second old or has input waiting. */
 void secure_network_init(struct network *network, size_t handshakes_max);

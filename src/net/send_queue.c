@@ -10,7 +10,8 @@ enum {
 struct send_block {
     struct buffer bytes;
     size_t references;
-    struct send_block **slot; /* in the pool; NULL: the block is private and may grow */
+    /* The block's slot in the pool; NULL if the block is private and may grow. */
+    struct send_block **slot;
 };
 
 struct send_segment {
@@ -45,8 +46,8 @@ static void pop(struct send_queue *queue) {
     free(block);
 }
 
-/* Returns a shared block with this data, and creates it if necessary. Only both ends of the data
- * are hashed, because a collision costs no more than a copy. */
+/* Returns a shared block with this data, and creates it if necessary. Only the start and the end of
+ * the data are hashed, because a collision merely costs a copy. */
 static struct send_block *find_or_add(struct send_pool *pool, const uint8_t *data, size_t size) {
     uint32_t head = crc32c((uint32_t)size, data, SAMPLE_SIZE);
     uint32_t hash = crc32c(head, data + size - SAMPLE_SIZE, SAMPLE_SIZE);

@@ -1,6 +1,6 @@
 /*
  * send_queue: bytes that wait to be sent on one connection. The queues of a pool store equal large
- * pieces only once, so a value that goes to a thousand clients takes the memory of one.
+ * pieces only once, so a value that goes to a thousand clients is in memory only once.
  */
 #pragma once
 

@@ -178,7 +178,8 @@ static int name_failure(int result, const struct node *node, struct failure *fai
 }
 
 /* Whether the node's addresses differ from those in the newest configuration. A removed node is not
- * listed there. It counts as moved if it uses loopback while other members are remote. */
+ * listed in that configuration. Such a node counts as moved if it has a loopback address while
+ * other members are remote. */
 static bool has_moved(const struct node *node, const struct log_recovery *recovery) {
     struct configuration members = *member_configuration(node->member), newer;
     const struct identity *own = &node->identity;
@@ -227,7 +228,8 @@ static int open_all(struct node *node, const struct node_options *options,
     return name_failure(result, node, failure);
 }
 
-/* The reserve must allow creating a log file before the old one is removed. */
+/* Returns the disk space to keep in reserve. It must be enough to create a new log file before the
+ * old one is removed. */
 static uint64_t reserve_of(const struct node_options *options) {
     uint64_t files = 2 * (uint64_t)options->log_file_size;
     uint64_t reserve = options->reserve_bytes ? options->reserve_bytes : RESERVE_BYTES_DEFAULT;

@@ -8,8 +8,8 @@
 #include "node/storage/storage.h"
 #include "node/transfer/transfer.h"
 
-/* node.c: whether any part has unfinished work. node_close() requires that there is none, except
- * for the work that storage_waits() reports, which is on no lane. */
+/* node.c: whether any part has unfinished work. node_close() requires that there is none. The
+ * exception is the work that storage_waits() reports, because that work is not on any lane. */
 bool node_is_busy(const struct node *node);
 
 /* messages.c */

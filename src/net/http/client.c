@@ -1,11 +1,14 @@
-/* A connection: which version of HTTP it speaks, its turn of the loop, and draining. */
+/* Handles one connection: detects its version of HTTP, does its work in each turn of the loop, and
+ * drains it. */
 #include "net/http/private.h"
 
 enum {
     REVIEW_MS = 500,
-    GRACE_MS = 5000, /* the time for an untrusted client's requests in flight */
+    /* How long requests in flight may continue once their client is no longer trusted. */
+    GRACE_MS = 5000,
     EXPLAIN_STOP_MS = 3000,
-    WRITE_BYTES = 224 * 1024, /* the limit for one turn; with the last frame, at most 256 KiB */
+    /* The limit on the output of one turn; the last frame may exceed it, up to 256 KiB in total. */
+    WRITE_BYTES = 224 * 1024,
 };
 
 static struct http_client *client_of(struct connection *connection) {
@@ -135,8 +138,9 @@ static void review(struct deadline *deadline) {
 
 /* ---- events of the connection ---- */
 
-/* HTTP/2 starts with a reserved method, with or without ALPN. Returns whether the version is known.
- */
+/* Detects the version of HTTP from the first bytes, and starts that protocol. HTTP/2 begins with
+ * the reserved method "PRI", with or without ALPN. Returns false if more input is needed, or if the
+ * version is refused. */
 static bool detect_protocol(struct http_client *client, struct bytes input) {
     static const uint8_t preface[] = {'P', 'R', 'I', ' '};
     size_t matched = client->preface_matched, missing = sizeof preface - matched;
@@ -187,8 +191,8 @@ static void on_origin_checked(void *data, bool passed) {
     connection_resume(&client->connection);
 }
 
-/* Returns whether the input has to wait for a lookup. The timeout for idle connections limits the
- * wait. */
+/* Starts the origin check (net/origin.h) if one is due. Returns whether the input has to wait for
+ * that check. The timeout for idle connections limits the wait. */
 static bool waits_for_origin(struct http_client *client, struct bytes input) {
     if (client->origin_checked || !client->connection.network->rules.checks_origin)
         return false;
@@ -230,8 +234,8 @@ static void on_turn(struct connection *connection) {
     after = connection_pending(connection);
     if (!goes_on && after == 0)
         http_close_when_read(client);
-    /* Request another turn if there is more to do. A write that completes at once would not cause
-     * one. */
+    /* Request another turn if there is more to do. A write that completes at once would not trigger
+     * another turn. */
     else if (after > before && (!goes_on || after >= WRITE_BYTES || !list_empty(&client->waiting)))
         connection_touch(connection);
     backpressure_enforce(&client->server->port.backpressure);
@@ -292,9 +296,9 @@ static void on_closed(struct connection *connection) {
     free(client);
 }
 
-/* Whether a stopping server no longer answers with a refusal, and closes new connections instead.
- * Patroni 3.0 repeats a refused call on the same node, and moves on only if the connection
- * fails. */
+/* Whether a stopping server closes new connections at once, instead of answering them with a
+ * refusal. This is needed because Patroni 3.0 repeats a refused call on the same node, and moves on
+ * only if the connection fails. */
 static bool has_stopped_explaining(const struct http_server *server) {
     return server->closed ||
            (server->refusal && http_now(server) - server->draining_since >= EXPLAIN_STOP_MS);

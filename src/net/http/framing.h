@@ -1,7 +1,7 @@
 /*
  * framing: checks the lines of an HTTP/1 request before http-parser gets them. That library accepts
- * lines that a proxy in front of the node may split into requests differently (RFC 9112, sections
- * 2.2, 5 and 7.1).
+ * ambiguous lines, so it and a proxy in front of the node could disagree on where a request ends
+ * (RFC 9112, sections 2.2, 5 and 7.1).
  */
 #pragma once
 
@@ -20,15 +20,16 @@ enum framing_part {
 /* Zero-initialised before each request. */
 struct framing {
     enum framing_part part;
-    uint64_t data_left; /* of the body or the chunk */
+    uint64_t data_left; /* the remaining bytes of the body or the current chunk */
     bool in_line, after_cr, is_chunked;
     bool has_bare_lf; /* a line before the body did not end with CRLF */
 };
 
 /*
- * Consumes the input up to the end of the next line, or of the data that was announced. Returns
- * NULL and that piece in *ret, or a static description of the error. Parse each piece before taking
- * the next one, and report what it announces with the functions below.
+ * Consumes the next piece of `input`: up to the end of the next line, or up to the end of the
+ * announced body or chunk. On success, returns NULL and stores the piece in *ret. Otherwise returns
+ * a static description of the error. Parse each piece before taking the next one. If a piece
+ * announces a body or a chunk, report that with the functions below.
  */
 const char *framing_take(struct framing *framing, struct bytes *input, struct bytes *ret);
 

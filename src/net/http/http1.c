@@ -146,7 +146,7 @@ static int on_message_complete(http_parser *parser) {
     return 0;
 }
 
-/* Stops at the end of a request. Returns how much of the input it has used. */
+/* Parses the input, but stops at the end of a request. Returns how many bytes it has consumed. */
 static size_t parse(struct http1 *h, struct bytes input) {
     static const http_parser_settings settings = {
         .on_message_begin = on_message_begin,
@@ -180,7 +180,8 @@ static size_t parse(struct http1 *h, struct bytes input) {
     return input.size - rest.size;
 }
 
-/* Reading goes on while a response is pending, to notice a client that leaves. */
+/* Whether to read from the connection. Reading continues while a response is pending, so that the
+ * server notices if the client disconnects. */
 static bool wants_input(const struct http1 *h) {
     return h->backlog.size < BACKLOG_MAX &&
            !(h->stream && h->stream->paused && !h->stream->request_done);

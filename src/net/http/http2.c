@@ -15,13 +15,13 @@
 enum {
     CONNECTION_WINDOW = 16 * 1024 * 1024,
     FRAME_HEADER_BYTES = 9,
-    QUEUED_FRAMES_MAX = 3 * HTTP_STREAMS_MAX, /* beyond this the connection is not read */
+    QUEUED_FRAMES_MAX = 3 * HTTP_STREAMS_MAX, /* with this many frames queued, reading pauses */
 };
 
 struct http2 {
     nghttp2_session *session;
     struct http_client *client;
-    size_t limit; /* of the current flush() */
+    size_t limit; /* the `limit` argument of the running flush() */
     bool broken;
 };
 
@@ -38,8 +38,9 @@ struct output_block {
     uint8_t data[];
 };
 
-/* A block is at least as large as the queue before it, up to a limit. Small messages thus need few
- * allocations, and a short queue little memory. */
+/* Adds a block with room for `size` bytes to the stream's queue. The block is at least as large as
+ * the data already queued, up to a limit. Small messages thus need few allocations, and a short
+ * queue needs little memory. */
 static void add_block(struct http_stream *stream, size_t size) {
     enum { BLOCK_MIN = 256, SHARED_BLOCK_MAX = 64 * 1024 };
     size_t capacity = MAX(MAX(size, BLOCK_MIN), MIN(stream->queued, SHARED_BLOCK_MAX));
@@ -53,7 +54,8 @@ static void add_block(struct http_stream *stream, size_t size) {
     stream->last_block = block;
 }
 
-/* Until a block is freed, even the part that was sent counts as memory in use. */
+/* Frees the first block of the queue. Until a block is freed, even the part that was sent counts as
+ * memory in use. */
 static void drop_first_block(struct http_stream *stream) {
     struct connection *connection = &stream->client->connection;
     struct output_block *block = stream->first_block;
@@ -120,7 +122,7 @@ static size_t make_pairs(const struct http_field *fields, nghttp2_nv *ret) {
     return count;
 }
 
-/* Only decides the size of the next DATA frame; send_data() copies it. */
+/* Decides the size of the next DATA frame. The data itself is copied later, by send_data(). */
 static ssize_t offer_data(nghttp2_session *session, int32_t id, uint8_t *unused, size_t size_max,
                           uint32_t *flags, nghttp2_data_source *source, void *data) {
     struct http_stream *stream = source->ptr;
@@ -221,8 +223,9 @@ static bool has_small_body(const struct http_stream *stream) {
 }
 
 /*
- * After a complete response the rest of the request is not needed (RFC 9113, section 8.1). But
- * curl 7.88 discards the response if the stream is reset, so a small body is awaited and dropped.
+ * Resets a stream whose response is complete while its request is still arriving, because the rest
+ * of the request is not needed (RFC 9113, section 8.1). But curl 7.88 discards the response if the
+ * stream is reset. So if the body is small, the server waits for it and discards it instead.
  */
 static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *data) {
     int32_t id = frame->hd.stream_id;
@@ -402,9 +405,10 @@ static void refuse_more(struct http_client *client) {
                           strlen(client->refusal));
 }
 
-/* Raises libnghttp2's limit on queued frames. Versions after 1.70 end a connection at 5,000 frames,
- * even if the node was built with an older version. The limit needs a margin: after receive() has
- * paused the connection, the last read and the open streams still add frames. */
+/* Raises libnghttp2's limit on queued frames. Versions after 1.70 end a connection at 5,000 queued
+ * frames. The node may run with such a version even if it was built with an older one. The limit
+ * needs a margin: after receive() has paused the connection, the last read and the open streams
+ * still add frames. */
 static void raise_queue_limit(nghttp2_option *option) {
     enum { LIMIT = 3 * QUEUED_FRAMES_MAX };
 #if HAVE_NGHTTP2_QUEUE_OPTION

@@ -19,21 +19,21 @@ struct http_server {
     size_t page_count;
     http_handler fallback;
     void *fallback_data;
-    http_refuser refuser;     /* NULL: plain text */
+    http_refuser refuser;     /* NULL to send refusals as plain text */
     http_successor successor; /* may be NULL */
     void *successor_data;
     unsigned max_streams; /* 0: HTTP_STREAMS_MAX */
     bool refuses_http1, refuses_http2;
 
     struct list clients; /* the clients that have not ended */
-    struct list timed;   /* streams with a timeout or an awaited request */
+    struct list timed;   /* streams that have `timeout_at` or `request_due` set */
     struct deadline client_review, stream_review;
     uint64_t request_timeout_ms, stall_timeout_ms, idle_timeout_ms;
     struct complaints complaints;
     struct recycler recycler;
-    const char *refusal; /* set once it is draining */
+    const char *refusal; /* why requests are refused; set once the server is draining */
     uint64_t draining_since;
-    void (*closed)(void *data); /* set once it is closing */
+    void (*closed)(void *data); /* set once the server is closing */
     void *closed_data;
 };
 
@@ -42,22 +42,25 @@ struct http_client {
     struct http_server *server;
     struct list link; /* in server->clients */
     struct port_slot slot;
-    const struct http_protocol *protocol; /* NULL until the first bytes tell, and after the end */
-    void *state;                          /* of the protocol */
+    /* NULL until the version has been detected from the first bytes, and again after the connection
+     * has ended. */
+    const struct http_protocol *protocol;
+    void *state;                          /* the private state of `protocol` */
     size_t preface_matched;
     struct origin_check *origin; /* the origin check that first_input waits for; NULL: none */
     struct buffer first_input;
     bool origin_checked;
     struct list streams;
-    struct list waiting;    /* streams that are owed a ready() event */
+    struct list waiting;    /* streams that wait for a ready() event */
     size_t complete_unsent; /* bytes queued in streams that have ended */
     size_t streams_open, pages_open;
     bool established; /* a request or an HTTP/2 frame has arrived */
     bool input_ended;
     uint64_t idle_since;
-    uint64_t close_at;       /* 0: never */
+    uint64_t close_at;       /* when to close an untrusted connection; 0: never */
     const char *refusal;     /* why no further requests are served; static */
-    struct account *account; /* of its latest stream; saves looking it up for the next */
+    /* The account of the latest stream, cached to save a lookup for the next stream. */
+    struct account *account;
     void *data;
     void (*release)(void *data);
 };
@@ -65,7 +68,7 @@ struct http_client {
 struct http_stream {
     struct http_client *client;
     struct list link, waiting_link, timed_link;
-    const struct http_stream_events *events; /* NULL: no handler uses it */
+    const struct http_stream_events *events; /* NULL if no handler is attached */
     void *data;
 
     const char *method, *path, *query;
@@ -76,19 +79,20 @@ struct http_stream {
     uint64_t timeout_at, request_due; /* 0: none */
     bool dispatched, is_page, request_done, paused, woken;
     bool begun, ended;
-    bool failed;  /* the request or the response is broken off */
-    bool awaited; /* it was in flight when its connection was drained, and may complete */
+    bool failed;  /* the request or the response was aborted */
+    /* The stream was in flight when its connection began to drain, and is allowed to complete. */
+    bool awaited;
 
     /* HTTP/2 only. */
     int32_t id;
     bool reset;
-    bool unprocessed;      /* its reset tells the client that it may retry */
+    bool unprocessed;      /* a reset of this stream tells the client that it may retry */
     uint64_t received;     /* bytes of the body */
     size_t unacknowledged; /* bytes received while paused */
     /* The output that waits for the client's window. */
     struct output_block *first_block, *last_block;
-    size_t queued;         /* its bytes */
-    uint64_t output_moved; /* when it last shrank or was empty */
+    size_t queued;         /* the bytes in those blocks */
+    uint64_t output_moved; /* when the queue last shrank or was empty */
     struct http_field *trailers;
 
     struct arena arena;
@@ -98,7 +102,7 @@ struct http_stream {
 enum { HTTP_FIELDS_MAX = 6 }; /* in the headers or the trailers of a response */
 #define HTTP_LENGTH_UNKNOWN SIZE_MAX
 
-/* One version of HTTP. Only receive() and flush() cause events. */
+/* The operations of one version of HTTP. Only receive() and flush() cause stream events. */
 struct http_protocol {
     unsigned version;
     void (*start)(struct http_client *client);
@@ -107,7 +111,8 @@ struct http_protocol {
     /* Moves output to the connection until it has `limit` bytes pending. Returns false when nothing
      * more will be sent. */
     bool (*flush)(struct http_client *client, size_t limit);
-    void (*refuse_more)(struct http_client *client); /* optional: client->refusal was set */
+    /* optional; called after client->refusal has been set. */
+    void (*refuse_more)(struct http_client *client);
 
     void (*begin)(struct http_stream *stream, unsigned status, const struct http_field *fields,
                   size_t length);
@@ -171,11 +176,13 @@ void http_stream_receive_end(struct http_stream *stream);
 
 /* ---- response.c ---- */
 
-/* Responds with an error of the server's own. The text has no newline. */
+/* Responds with an error that comes from the server itself, not from a handler. `text` must not
+ * contain a newline. */
 void http_refuse(struct http_stream *stream, unsigned status, const char *text);
-/* Takes the stream from its handler, if it has one. */
+/* Detaches the stream's handler, if there is one, and calls the handler's aborted(). */
 void http_stream_cancel(struct http_stream *stream);
-/* Takes the stream from its handler, and responds with an error or breaks the response off. */
+/* Calls http_stream_cancel(), and responds with an error. If the response has already begun, aborts
+ * the response instead. */
 void http_stream_fail(struct http_stream *stream, unsigned status, const char *text);
 /* Delivers the ready() events that are due. */
 void http_wake_streams(struct http_client *client);

@@ -1,5 +1,5 @@
 /*
- * recycler: an allocator for libnghttp2, which takes and returns seven small blocks for each
+ * recycler: an allocator for libnghttp2, which allocates and frees seven small blocks for each
  * request. malloc() caches only a few of each size, too few for a connection's concurrent requests.
  *
  * libnghttp2 also keeps a buffer of 16 KiB for each connection. Only headers and control frames are
@@ -20,5 +20,5 @@ struct recycler {
 };
 
 nghttp2_mem recycler_allocator(struct recycler *recycler);
-/* All blocks must have been returned. */
+/* Frees the cached blocks. libnghttp2 must already have freed all blocks that it has allocated. */
 void recycler_deinit(struct recycler *recycler);

@@ -63,7 +63,7 @@ bool http_is_version_2(const struct http_stream *stream) {
 
 /* ---- headers ---- */
 
-/* Returns the position after the NUL. */
+/* Copies `text` to `to`, and appends a NUL. Returns the position after the NUL. */
 static char *put_text(char *to, struct bytes text) {
     if (text.size > 0)
         memcpy(to, text.data, text.size);

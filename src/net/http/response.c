@@ -142,8 +142,9 @@ void http_wake(struct http_stream *stream) {
     connection_touch(&stream->client->connection);
 }
 
-/* A stream is woken once half of its window is free, so that it produces output in few large steps.
- * Streams that are still full keep their place ahead of those that have just had a turn. */
+/* Wakes each waiting stream once half of its window is free, so that it produces output in a few
+ * large steps. Streams that are still full stay in the list, ahead of those that have just been
+ * woken. */
 void http_wake_streams(struct http_client *client) {
     struct list streams, skipped, *link;
 

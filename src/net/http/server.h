@@ -21,32 +21,39 @@ struct http_server_options {
     bool starts_held;   /* see listen_sockets.held */
     unsigned max_connections;
     unsigned max_streams;      /* on one connection; 0: HTTP_STREAMS_MAX */
-    struct secure_rules rules; /* all zero: no TLS. The credentials remain the caller's */
+    /* All zero for no TLS; the caller keeps ownership of the credentials. */
+    struct secure_rules rules;
 };
 
-/* Must respond, or call http_stream_attach() and respond later. */
+/* Handles a request. A handler must respond, or call http_stream_attach() and respond later. */
 typedef void (*http_handler)(void *data, struct http_stream *stream);
 
-/* Must respond at once. The request had no effect, and its headers may be incomplete. */
+/* Sends the error response for a request that the server refuses. It must respond at once. The
+ * request had no effect, and its headers may be incomplete. */
 typedef void (*http_refuser)(struct http_stream *stream, unsigned status, const char *text);
 
 /* Returns 0, or an error code with a failure that names the address and the reason. */
 int http_server_open(struct http_server **ret, const struct http_server_options *options,
                      struct failure *failure);
-/* Serves GET, HEAD and OPTIONS for exactly this path (static). A request body is discarded. */
+/* Adds a page: `handler` serves GET, HEAD and OPTIONS for exactly `path`, which must be a static
+ * string. A request body is discarded. */
 void http_server_add_page(struct http_server *server, const char *path, http_handler handler,
                           void *data);
-/* Takes the requests for all other paths as soon as their headers arrive. The default is 404. */
+/* Sets the handler for all other paths. It gets each request as soon as the headers have arrived.
+ * Without such a handler, those paths get a 404. */
 void http_server_set_fallback(struct http_server *server, http_handler handler, void *data);
-/* Replaces the plain text with which the server refuses a request by itself. */
+/* Sets the function that responds when the server itself refuses a request. By default, such
+ * responses are plain text. */
 void http_server_set_refuser(struct http_server *server, http_refuser refuser);
 
-/* While `refuses`, new connections with HTTP/1 are closed without a response. */
+/* While `refuses` is set, new connections with HTTP/1 are closed without a response. */
 void http_server_refuse_http1(struct http_server *server, bool refuses);
-/* While `refuses`, connections with HTTP/2 are closed, new ones before the server's preface. */
+/* While `refuses` is set, connections with HTTP/2 are closed. New ones are closed before the server
+ * sends its preface. */
 void http_server_refuse_http2(struct http_server *server, bool refuses);
 
-/* Must call connection_take_over(), or leave the connection to be closed. */
+/* Receives a connection that does not speak HTTP. Unless the function calls connection_take_over(),
+ * the connection is closed afterwards. */
 typedef void (*http_successor)(void *data, struct connection *connection, struct bytes input);
 /* Passes connections whose first byte is 0 to `successor`. A raftkv frame starts with that byte,
  * and an HTTP request never does. */
@@ -57,8 +64,9 @@ struct port *http_server_port(struct http_server *server);
 
 /* Accepts no more requests, and closes each connection once its responses are complete. */
 void http_server_drain(struct http_server *server);
-/* Whether a request that http_server_drain() has left running still has a response to send. */
+/* Whether any request that was allowed to continue after http_server_drain() still has a response
+ * to send. */
 bool http_server_is_responding(const struct http_server *server);
-/* Aborts the remaining requests before it returns. Calls `closed` from the loop, after freeing the
- * server. */
+/* Closes the server. The remaining requests are aborted before this function returns. `closed` is
+ * called later from the loop, after the server has been freed. */
 void http_server_close(struct http_server *server, void (*closed)(void *data), void *data);

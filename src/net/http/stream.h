@@ -22,7 +22,7 @@ struct http_field {
     const char *name, *value;
 };
 
-/* All but aborted() may be NULL. */
+/* The callbacks of a stream's handler. All but aborted() may be NULL. */
 struct http_stream_events {
     void (*body)(void *data, struct bytes piece);
     void (*body_end)(void *data);
@@ -30,10 +30,12 @@ struct http_stream_events {
     void (*ready)(void *data);
     /* The time set with http_set_timeout() has passed. */
     void (*timed_out)(void *data);
-    /* The server is draining, or no longer trusts the client: end an open-ended response. */
+    /* The server is draining, or no longer trusts the client. The handler should end an open-ended
+     * response. */
     void (*draining)(void *data);
-    /* The stream's account exceeds its share of memory: end the response, unless the request is
-     * being executed. Without this event, the server refuses the request. */
+    /* The stream's account exceeds its share of memory. The handler should end the response, unless
+     * the request is being executed. If this callback is NULL, the server refuses the request
+     * itself. */
     void (*evicted)(void *data);
     /* The client is gone or has cancelled the request, or the server is closing. */
     void (*aborted)(void *data);
@@ -41,7 +43,7 @@ struct http_stream_events {
 
 void http_stream_attach(struct http_stream *stream, const struct http_stream_events *events,
                         void *data);
-/* Replaces an earlier timeout. */
+/* Requests a timed_out() event after `milliseconds`. Replaces an earlier timeout. */
 void http_set_timeout(struct http_stream *stream, uint64_t milliseconds);
 void http_wake(struct http_stream *stream);
 
@@ -56,12 +58,13 @@ bool http_query_has(const struct http_stream *stream, const char *name, const ch
 const char *http_request_header(const struct http_stream *stream, const char *name);
 bool http_is_version_2(const struct http_stream *stream);
 
-/* Stops or resumes the body. What the client was already allowed to send still arrives. */
+/* Pauses or resumes receiving the body. Data that the client was already allowed to send still
+ * arrives. */
 void http_set_paused(struct http_stream *stream, bool paused);
 /* Lets the client send this many bytes without waiting for the server. */
 void http_expect(struct http_stream *stream, size_t size);
 /* While `awaited` is set, the client must send the body within HTTP_REQUEST_TIMEOUT_MS, plus time
- * for each byte that it sends. It is set at first, and cleared by the end of the body. */
+ * for each byte that it sends. `awaited` is set on a new stream, and cleared when the body ends. */
 void http_await_body(struct http_stream *stream, bool awaited);
 
 /* ---- memory ---- */
@@ -69,17 +72,19 @@ void http_await_body(struct http_stream *stream, bool awaited);
 #define HTTP_OUT_OF_MEMORY \
     "This client's requests exceed their share of the node's memory; try again later."
 
-/* Reports how much memory the handler holds for the stream. It counts until the handler gives the
- * stream up. */
+/* Reports how much memory the handler holds for the stream. That memory is counted until the
+ * handler stops using the stream. */
 void http_set_held(struct http_stream *stream, size_t size);
-/* Counts the stream for this name (see account_get()). The account lasts as long as the stream. */
+/* Charges the stream's memory to the account called `name` (see account_get()). Returns that
+ * account, which lasts as long as the stream. */
 struct account *http_set_account(struct http_stream *stream, const char *name);
-/* Whether to refuse the request instead of executing it. */
+/* Whether the stream's account holds so much memory that the request must be refused instead of
+ * executed. */
 bool http_is_out_of_memory(const struct http_stream *stream);
 
 /* ---- the response ---- */
 
-/* A whole response. The body is copied. */
+/* Sends a complete response. The body is copied. */
 void http_respond(struct http_stream *stream, unsigned status, const char *content_type,
                   struct bytes body);
 void http_respond_text(struct http_stream *stream, unsigned status, const char *text);
@@ -92,11 +97,12 @@ const char *http_status_text(unsigned status);
 
 /* Starts a response of unknown length. */
 void http_begin(struct http_stream *stream, unsigned status, const struct http_field *fields);
-/* Adds `size` > 0 bytes, one chunk in HTTP/1.1. Returns where the caller must put them at once. */
+/* Adds `size` bytes to the response, as one chunk in HTTP/1.1. `size` must not be 0. Returns a
+ * pointer to the new space, which the caller must fill at once. */
 uint8_t *http_append(struct http_stream *stream, size_t size);
-/* Whether to produce more output now. */
+/* Whether the handler may produce more output now. If not, it gets a ready() event later. */
 bool http_has_capacity(struct http_stream *stream);
-/* Bytes that must be sent before further output of this stream. */
+/* Returns how many bytes wait to be sent ahead of any new output of this stream. */
 size_t http_unsent(const struct http_stream *stream);
 /* Ends the response. `trailers` may be NULL, and only HTTP/2 sends them. */
 void http_end(struct http_stream *stream, const struct http_field *trailers);
@@ -107,14 +113,15 @@ void http_abort(struct http_stream *stream);
 
 struct http_client *http_stream_client(const struct http_stream *stream);
 struct connection *http_client_connection(struct http_client *client);
-/* Whether the connection is a candidate (net/port.h). */
+/* Whether the connection is a candidate, which still has to claim a slot (net/port.h). */
 bool http_needs_slot(const struct http_stream *stream);
 /* Claims a slot for a connection that is a candidate (net/port.h). Call it before
- * http_stream_attach(). Returns false if it has refused the request. */
+ * http_stream_attach(). If the connection gets no slot, refuses the request and returns false. */
 bool http_claim_slot(struct http_stream *stream, const struct port_claimant *claimant);
-/* Whether the client has little enough unread output to get another response. What open-ended
- * responses have queued does not count. */
+/* Whether the client's unread output is small enough for it to get another response. Output that
+ * open-ended responses have queued does not count. */
 bool http_client_has_capacity(struct http_client *client);
-/* `release` is called when the connection ends, after all its streams. */
+/* Attaches `data` to the connection. `release` is called when the connection ends, after all its
+ * streams have ended. */
 void http_client_set_data(struct http_client *client, void *data, void (*release)(void *data));
 void *http_client_data(const struct http_client *client);

@@ -9,9 +9,9 @@ struct link_out;
 struct link_check {
     struct liveness liveness; /* while the link is up */
     struct dial *probe;
-    /* A probe without a timeout. A proxy may need minutes to find that a machine is gone and to
-     * reject the probe. A paused member keeps the probe waiting for the whole pause. Meanwhile,
-     * short probes quickly notice if the machine returns. */
+    /* A probe without a timeout. It needs none because a proxy may take minutes to find that a
+     * machine is gone and to reject the probe, and a paused member keeps the probe waiting for the
+     * whole pause. Meanwhile, short probes quickly notice if the machine returns. */
     struct dial *long_probe;
     struct sockaddr_storage reached; /* the member's address at its last welcome, or all zeros */
 };
@@ -25,7 +25,8 @@ void link_check_restart(struct link_out *link);
 /* Sends the ping or probe that is due, and returns false if the link is dead. Call it several times
  * a second while the link is up. */
 bool link_check_advance(struct link_out *link);
-/* Whether nothing was sent since a little before the last receipt. */
+/* Whether the link is idle: its last message was sent at least a short time before the last receipt
+ * arrived. */
 bool link_check_is_idle(const struct link_out *link);
 /* Stops checking a link that is no longer up. */
 void link_check_stop(struct link_out *link);

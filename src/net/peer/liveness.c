@@ -1,7 +1,7 @@
 #include "net/peer/liveness.h"
 
 enum {
-    PING_AFTER_MS = RECEIPT_MS + 100, /* with a margin, as the receiver uses its own clock */
+    PING_AFTER_MS = RECEIPT_MS + 100, /* has a margin, because the receiver uses its own clock */
     GRACE_MS = 500,                   /* the wait for a receipt, before and after the probe */
 };
 

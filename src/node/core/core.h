@@ -1,6 +1,7 @@
 /*
- * core: the state that all parts of a node share, their journal messages, and the writer of their
- * small files. It knows the parts only by pointers. It may not use another folder of src/node.
+ * core: the state that all parts of a node share, and helpers for their journal messages and for
+ * writing their small files. It refers to the parts only through pointers. It may not use another
+ * folder of src/node.
  */
 #pragma once
 
@@ -27,7 +28,7 @@ struct node {
     struct service *service;
     struct service_node service_node;
     struct member_effects effects;
-    bool changed; /* the service has yet to be notified */
+    bool changed; /* the service has yet to be notified of a change in the node */
     struct {
         uint64_t snapshot_entries, snapshot_bytes, trailing_entries, trailing_bytes;
         uint64_t table_bytes;
@@ -45,10 +46,12 @@ struct node {
     /* stop.c */
     bool stopping, stop_delayed;
     uint64_t stop_deadline;
-    uint64_t farewell_until; /* host time; 0: no farewell has been sent */
+    /* Host time at which to stop waiting for the farewell messages to be sent; 0 until they have
+     * been queued. */
+    uint64_t farewell_until;
     void (*stopped)(void *data);
     void *stopped_data;
-    struct change transfer; /* of leadership */
+    struct change transfer; /* the transfer of the leadership to another voter */
     bool transfer_under_way;
 };
 
@@ -63,11 +66,12 @@ uint64_t node_random_id(struct host *host);
 bool node_can_spare(const struct node *node, uint64_t member_id);
 bool node_is_only_voter(const struct node *node);
 
-/* Adds journal fields: the term, the cluster, an index (0: none) and a member's name (or NULL). */
+/* Adds journal fields to `event`: the term, the cluster, `index` unless it is 0, and the member
+ * name `about` unless it is NULL. */
 void node_event(struct journal_event *event, const struct node *node, uint64_t index,
                 const char *about);
 /* Ends the process. `error` is a negative errno. */
 void node_fatal(struct node *node, const char *what, int error);
-/* Ends the process after an error of the state. Records a damaged file for the next incarnation's
- * alarm. */
+/* Ends the process after an error in accessing the state. If a file is damaged, records that on
+ * disk, so that the next incarnation raises an alarm. */
 void node_state_fatal(struct node *node, const char *what, int error);

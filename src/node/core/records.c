@@ -22,7 +22,7 @@ struct record_write {
     _Alignas(uint64_t) char content[];
 };
 
-/* The list has the newest write first. */
+/* Returns the newest write of `record`, or NULL. The list is ordered newest first. */
 static struct record_write *find_newest(const struct node *node, const struct node_record *record) {
     for (struct record_write *write = node->records; write; write = write->next)
         if (write->record == record)

@@ -1,4 +1,5 @@
-/* retry: the timer of work that found the disk full, and is repeated until it succeeds. */
+/* retry: a timer for work that has failed because the disk is full, and is repeated until it
+ * succeeds. */
 #pragma once
 
 #include <stdbool.h>
@@ -6,7 +7,7 @@
 
 /* A zeroed timer means that nothing waits for space. */
 struct retry {
-    uint64_t at; /* host time; UINT64_MAX: an attempt is in flight */
+    uint64_t at; /* host time of the next attempt; UINT64_MAX while an attempt is in flight */
 };
 
 /* Schedules the next attempt. Returns true if this was the first failure. */

@@ -151,9 +151,9 @@ static bool is_chosen(const struct agreement *agreement, const struct formation 
     return own->accepted != 0 && is_majority(&agreement->list, count);
 }
 
-/* Returns the id of an existing cluster that a listed node knows of. Nodes with other restored data
- * or another token are ignored: new data or a new token is meant to replace the previous cluster at
- * these addresses. */
+/* Returns the id of an existing cluster that a listed node knows of, or 0. Nodes with other
+ * restored data or another token are ignored: new data or a new token is meant to replace the
+ * previous cluster at these addresses. */
 static uint64_t find_existing(const struct agreement *agreement) {
     for (size_t i = 0; i < agreement->list.count; i++) {
         const struct formation *state = state_at(agreement, i);
@@ -223,8 +223,8 @@ static void propose(const struct agreement *agreement, uint64_t new_id, struct f
 }
 
 void agreement_vote(const struct agreement *agreement, uint64_t new_id, struct formation *next) {
-    /* In Paxos, a ballot's owner asks all nodes to promise or to accept. So if another node shows
-     * that it has done either, this node treats that as the owner's request. */
+    /* In Paxos, a ballot's owner asks all nodes to promise or to accept. So if another node reports
+     * that it has promised or accepted, this node treats that report as the owner's request. */
     for (size_t i = 0; i < agreement->list.count; i++)
         if (takes_part(agreement, i))
             next->promised = MAX(next->promised, state_at(agreement, i)->promised);

@@ -1,9 +1,10 @@
 /*
- * creation: writes a cluster's id and its entry 1, a configuration of term 1, into an empty data
- * directory: at the start for Bootstrap=, or later for CreateCluster and InitialCluster=.
+ * creation: writes a cluster's id and its first log entry into an empty data directory. That entry
+ * has index 1 and term 1, and holds a configuration. This happens at the node's start for
+ * Bootstrap=, or later for CreateCluster and InitialCluster=.
  *
- * The id is written first, with a flag that is cleared after the entry. After a crash in between,
- * the next start completes the creation regardless of Bootstrap=.
+ * The id is written first, with a flag that is cleared once the entry has been written. After a
+ * crash in between, the next start completes the creation regardless of Bootstrap=.
  */
 #include <errno.h>
 #include <inttypes.h>

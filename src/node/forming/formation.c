@@ -2,10 +2,12 @@
  * formation: what an empty node with InitialCluster= does until it belongs to a cluster.
  *
  * 1. It keeps asking each listed node for its identity.
- * 2. If any of them knows of a cluster, this node records that for good, and forms no other. If
- *    that cluster has another token, it only waits until no listed node is a member of it.
+ * 2. If any of them knows of a cluster, this node records that permanently, and forms no other. But
+ *    if that cluster has another cluster token, this node only waits until no listed node is a
+ *    member of that cluster.
  * 3. Otherwise it takes part in the agreement (agreement.h), with one disk write for each step.
- * 4. If the chosen configuration has its member id, it writes that as entry 1 (creation.c).
+ * 4. If the chosen configuration contains its member id, it writes the configuration as entry 1
+ *    (creation.c).
  * 5. If not, it asks to join. The leader admits it if its place is vacant (src/raft/adding.c).
  */
 #include <errno.h>
@@ -25,7 +27,7 @@ enum {
     WAITING_PAUSE_MS = 500,
     JOINING_PAUSE_MS = 3000,
     RETRY_MS = 1000, /* the pause after a write that found no space */
-    GRACE_TURNS = 3, /* turns for which a majority waits for the other nodes */
+    GRACE_TURNS = 3, /* how long a majority waits for the other nodes, in units of `turn_ms` */
     BACKOFF_ROUNDS_MAX = 10,
 };
 
@@ -61,8 +63,8 @@ __attribute__((format(printf, 3, 4))) static void report(struct initial_node *in
     journal_with(priority, event.fields, "%s", text);
 }
 
-/* Logs that a majority is missing, with the failure of one listed node. It prefers a wrong setting
- * to a node that is not up yet. */
+/* Logs that a majority is missing, together with the failure of one listed node. If several nodes
+ * have failed, a wrong setting is reported rather than a node that is not up yet. */
 static void report_minority(struct initial_node *initial) {
     const struct agreement *agreement = &initial->agreement;
     const struct failure *worst = NULL;
@@ -213,9 +215,9 @@ static const struct node_record formation_record = {
     .is_awaited = true,
 };
 
-/* Gives the other nodes time to answer first: one of them may know of a cluster, and a node that
- * becomes an initial member can vote at once. Nodes start their ballots one after the other, and
- * more slowly after each failure. */
+/* Whether this node may start a ballot now. It gives the other nodes time to answer first: one of
+ * them may know of a cluster, and a node that becomes an initial member can vote at once. Nodes
+ * start their ballots one after the other, and more slowly after each failure. */
 static bool may_start_ballot(const struct initial_node *initial) {
     const struct agreement *agreement = &initial->agreement;
     uint64_t round = agreement_round(initial->node->identity.formation.promised);

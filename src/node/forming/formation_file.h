@@ -1,4 +1,5 @@
-/* The file `founding` in the data directory holds a node's struct formation. On any lane. */
+/* The file `founding` in the data directory holds a node's struct formation. These functions may
+ * run on any lane. */
 #pragma once
 
 #include "base/host.h"

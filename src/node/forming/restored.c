@@ -1,13 +1,13 @@
 /*
  * restored: forming a cluster with an initial state (store/fs/initial_state.h).
  *
- * 1. The node counts as empty, and takes part in the agreement with the list of the initial state.
- *    The list's checksum covers the data, so all initial members have the same data.
+ * 1. The node counts as empty, and takes part in the agreement, using the member list of the
+ *    initial state. The list's checksum covers the data, so all initial members have the same data.
  * 2. An initial member records the cluster's id with the flag `bootstrapping`, and asks to be
  *    opened again. A node that is listed alone needs no agreement, and takes this step at its first
  *    start.
- * 3. A start with that flag makes the initial state the node's state, as if it had installed a
- *    snapshot that ends with the first configuration. This is repeated after a crash.
+ * 3. When the node starts with that flag, the initial state becomes its state, as if the node had
+ *    installed a snapshot that ends with the first configuration. This is repeated after a crash.
  * 4. A node that is not an initial member gets the leader's state. Each node removes the initial
  *    state once it has the cluster's state.
  */

@@ -1,7 +1,8 @@
 /*
- * announce_replies: replies to a node that announces itself (announce.c). A follower names the
- * leader. The leader updates the addresses of a member that has moved, treats a non-member as a
- * request to join, and notifies a member that was removed while it was down.
+ * announce_replies: replies to a node that announces itself (announce.c). A follower replies with
+ * the leader's name and address. The leader updates the addresses of a member that has moved,
+ * treats a non-member as a request to join, and notifies a member that was removed while it was
+ * down.
  *
  * A deposed leader does not know the members that were added since, and must never report one as
  * removed. So before a leader reports a removal, it commits a barrier, which confirms its
@@ -34,7 +35,7 @@ static struct failed_move *note_failed(struct node *node, const struct change *c
         return failed;
     if (!failed)
         failed = find_failed(node, 0);
-    if (!failed) { /* the table is full, so some of its records are of removed members */
+    if (!failed) { /* the table is full, so some records belong to removed members */
         failed = &node->peers->replies.failed[0];
         for (size_t i = 1; i < MEMBERS_MAX; i++)
             if (node->peers->replies.failed[i].attempts.not_before < failed->attempts.not_before)
@@ -148,7 +149,7 @@ static void confirm(struct node *node, const struct identity *from, uint64_t ter
 }
 
 /* Whether a barrier has committed since an earlier announcement of this incarnation. If not,
- * proposes one, unless a barrier for any node is in flight or still valid. */
+ * proposes a barrier, unless one is already in flight or still valid, for whichever node. */
 static bool confirm_for(struct node *node, const struct identity *from, uint64_t term) {
     const struct announce_replies *replies = &node->peers->replies;
     bool is_confirmed =
@@ -225,7 +226,7 @@ static bool is_copy_of_this_node(const struct node *node, const struct identity 
 }
 
 /* Whether to refuse the announcement, with the reason in *ret. Only the leader decides that a node
- * runs on a copy. */
+ * runs on a copied data directory. */
 static bool is_refused(struct node *node, const struct identity *from, bool serving,
                        struct announce_reply *ret) {
     int result = admission_check_identity(node, from, &ret->said);
@@ -258,7 +259,8 @@ void node_announced(struct node *node, const struct identity *from, struct annou
     if (view.serving && !server && is_of_this_cluster(node, from) &&
         !configuration_find_vacancy(member_configuration(node->member), from->name,
                                     from->peer_address))
-        answer_removed(node, from, view.term, ret); /* its name may have been reused */
+        /* This case comes first, because a removed member's name may have been reused. */
+        answer_removed(node, from, view.term, ret);
     else if (is_refused(node, from, view.serving, ret))
         ; /* *ret has the reason */
     else if (!view.serving)

@@ -5,26 +5,29 @@
  *
  * A node that starts at another address than its configured one has moved, or is a copy. Before it
  * opens any link it probes the configured address, and repeats that until the configuration is
- * updated. It is a copy if another incarnation of itself replies, unless the members have admitted
- * this one first. Without a reply, the original may still have acknowledged entries that the copy
- * lacks. So the node abstains from elections until a leader has sent it the configuration with its
- * new address, and thus all entries committed before. It also stops abstaining after a long time
- * without a leader, because voters that move together may need each other to elect one.
+ * updated. The node is a copy if another incarnation of the same member replies, unless the members
+ * have admitted this node first. Without a reply, the original may still have acknowledged entries
+ * that the copy lacks. So the node abstains from elections until a leader has sent it the
+ * configuration with its new address, and thus all entries that were committed before that
+ * configuration. It also stops abstaining after a long time without a leader, because voters that
+ * move together may need each other to elect one.
  *
  * The other members remember each member's latest incarnation, also across restarts
- * (incarnations.c). They admit a later one once the links to and from the previous one have closed.
- * While those are up, they probe the previous one's address. If it replies, the later one is a copy
- * and stays refused. If another node replies, the previous one has ended only if its links are
- * silent too, because a clone can take over a host name or an address. What arrives on those links
- * may have been sent before a restart, so it delays the later one, but never marks it as a copy.
+ * (incarnations.c). They admit a new incarnation once the links to and from the old one have
+ * closed. While those links are up, they probe the old incarnation's address. If the old
+ * incarnation replies, the new one is a copy and stays refused. If another node replies, the old
+ * incarnation counts as ended only if its links are silent too, because a clone can take over a
+ * host name or an address. Messages on those links may have been sent before a restart. So they
+ * delay the admission of the new incarnation, but never mark it as a copy.
  *
  * An incarnation that does not descend from the previous one is refused, because it lacks what the
- * previous one has acknowledged. So is one whose log ends before an entry that an earlier
- * incarnation acknowledged to this leader. The leader notifies the copy (announce_replies.c).
- * rollback.c has the exceptions for a cluster that was restored from disk images.
+ * previous one has acknowledged. An incarnation is also refused if its log ends before an entry
+ * that an earlier incarnation has acknowledged to this leader. The leader notifies the copy
+ * (announce_replies.c). rollback.c has the exceptions for a cluster that was restored from disk
+ * images.
  *
- * A copy records durably that it is one. The original continues to acknowledge writes, so the copy
- * must not replace it later either.
+ * A node that turns out to be a copy records that durably. The original continues to acknowledge
+ * writes, so the copy must not replace the original at a later start either.
  */
 #include <string.h>
 
@@ -53,9 +56,9 @@ static enum succession compare(const struct known_member *known, const struct id
 }
 
 /*
- * As leader: whether a member's log lacked, at its start, entries that it had acknowledged in this
- * term. This detects a disk that was rolled back within one incarnation, which the nonces do not
- * show.
+ * Whether a member has started with a log that lacks entries that it had acknowledged in this term.
+ * Only the leader can tell. This detects a disk that was rolled back to an earlier point of the
+ * same incarnation, which the nonces do not reveal.
  */
 static bool was_set_back(const struct node *node, const struct identity *from) {
     uint64_t match, contact;
@@ -78,7 +81,7 @@ static bool descends_from(const struct identity *identity, uint64_t nonce) {
     return false;
 }
 
-/* Also matches later incarnations of a copy. */
+/* Whether `from` has been detected as a copy, or is a later incarnation of such a copy. */
 static bool is_known_copy(const struct known_member *known, const struct identity *from) {
     for (size_t i = 0; i < COPIES_KNOWN; i++)
         if (descends_from(from, known->copies[i]))
@@ -86,8 +89,8 @@ static bool is_known_copy(const struct known_member *known, const struct identit
     return false;
 }
 
-/* Whether the incarnation was overdue when the probe began, and has been silent since. If this node
- * was paused, it has read its links during the probe. */
+/* Whether the incarnation was overdue when the probe began, and has been silent since. This is
+ * reliable even if this node was paused, because it has read its links during the probe. */
 static bool has_stayed_silent(const struct known_member *known, const struct copies *copies) {
     return known->overdue_at != 0 && copies->probed_at >= known->overdue_at;
 }
@@ -151,8 +154,9 @@ static int say_outdated(const struct known_member *known, const struct identity 
                        from->name, known->peer_address, from->peer_address);
 }
 
-/* Returns the member's last known incarnation, or NULL. One that is known only from the file `runs`
- * is stored in *past. It counts as ended, because it has no links to this node. */
+/* Returns the member's last known incarnation, or NULL. If the incarnation is known only from the
+ * file `runs`, it is stored in *past. Such an incarnation counts as ended, because it has no links
+ * to this node. */
 static const struct known_member *find_last_incarnation(struct node *node, uint64_t id,
                                                         struct known_member *past) {
     const struct known_member *known = known_find(node, id);
@@ -202,7 +206,8 @@ int copies_check(struct node *node, const struct identity *from, struct failure 
 
 /* ---- this node ---- */
 
-/* Whether the newest configuration has another address for this node, and which. */
+/* Whether the newest configuration has another address for this node. If so, copies that address to
+ * `ret_address`. */
 static bool is_elsewhere(const struct node *node, char *ret_address) {
     struct configuration members;
     const struct server *self;
@@ -284,9 +289,9 @@ static bool is_admitted(const struct node *node) {
     return view.leader != 0 || unlinked <= configuration_voters(&members) / 2;
 }
 
-/* Whether the members admitted this node before the other node with its identity. They refuse the
- * node that came second, and the leader will stop that node. If this node stopped too, neither
- * would be left. */
+/* Whether the members admitted this node before `other`, which has the same identity. The members
+ * refuse the node that came second, and the leader will stop that node. If this node stopped too,
+ * neither would be left. */
 static bool came_first(const struct node *node, const struct identity *other) {
     return member_has_right(node->member, MAY_LINK) && other->protocol >= PROTOCOL_V8 &&
            !other->standing.accepted && is_admitted(node);
@@ -315,7 +320,7 @@ uint64_t copies_deadline(const struct node *node) {
     if (copies->asking || node->stopping)
         return UINT64_MAX;
     if (member_is_restricted(node->member, RESTRICTION_IS_COPY))
-        return UINT64_MAX; /* the question is settled */
+        return UINT64_MAX; /* the node already knows that it is a copy */
     if (!member_is_restricted(node->member, RESTRICTION_MAY_BE_COPY) &&
         !node->peers->announcement.misplaced)
         return UINT64_MAX; /* nothing suggests that this node is a copy */

@@ -7,12 +7,13 @@
 
 struct node;
 
-/* Whether to accept a link whose hello claims this identity: 0, or a positive code with the failure
- * to send back. `expected` is the member id that the dialler wants to reach (0: any). */
+/* Decides whether to accept a link whose hello claims the identity `from`. Returns 0 to accept it,
+ * or a positive code with the failure to send back. `expected` is the member id that the dialler
+ * wants to reach, or 0 for any member. */
 int node_admit(struct node *node, const struct identity *from, uint64_t expected,
                struct failure *failure);
-/* Precedes node_admit() if the dialler expects another member at this node's address. The expected
- * name and address are empty if the dialler did not send them. */
+/* Called before node_admit() if the dialler expects another member at this node's address. The
+ * expected name and address are empty if the dialler did not send them. */
 void node_misdialled(struct node *node, const struct identity *from, const struct peer *expected);
 /* Replies to a node that announces its identity and addresses. The leader updates the addresses of
  * a member, and treats the announcement of any other node as a request to join. */
@@ -20,8 +21,8 @@ void node_announced(struct node *node, const struct identity *from, struct annou
 /* Checks the welcome of a node that was dialled as member `expected`, like node_admit(). */
 int node_check_welcome(struct node *node, const struct identity *from, uint64_t expected,
                        struct failure *failure);
-/* Records another node's standing. The links call it for a node that refuses this one; the other
- * functions of this header call it themselves. */
+/* Records another node's standing. The links call it when the other node refuses a link from this
+ * node; the other functions of this header call it themselves. */
 void node_meet(struct node *node, const struct identity *other);
 /* Records a sign of life on a link to or from a member. The links call it for pings and receipts,
  * which the node does not see. */

@@ -15,8 +15,8 @@
 
 #define RUNS_FILE "runs"
 
-/* Each line is "MEMBER=INCARNATION NONCE PROTOCOL", with the id and the nonce in hexadecimal.
- * Earlier releases write no protocol. */
+/* Parses the file. Each line is "MEMBER=INCARNATION NONCE PROTOCOL", with the id and the nonce in
+ * hexadecimal. Earlier releases write no protocol. */
 static void parse(struct incarnations *file, const char *text) {
     for (const char *line = text; *line && file->count < MEMBERS_MAX;) {
         struct past_incarnation *past = &file->past[file->count];
@@ -94,8 +94,8 @@ void incarnations_save(struct node *node) {
     if (records_is_writing(node, &runs_record) || node->stopping)
         return;
     text = format(node);
-    /* Write an empty file only if this node is alone. After damage, an empty file tells the node
-     * that it has no member to wait for. */
+    /* Write an empty file only if this node is the only member. A damaged node takes an empty file
+     * to mean that it has no other member to wait for. */
     if (!text[0] && !is_alone(node))
         return;
     if (file->text ? strcmp(text, file->text) == 0

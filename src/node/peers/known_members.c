@@ -17,8 +17,8 @@ struct known_member *known_find(struct node *node, uint64_t id) {
     return known ? &node->peers->known[known - node->peers->known] : NULL;
 }
 
-/* Returns the entry of the non-member with the oldest hello. Members are skipped: one with stable
- * links has the oldest hello of all, but its entry is still needed. */
+/* Returns the entry of the non-member with the oldest hello. Members are skipped: a member with
+ * stable links has the oldest hello of all, but its entry is still needed. */
 static struct known_member *oldest_outsider(struct node *node) {
     struct known_member *oldest = NULL;
 

@@ -1,7 +1,7 @@
 /*
- * The time of the cluster's last backup or archived point. Members tell each other, and keep it in
- * a file, so that it outlives the machine that took the backup. It is not in the log, because a
- * backup must neither need a leader nor create a revision.
+ * Tracks the time of the cluster's last backup or archived point. Members send this time to each
+ * other and keep it in a file, so that it outlives the machine that took the backup. The time is
+ * not in the log, because a backup must neither need a leader nor create a revision.
  */
 #include <inttypes.h>
 
@@ -11,7 +11,9 @@
 #define LAST_BACKUP_FILE "last-backup"
 
 enum {
-    INTERVAL_S = 60,    /* an archive advances every second; syncing that often is wasteful */
+    /* How often the time is saved and sent; an archive advances every second, and syncing that
+     * often would be wasteful. */
+    INTERVAL_S = 60,
     SKEW_MAX_S = 5 * 60 /* a time further in the future would hide all later backups */
 };
 

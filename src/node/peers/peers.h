@@ -14,7 +14,9 @@
 
 enum {
     KNOWN_MEMBERS_MAX = 256,
-    COPIES_KNOWN = 4, /* the most recently detected copies of one member's data directory */
+    /* How many copies of one member's data directory are remembered; the most recently detected
+     * ones are kept. */
+    COPIES_KNOWN = 4,
 };
 
 /* What a node sent in its latest hello. */
@@ -24,16 +26,21 @@ struct known_member {
     uint64_t nonce; /* the random number of the incarnation; 0: unknown */
     uint64_t cluster_id;
     struct cluster_ids replaces;
-    uint32_t protocol;        /* the newest that it supports */
+    uint32_t protocol;        /* the newest protocol version that the node supports */
     uint64_t used;            /* when the hello arrived */
-    uint64_t last_forward_id; /* of the requests that this incarnation has forwarded; 0: none */
+    /* The id of the last request that this incarnation has forwarded; 0: none. */
+    uint64_t last_forward_id;
     bool has_new_link;        /* no message has arrived yet on its newest link to this node */
-    bool forwards_forgotten;  /* last_forward_id may have been evicted from the full table */
+    /* last_forward_id is unreliable, because an earlier entry for this node may have been evicted
+     * from the full table. */
+    bool forwards_forgotten;
     char peer_address[ADDRESS_MAX + 1];
-    /* Set when another incarnation appears, and cleared by any sign of life of this one. */
+    /* The time from which this incarnation counts as silent, or 0. It is set when another
+     * incarnation appears, and cleared by any sign of life from this incarnation. */
     uint64_t overdue_at;
     bool ended;                    /* the incarnation is gone, even if its links are up */
-    uint64_t copies[COPIES_KNOWN]; /* nonces of incarnations on copies; 0: none */
+    /* The nonces of incarnations that run on copied directories; unused elements are 0. */
+    uint64_t copies[COPIES_KNOWN];
     unsigned copy_count;
 };
 
@@ -49,8 +56,9 @@ struct incarnations {
     char *text; /* the content of the file, as last read or written */
 };
 
-/* Before a leader refuses a node's announcement, it commits a barrier (announce_replies.c). This is
- * how long it relies on that barrier, and how long the node keeps asking the same leader. */
+/* Before a leader refuses a node's announcement, it commits a barrier (announce_replies.c).
+ * ANNOUNCE_REPEAT_MS is how long the leader relies on that barrier, and how long the node keeps
+ * asking the same leader. */
 enum { ANNOUNCE_REPEAT_MS = 5000 };
 
 struct announcement {
@@ -60,14 +68,15 @@ struct announcement {
     uint64_t begun;    /* when this node started */
     uint64_t patience; /* ms without a leader before the first announcement */
     bool under_way;    /* an announcement is in flight */
-    bool followed;     /* the announcement goes where the last reply pointed */
+    bool followed;     /* the announcement goes to the leader that the last reply named */
     bool was_heard;    /* a leader has replied */
     uint64_t next_at;
     unsigned unreached;                   /* consecutive attempts without a reply */
     unsigned turn;                        /* selects the next address */
     char leader_address[ADDRESS_MAX + 1]; /* if not empty, the address to ask next */
     char asked[ADDRESS_MAX + 1];          /* the address that was asked last */
-    uint64_t repeat_until;                /* until when `asked` is asked again; 0: it is not */
+    /* Until this time, announcements keep going to `asked`; 0 if they do not. */
+    uint64_t repeat_until;
     char said[512];                       /* the text that was logged last */
 };
 
@@ -75,7 +84,7 @@ struct announcement {
 struct failed_move {
     uint64_t id; /* 0: unused */
     char peer_address[ADDRESS_MAX + 1];
-    struct failure failure; /* of the last attempt */
+    struct failure failure; /* why the last attempt has failed */
     struct attempts attempts;
     uint64_t silent_until; /* further failures are not logged before this time */
 };
@@ -93,7 +102,7 @@ struct announce_replies {
 };
 
 struct removal {
-    uint64_t index; /* of the configuration that removed this node */
+    uint64_t index; /* the index of the configuration that removed this node */
 };
 
 struct copies {
@@ -101,11 +110,12 @@ struct copies {
     uint64_t ask_at;
     bool noted; /* the attempt to mark the directory as a copy has ended */
 
-    /* The check whether a member's last known incarnation is alive when a later one connects. */
+    /* When a new incarnation of a member connects, a probe checks whether the last known
+     * incarnation is still alive. These fields describe that probe. */
     bool examining;
     uint64_t examine_at;
     uint64_t examined_id;
-    uint64_t examined_nonce; /* of the incarnation that has tried to connect */
+    uint64_t examined_nonce; /* the nonce of the incarnation that has tried to connect */
     uint64_t probed_at;      /* when the probe began */
 };
 
@@ -115,11 +125,11 @@ struct outdated_member {
     enum { OUTDATED_UNUSED, OUTDATED_REFUSED, OUTDATED_ALLOWED, OUTDATED_ADMITTED } state;
 };
 
-/* A member without a leader asks one voter after the other for its identity. */
+/* A survey, in which a member without a leader asks one voter after the other for its identity. */
 struct survey {
-    uint64_t start_at; /* UINT64_MAX: it is in progress */
-    uint64_t version;  /* member_peers_version() at its start */
-    size_t next;       /* a position in member_peers() */
+    uint64_t start_at; /* when the next survey starts; UINT64_MAX while one is in progress */
+    uint64_t version;  /* member_peers_version() at the start of the survey */
+    size_t next;       /* the position in member_peers() of the next member to ask */
     struct server asked;
     struct surveyed_voter {
         uint64_t id, nonce;
@@ -154,16 +164,18 @@ struct witnesses {
     uint64_t awaited_since;       /* when the wait for `awaited` began */
     struct log_position required; /* the end of the awaited voter's log */
     uint64_t required_since;
-    char blocker[MEMBER_NAME_MAX + 1]; /* the awaited voter's name, after a long wait */
+    /* The awaited voter's name once a long wait is being reported; otherwise empty. */
+    char blocker[MEMBER_NAME_MAX + 1];
     struct complaints complaints, leftovers;
     struct witness all[MEMBERS_MAX];
 };
 
-/* Where to dial a member instead, as long as the configuration lists it at `configured`. */
+/* An address at which to dial a member instead of its configured one. It applies as long as the
+ * configuration lists the member at `configured`. */
 struct redirection {
     uint64_t id;
     char configured[ADDRESS_MAX + 1];
-    char address[ADDRESS_MAX + 1]; /* empty: nowhere */
+    char address[ADDRESS_MAX + 1]; /* empty if the member is not dialled at all */
 };
 
 /* A probe of a redirected member's configured address. Another member may answer there. */
@@ -173,15 +185,15 @@ struct address_review {
 };
 
 struct relocation {
-    char hints[JOIN_ADDRESSES_MAX][ADDRESS_MAX + 1]; /* where members may be */
-    /* For each hint: whether a node of this cluster that is not in the configuration answers
-     * there. */
+    char hints[JOIN_ADDRESSES_MAX][ADDRESS_MAX + 1]; /* addresses at which to look for members */
+    /* For each hint: whether the node at that address belongs to this cluster, but is not in the
+     * configuration. */
     bool has_newcomer[JOIN_ADDRESSES_MAX];
     size_t hint_count, turn;
     uint64_t patience;        /* ms without a leader before the search */
-    uint64_t ask_at;          /* UINT64_MAX: a question is in flight */
-    struct redirection found; /* the redirection that the question in flight is about */
-    uint64_t found_nonce;     /* of the incarnation that was found */
+    uint64_t ask_at; /* when to probe the next hint; UINT64_MAX while a probe is in flight */
+    struct redirection found; /* the redirection that the probe in flight is checking */
+    uint64_t found_nonce;     /* the nonce of the incarnation that was found */
 
     struct redirection redirections[MEMBERS_MAX];
     size_t count;
@@ -191,25 +203,27 @@ struct relocation {
 };
 
 struct second_cluster {
-    uint64_t new_until; /* 0 unless this incarnation created the cluster */
+    /* Until when the cluster counts as new; 0 unless this incarnation created the cluster. */
+    uint64_t new_until;
     bool recorded;      /* the attempt to mark the directory has ended */
 
-    /* While this node is empty: the cluster that last called it as a member, and when. */
+    /* While this node is empty: the id of the last cluster that has dialled it as one of its
+     * members, and the time of that call. */
     uint64_t caller_id, called_at;
     bool is_missed;        /* a caller expects data that was not set aside on purpose */
     bool has_named_former; /* a caller that expects set-aside data has been logged */
 };
 
 struct other_cluster {
-    uint64_t caller_id; /* the member id of the last node that has raised the alarm by calling */
-    uint64_t ends_at;   /* 0: the alarm is not raised */
+    uint64_t caller_id; /* the member id of the last node whose connection has raised the alarm */
+    uint64_t ends_at;   /* when the alarm ends; 0 if it is not raised */
 };
 
 /* `time` and `saved` are Unix times in seconds; 0: none. */
 struct last_backup {
     uint64_t time;
-    uint64_t saved;    /* in the file, or being written to it */
-    uint64_t share_at; /* when to send it to the members again */
+    uint64_t saved;    /* the time that is in the file, or is being written to it */
+    uint64_t share_at; /* when to send `time` to the members again */
 };
 
 /* Another member's last request for a repair. */
@@ -222,19 +236,19 @@ struct repaired_member {
 
 struct repair_replies {
     struct repaired_member members[MEMBERS_MAX];
-    /* The only member that may begin a repair, until it reports that it has begun or turn_until has
-     * passed. */
+    /* The name of the only member that may begin a repair. Its turn lasts until it reports that it
+     * has begun, or until `turn_until` has passed. */
     char turn[MEMBER_NAME_MAX + 1];
     uint64_t turn_until;
 
-    /* The state of the entry that must commit before a stand-in may set files aside: a replacement
-     * or a barrier. */
+    /* An entry must commit before a stand-in may set files aside: either a replacement of the
+     * member or a barrier. These fields track that entry. */
     uint64_t stand_in, member_id;
     bool in_flight;
     struct change replacement;
     struct proposal barrier;
-    uint64_t confirmed_until; /* after the barrier */
-    struct failure failure;   /* of the last replacement */
+    uint64_t confirmed_until; /* until when the committed barrier is relied on */
+    struct failure failure;   /* why the last replacement has failed */
 };
 
 /* The nodes that refuse this empty node, or keep dialling it because they list a member with its
@@ -242,7 +256,8 @@ struct repair_replies {
 struct callers {
     char addresses[MEMBERS_MAX][ADDRESS_MAX + 1];
     size_t count;
-    uint64_t older_at; /* the last call by an earlier release, which `addresses` omits; 0: never */
+    /* When a node of an earlier release last dialled; 0: never. `addresses` omits such nodes. */
+    uint64_t older_at;
 };
 
 struct peers {
@@ -252,13 +267,17 @@ struct peers {
     /* Set if a cluster has refused or removed this node, or has expected another node at its
      * address. Cleared when this node has a leader. */
     bool turned_away;
-    bool cluster_unwritten; /* the cluster id waits for disk space; belongs to the log lane */
+    /* The cluster id could not be written yet for lack of space; only the log lane uses this
+     * field. */
+    bool cluster_unwritten;
     uint64_t version;       /* the member_peers_version() last passed to the host */
 
     struct known_member known[KNOWN_MEMBERS_MAX];
     size_t known_count;
     uint32_t common_protocol;
-    uint64_t common_protocol_of; /* the member_peers_version() for which it is valid; 0: none */
+    /* The member_peers_version() for which `common_protocol` is valid; 0 if it must be
+     * recomputed. */
+    uint64_t common_protocol_of;
 
     struct incarnations incarnations;
     struct announcement announcement;
@@ -277,19 +296,22 @@ struct peers {
 };
 
 /* admission.c */
-/* The checks for every identity that another node claims. Returns 0 or a positive code. */
+/* Runs the checks that apply to every identity that another node claims. Returns 0 or a positive
+ * error code. */
 int admission_check_identity(struct node *node, const struct identity *from,
                              struct failure *failure);
 /* Joins the cluster of the member `from`. */
 void admission_adopt_cluster(struct node *node, uint64_t from);
-/* On the log lane, before any data of the cluster: writes its id, if that is still pending. */
+/* Writes the cluster's id to disk if that is still pending. Call it on the log lane, before writing
+ * any data of the cluster. */
 int admission_write_cluster(struct node *node);
 
 /* known_members.c. For a node that has sent no hello, the getters return NULL or 0. */
 struct known_member *known_find(struct node *node, uint64_t id);
 uint64_t known_cluster_of(const struct node *node, uint64_t member_id);
 uint32_t known_member_protocol(void *data, uint64_t member_id);
-/* The newest protocol that all members support; 0 if that of any member is unknown. */
+/* Returns the newest protocol that all members are known to support. The result may be 0 while a
+ * member's protocol is unknown. */
 uint32_t known_common_protocol(void *data);
 uint32_t known_present_protocol(void *data);
 /* Records a hello. If the table is full, replaces the oldest entry of a node that is not a
@@ -298,13 +320,14 @@ void known_remember(struct node *node, const struct identity *from);
 
 /* incarnations.c */
 void incarnations_load(struct node *node);
-/* Whether the directory's file `runs` lists other members; `otherwise` if the file is missing. */
+/* Whether the directory's file `runs` lists other members. Returns `otherwise` if the file is
+ * missing. */
 bool incarnations_name_others(const char *directory, bool otherwise);
 /* Returns NULL if the file had no entry for the member. */
 const struct past_incarnation *incarnations_past(const struct node *node, uint64_t id);
 /* Updates the file after a hello or a change of membership. */
 void incarnations_save(struct node *node);
-/* Whether the file of incarnations has disappeared. On the background lane. */
+/* Whether the file of incarnations has disappeared. Call it on the background lane. */
 bool incarnations_file_is_missing(const struct node *node);
 void incarnations_save_again(struct node *node);
 void incarnations_deinit(struct node *node);
@@ -321,7 +344,8 @@ bool announce_is_unanswered(const struct node *node);
 void announce_tick(struct node *node);
 uint64_t announce_deadline(const struct node *node);
 
-/* announce_replies.c: as serving leader, updates a member's address unless a move is in flight. */
+/* announce_replies.c: starts to change a member's address, unless such a change is in flight. Call
+ * it only on a serving leader. */
 void announce_replies_move(struct node *node, const struct identity *mover);
 
 /* repair_replies.c */
@@ -333,12 +357,12 @@ void announce_replies_move(struct node *node, const struct identity *mover);
 #define REPAIR_NEEDS_UPGRADE                                                                      \
     "Waiting until all members run raftkv 0.4.0 or later. To go on now, remove this member, and " \
     "add it again with an empty data directory."
-/* Call it for every announcement. If that was a request for a repair, returns true with the reply
- * in *ret. To a reply of ERROR_NOT_LEADER, the caller adds the leader. */
+/* Call it for every announcement. If the announcement is a request for a repair, returns true with
+ * the reply in *ret. If that reply is ERROR_NOT_LEADER, the caller must add the leader to it. */
 bool repair_replies_answer(struct node *node, const struct identity *from,
                            struct announce_reply *ret);
-/* Whether a node that the leader refuses has an older data directory of the member at its address.
- */
+/* Call it for a node that the leader refuses. Returns whether that node is the member listed at its
+ * address, but runs with an outdated data directory and can be repaired. */
 bool repair_replies_is_outdated(struct node *node, const struct identity *from);
 /* A member that is known to run a release without repairs, or NULL. */
 const struct server *repair_replies_find_older(struct node *node);
@@ -351,7 +375,7 @@ void relocation_init(struct node *node, const char *hints, uint64_t election_tim
 void relocation_add_hint(struct node *node, const char *address);
 /* Loads the saved redirections. Call it after all hints have been added. */
 void relocation_load(struct node *node);
-/* Where to dial this member. Empty: nowhere. */
+/* Returns the address at which to dial `server`, or an empty string if it must not be dialled. */
 const char *relocation_address(const struct node *node, const struct server *server);
 /* `peers` is the newest configuration. */
 void relocation_update(struct node *node, const struct configuration *peers);
@@ -374,8 +398,9 @@ void copies_begin(struct node *node);
 void copies_update(struct node *node);
 void copies_tick(struct node *node);
 uint64_t copies_deadline(const struct node *node);
-/* Returns 0 if the identity is the member's last known incarnation or its valid successor,
- * ERROR_BUSY if that is not known yet, and otherwise ERROR_ALREADY_EXISTS. */
+/* Checks whether `from` runs on a copied data directory. Returns 0 if `from` is the member's last
+ * known incarnation or a valid later one. Returns ERROR_BUSY if that is not known yet, and
+ * otherwise ERROR_ALREADY_EXISTS. */
 int copies_check(struct node *node, const struct identity *from, struct failure *failure);
 /* Stops this node because it runs on a copy. `why` is a sentence for the journal. */
 void copies_found(struct node *node, const char *why);
@@ -392,7 +417,7 @@ void rollback_update(struct node *node);
 void rollback_note_outdated(struct node *node, const struct announce_reply *reply);
 bool rollback_is_outdated(const struct node *node);
 void rollback_note_admitted(struct node *node, const struct identity *from);
-/* Whether to admit an outdated incarnation nevertheless. Otherwise records the refusal. */
+/* Whether to admit the incarnation `from` although it is outdated. If not, records the refusal. */
 bool rollback_allows(struct node *node, const struct identity *from);
 /* Whether this node leads, and `from` reports that its log contradicts the leader's. */
 bool rollback_contradicts(const struct node *node, const struct identity *from);
@@ -402,7 +427,8 @@ bool rollback_refuses(const struct node *node, const struct identity *from);
  * is so if `from` contradicts the leader or is refused as outdated, because a majority may have
  * been rolled back. */
 bool rollback_needs_majority(const struct node *node, const struct identity *from);
-/* Whether a member that the leader refuses may have acknowledged writes that the cluster lacks. */
+/* Whether this member may have acknowledged writes that the cluster lacks. `reply` is the leader's
+ * refusal of this member. */
 bool rollback_has_lost_writes(struct node *node, const struct announce_reply *reply);
 /* Returns advice on how to recover lost writes from a data directory. The caller frees the text. */
 char *rollback_advise_salvage(const struct node *node, const char *directory);
@@ -416,15 +442,15 @@ void witnesses_review(struct node *node);
 /* Returns advice for a cluster that waits for the log of this voter. The caller frees the text. */
 char *witnesses_describe_wait(const char *name);
 void witnesses_tick(struct node *node);
-/* For a superseded node: returns the address of a witness that is not superseded, selected by
- * `turn`, or "". */
+/* Returns the address of a witness that is not superseded, or "" if there is none. `turn` selects
+ * among several such witnesses. This is for a node that is superseded itself. */
 const char *witnesses_address(const struct node *node, unsigned turn);
 
 /* other_cluster.c */
 /* Raises the alarm for some seconds, or for the rest of the run if this node is superseded. */
 void other_cluster_raise(struct node *node, const char *name, const char *address,
                          const char *message);
-/* Raises the alarm if the node that has dialled this one counts it as a member of another
+/* Raises the alarm if `from`, which has dialled this node, counts this node as a member of another
  * cluster. */
 void other_cluster_note_call(struct node *node, const struct identity *from);
 /* Adds the reason to the refusal of a link, if the call of `from` has raised the alarm. */
@@ -435,7 +461,8 @@ uint64_t other_cluster_deadline(const struct node *node);
 
 /* last_backup.c */
 void last_backup_load(struct node *node);
-/* Implements service_node.note_backup(), and takes the times that members send. */
+/* Implements service_node.note_backup(), and also receives the backup times that other members
+ * send. */
 void last_backup_note(void *data, uint64_t time);
 /* Returns the Unix time of the last backup, or 0 if none is known. */
 uint64_t last_backup_time(const struct node *node);
@@ -446,7 +473,8 @@ uint64_t last_backup_deadline(const struct node *node);
 /* Starts the period in which a cluster that this node has just created counts as new, and may turn
  * out to duplicate an existing one. */
 void second_cluster_suspect(struct node *node);
-/* The cluster whose members keep calling this empty node as one of theirs; 0: none. */
+/* Returns the id of the cluster whose members keep dialling this empty node as one of their own, or
+ * 0 if there is none. */
 uint64_t second_cluster_expected_by(const struct node *node);
 void second_cluster_note_caller(struct node *node, const struct identity *from);
 /* Whether the two nodes form or formed their clusters with different tokens, as far as is known. */

@@ -1,18 +1,19 @@
 /*
- * relocation: members that move together cannot find each other by the configuration. A member
- * without a leader therefore asks the addresses of Join= or InitialCluster= who is there. If it
- * finds a member that advertises a new address and does not answer at the configured one, it
- * redirects its link. The ordinary moves then update the configuration (announce.c).
+ * relocation: members that move together cannot find each other at their configured addresses. A
+ * member without a leader therefore probes the addresses in Join= or InitialCluster=. If it finds a
+ * member that advertises a new address and does not answer at the configured one, it redirects its
+ * link to that member. Ordinary address changes then update the configuration (announce.c).
  *
- * Such a group may also be a clone of a cluster that it cannot reach at the moment. Once its
- * configuration is updated, it no longer probes for its originals (copies.c). So a member that has
- * moved itself and redirects a link abandons the addresses of all others that are neither listed
- * nor connected, and opens no link to them. The file `addresses` keeps this across restarts.
+ * Such a group may also be a clone of a cluster that it cannot reach at the moment. Once the
+ * clone's configuration is updated, its members stop probing for their originals (copies.c). So
+ * when a member that has moved itself redirects a link, it also abandons the addresses of all other
+ * members that are neither listed in those settings nor connected. It opens no link to those
+ * addresses. The file `addresses` keeps these decisions across restarts.
  *
- * Either decision can turn out wrong, so the member keeps asking who is at the configured address.
- * Asking has no effect on the node there. If that node is the expected member, and lists this node
- * at its present address, it is not the original of a clone. The link then returns to the
- * configured address.
+ * Both redirecting and abandoning can turn out wrong, so the member keeps probing the configured
+ * address. A probe has no effect on the node there. If that node is the expected member, and lists
+ * this node at this node's present address, then it is not the original of a clone. The link then
+ * returns to the configured address.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -96,9 +97,9 @@ void relocation_note_hello(struct node *node, const struct identity *from) {
         return;
     member_peers(node->member, &members);
     server = configuration_find(&members, from->member_id);
-    /* Use the advertised address only if the link was abandoned, or if that is the configured
-     * address. Otherwise keep the redirection: the advertised address may be unreachable from
-     * here. */
+    /* Use the advertised address only if the link was abandoned, or if the advertised address
+     * equals the configured one. Otherwise keep the redirection: the advertised address may be
+     * unreachable from here. */
     if (server &&
         (!redirection->address[0] || strcmp(from->peer_address, server->peer_address) == 0))
         redirect(node, server, from->peer_address);
@@ -265,7 +266,7 @@ static bool keeps_link(struct node *node, const struct server *server) {
 }
 
 /* Handles the reply from the member's configured address. If the member answers there too, the
- * address from Join= or InitialCluster= is only an alias, or a copy runs at it. */
+ * address from Join= or InitialCluster= is only an alias, or a copy of the member runs there. */
 static void answered_at_configured(void *data, const struct identity *there,
                                    const struct failure *failure) {
     struct node *node = data;

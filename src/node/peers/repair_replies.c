@@ -63,8 +63,9 @@ const char *repair_replies_damage_of(void *data, uint64_t member_id) {
 
 /* ---- whether the node is that member ---- */
 
-/* Whether `id` is this member, its predecessor or its successor. The asking node has the later id
- * if the other members were restored from images taken before its repair. */
+/* Whether `id` is the id of `server`, of its predecessor or of its successor. The requesting node
+ * can have the successor's id if the other members were restored from images taken before its
+ * repair. */
 static bool continues(const struct server *server, uint64_t id) {
     return server->id == id || is_successor_of(server->id, id) || is_successor_of(id, server->id);
 }
@@ -152,8 +153,8 @@ static uint32_t last_protocol_of(struct node *node, uint64_t id) {
 }
 
 /* Returns a member that may run an earlier release, or NULL. Such a release cannot read a
- * configuration that counts repairs. A member that is down is in doubt, but one that asks for a
- * repair is known to be new enough. */
+ * configuration that counts repairs. The release of a member that is down may be unknown, but a
+ * member that asks for a repair is known to be new enough. */
 static const struct server *find_possibly_older(struct node *node) {
     const struct configuration *members = member_configuration(node->member);
 
@@ -200,7 +201,9 @@ static int check_count(struct node *node, const struct server *server, const str
                        server->name, REPAIRS_MAX);
 }
 
-/* `part` is IMPAIRMENT_LOG_DAMAGED or IMPAIRMENT_STATE_DAMAGED. Older members report neither. */
+/* Whether a member's log or state is undamaged. `part` selects which: IMPAIRMENT_LOG_DAMAGED or
+ * IMPAIRMENT_STATE_DAMAGED. Older members report neither of these, so any damaged file counts for
+ * both. */
 static bool is_intact(const struct node *node, uint64_t id, enum impairment part) {
     unsigned impairments = member_impairments_of(node->member, id);
 
@@ -400,8 +403,9 @@ static void decide(struct node *node, const struct server *server, const struct 
         proceed(node, server, from, ret);
 }
 
-/* Whether the node is the listed member at its listed address. A running member may also have been
- * removed, have moved, or be a copy, and those cases are handled before its repair. */
+/* Whether the node is the listed member at its listed address. A running member that asks for a
+ * repair may also have been removed, have moved, or be a copy. Those cases are handled before the
+ * repair. */
 static bool is_settled(struct node *node, const struct server *server,
                        const struct identity *from) {
     struct failure ignored;

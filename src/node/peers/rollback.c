@@ -1,6 +1,7 @@
 /* rollback: members that run at their own address with an older data directory
  * (docs/internals/rollbacks.md#members-that-have-forgotten). copies.c finds and refuses them. This
- * file notifies those members, and admits them again where no leader could repair them. */
+ * file notifies those members, and admits them again if otherwise no leader could be elected to
+ * repair them. */
 #include <string.h>
 
 #include "node/peers/peers.h"
@@ -57,8 +58,8 @@ void node_meet(struct node *node, const struct identity *other) {
     witnesses_note(node, other);
 }
 
-/* Uses the fork that the leader has reported, or else this node's own evidence. A leader reports no
- * fork if it runs 0.5.0, or if the lineages do not overlap. */
+/* Uses the index at which the logs fork, if the leader has reported one, or else this node's own
+ * evidence. A leader reports no fork if it runs 0.5.0, or if the lineages do not overlap. */
 bool rollback_has_lost_writes(struct node *node, const struct announce_reply *reply) {
     return reply->fork_index != 0 ? member_has_writes_from(node->member, reply->fork_index)
                                   : rollback_has_other_history(node);
@@ -85,7 +86,7 @@ void rollback_update(struct node *node) {
     struct standing *standing = &node->identity.standing;
     bool was_accepted = standing->accepted;
 
-    if (!node->identity.repair.stands_in) /* a stand-in reports the closed files */
+    if (!node->identity.repair.stands_in) /* a stand-in reports its member's closed files */
         member_update_standing(node->member, standing);
     if (rollback->is_refused && standing->accepted)
         rollback->is_refused = false;
@@ -110,11 +111,12 @@ static struct outdated_member *find(const struct node *node, uint64_t id) {
     return NULL;
 }
 
-/* An outdated member is admitted again only if it is a machine that was restored in its place. A
- * node at another address may be a clone beside its original, and both could vote. So the address
- * must match the configuration and the last hello, as far as this node has them. If this node is an
- * empty successor, it has neither, and refuses members only because it has inherited the file
- * `runs`. It has no vote, so it may admit any outdated member. */
+/* Whether `from` runs at its member's own address. An outdated member is admitted again only if it
+ * is a machine that was restored in place. A node at another address may be a clone whose original
+ * still runs, and both could vote. So the address must match the configuration and the last hello,
+ * as far as this node has them. An empty successor has neither, and refuses members only because it
+ * has inherited the file `runs`. Such a successor has no vote, so it may admit any outdated
+ * member. */
 static bool is_at_own_address(struct node *node, const struct identity *from) {
     const struct known_member *known = known_find(node, from->member_id);
     struct configuration members;
@@ -210,8 +212,9 @@ static bool awaits_outdated_voter(const struct node *node) {
     return node->peers->witnesses.awaited != 0 && find(node, node->peers->witnesses.awaited);
 }
 
-/* Whether a surveyed node with the newest log lists exactly the surveyed nodes as voters. Those
- * include this node, which is a non-voter by its own list. */
+/* Whether this node, a non-voter by its own member list, has missed its promotion. That is the case
+ * if a surveyed node with the newest log lists exactly the surveyed nodes as voters, because those
+ * include this node. */
 static bool has_missed_promotion(const struct survey *survey, const struct configuration *members) {
     for (size_t i = 0; i < survey->count; i++) {
         const struct standing *standing = &survey->voters[i].standing;
@@ -229,8 +232,8 @@ static bool has_missed_promotion(const struct survey *survey, const struct confi
     return false;
 }
 
-/* Whether the voters that nobody refuses can elect a leader. A voter whose removal is in the log
- * takes part in the survey, but its vote does not count here. */
+/* Whether a leader can be elected without the voters that some node refuses as outdated. A voter
+ * whose removal is in the log takes part in the survey, but its vote does not count here. */
 static bool can_elect_without_refused(const struct node *node, const struct configuration *members,
                                       size_t voters) {
     const struct survey *survey = &node->peers->rollback.survey;

@@ -31,10 +31,11 @@ uint64_t second_cluster_expected_by(const struct node *node) {
 }
 
 /*
- * Whether this node has taken the place of the member that the caller expects. The caller may be
- * unrelated, because addresses are reused and host names resolve wrongly. So in an established
- * cluster, both the name and the address must match. A new cluster has little to lose: there the
- * name is enough, and so is any call from an older release, which sends neither.
+ * Whether this node has taken the place of the member that the dialling node `from` expects. `from`
+ * may be unrelated, because addresses are reused and host names resolve wrongly. So in an
+ * established cluster, both the name and the address must match. A new cluster has little to lose,
+ * so a matching name is enough there. An older release sends neither name nor address; in a new
+ * cluster, any call from such a release counts.
  */
 static bool replaces(const struct node *node, const struct identity *from,
                      const struct peer *expected) {
@@ -69,8 +70,9 @@ static void marked(struct node *node, bool is_written) {
 static const struct node_record second_cluster_record = {
     .file = "identity", .lane = LANE_LOG, .write = write_mark, .done = marked};
 
-/* Remembers a member that has dialled this node, as one to ask for a repair. Earlier releases are
- * left out, because they would take a repair request for a request to join. */
+/* Remembers a member that has dialled this node, so that this node can ask it for a repair. Members
+ * with earlier releases are left out, because they would mistake a repair request for a request to
+ * join. */
 void second_cluster_note_caller(struct node *node, const struct identity *from) {
     struct callers *callers = &node->peers->callers;
 
@@ -81,7 +83,7 @@ void second_cluster_note_caller(struct node *node, const struct identity *from) 
     for (size_t i = 0; i < callers->count; i++)
         if (strcmp(callers->addresses[i], from->peer_address) == 0)
             return;
-    callers->count %= MEMBERS_MAX; /* the current members call again */
+    callers->count %= MEMBERS_MAX; /* start over if full; the current members dial again */
     strcpy(callers->addresses[callers->count++], from->peer_address);
 }
 

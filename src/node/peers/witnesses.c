@@ -14,8 +14,8 @@ enum {
 
 /* ---- the table ---- */
 
-/* Whether the node is at another address than its member. It has then moved or is a copy; copies.c
- * decides which. */
+/* Whether `from` runs at another address than the one listed for its member. The node has then
+ * moved or is a copy; copies.c decides which. */
 static bool may_be_copy(const struct node *node, const struct server *listed,
                         const struct identity *from) {
     return listed ? strcmp(listed->peer_address, from->peer_address) != 0
@@ -105,8 +105,8 @@ static bool is_disputed(const struct witnesses *witnesses, const struct witness 
 }
 
 /* Returns the log position that a candidate must have, according to this witness. That is normally
- * the witness's last committed entry. But a member that the others refuse has lost entries, and may
- * have acknowledged any entry in the witness's log, so it requires that whole log. */
+ * the witness's last committed entry. But if the others refuse this member, it has lost entries,
+ * and may have acknowledged any entry in the witness's log. It then requires that whole log. */
 static struct log_position required_by(struct node *node, const struct witness *witness) {
     const struct log_relation relation = member_compare_log(node->member, &witness->standing);
 
@@ -127,10 +127,10 @@ char *witnesses_describe_wait(const char *name) {
 }
 
 /*
- * Whether the witness's standing proves that it lacks the required entry. The standing must be from
- * after the commit of that entry. If the witness's log is not older than this member's, it must
- * also list the same voters. Standings stay fresh, because members without a leader announce
- * themselves to each other.
+ * Whether the witness's standing proves that the witness lacks the required entry. The standing
+ * must be from after the commit of that entry. If the witness's log is not older than this
+ * member's, the standing must also list the same voters. Standings stay fresh, because members
+ * without a leader announce themselves to each other.
  */
 static bool is_conclusive(const struct node *node, const struct witness *witness) {
     const struct standing *own = &node->identity.standing;
@@ -170,8 +170,8 @@ static void report_wait(struct node *node, const struct witness *awaited) {
 
     member_get_view(node->member, &view);
     knows_fault = node->peers->rollback.is_refused || (awaited->is_damaged && !view.awaits_adding);
-    /* Keep reporting the awaited voter while it leads. Without a state it leads now and then, but
-     * cannot pass on the entries that it has compacted. */
+    /* Keep reporting the awaited voter even while it is the leader. A voter that has lost its state
+     * becomes leader now and then, but cannot pass on the entries that it has compacted. */
     if (view.leader != awaited->id)
         witnesses->blocker[0] = '\0';
     if (view.leader != 0)
@@ -236,9 +236,9 @@ static void supersede(struct node *node, const struct witness *witness) {
 }
 
 /* Whether the witness's log belongs to another history. Lineages that do not overlap cannot be
- * compared, so a witness that is many terms ahead counts too. That cannot happen within one
- * history: a sole voter is never behind, and this node's leader would not last long after so many
- * later terms. */
+ * compared, so a witness that is many terms ahead also counts as having another history. Such a
+ * lead is impossible within one history: a sole voter is never behind, and this node's leader would
+ * not last long after so many later terms. */
 static bool is_other_history(const struct node *node, const struct witness *witness,
                              const struct log_relation *relation) {
     if (relation->contradicts)

@@ -30,8 +30,8 @@ void repair_request(struct node *node, const struct repair_request *request) {
                request->cause);
 }
 
-/* Records that the member that was asked knows no leader. This is ignored if a leader has answered
- * recently, because that one member may be down or cut off. */
+/* Records that the request has not reached a leader. This is ignored if a leader has answered
+ * recently, because the member that was asked may merely be down or cut off. */
 static void note_no_leader(struct node *node) {
     struct repair *repair = node->repair;
     uint64_t older_at = node->peers->callers.older_at;
@@ -146,9 +146,9 @@ void repair_ask(struct node *node) {
     }
 }
 
-/* Whether the cluster has no majority without this node. One member without a leader may merely be
- * cut off, so it takes more such answers in a row than there are members that have dialled this
- * node. */
+/* Whether the cluster has no majority without this node. A single member that reports no leader may
+ * merely be cut off. So the number of such answers in a row must exceed the number of members that
+ * have dialled this node. */
 bool repair_is_missed(const struct node *node) {
     return node->repair->answer.code == ERROR_WOULD_LOSE_QUORUM ||
            node->repair->leaderless > node->peers->callers.count;

@@ -13,7 +13,9 @@
 #include "store/log/log_synced.h"
 #include "store/scrub/inventory.h"
 
-enum { TAIL_ENTRIES = 32 }; /* entries to examine; any earlier entry counts as a write */
+/* How many of the log's last entries to examine; any earlier entry is assumed to be a client's
+ * write. */
+enum { TAIL_ENTRIES = 32 };
 
 static bool may_pass(int error) {
     return error == -EIO || store_error_passes(error);

@@ -15,7 +15,7 @@ void lost_writes_judge(struct node *node, const struct announce_reply *grant) {
     struct holdings *holdings = &node->repair->holdings;
 
     if (wanted->granted_at != 0 && wanted->diverged_at != 0)
-        return; /* some of the files are there already */
+        return; /* some files may already be in the directory for diverged files */
     if (holdings->last_write < grant->fork_index)
         wanted->diverged_at = 0;
     else if (grant->outdated)

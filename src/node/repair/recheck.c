@@ -1,5 +1,5 @@
-/* While a member cannot run on its files, this reads them again, because the error may be
- * transient. If the error is gone, the node is opened as after a restart
+/* Rereads the files of a member that cannot run on them, because the error may be transient. If the
+ * error is gone, the node is opened as after a restart
  * (docs/internals/repair.md#errors-that-pass). */
 #include <sys/param.h>
 
@@ -42,8 +42,8 @@ static void recheck_done(struct job *job) {
         recheck->has_seen_error = true;
         return;
     }
-    /* If no recheck has seen the error, only a start or a write may reveal it. Wait in that case,
-     * so that the node does not reopen all the time. */
+    /* If no recheck has seen the error, it may be one that appears only at a start or on a write.
+     * Wait in that case, so that the node does not reopen all the time. */
     if (node->stopping || (!recheck->has_seen_error && waited < REPAIR_STAND_IN_MS))
         return;
     repair_log(node, LOG_NOTICE, MESSAGE_REPAIR_WAITS,

@@ -26,17 +26,17 @@ enum repair_phase {
     REPAIR_ASKING,        /* the member still runs, and asks for permission to stop */
     REPAIR_CLOSING,       /* it records that it wants a repair */
     REPAIR_STANDING_IN,   /* an empty node runs in its place, and asks for the grant */
-    REPAIR_VOTING,        /* as ASKING, but the member runs with its log alone */
+    REPAIR_VOTING,        /* like ASKING, but the member runs with only its log, and no state */
     REPAIR_SETTING_ASIDE, /* the stand-in moves the damaged files */
     REPAIR_RECEIVING,     /* the member or its successor catches up */
-    REPAIR_FINISHING,     /* it records the end */
+    REPAIR_FINISHING,     /* it records that the repair has finished */
     REPAIR_PHASE_COUNT,
 };
 
 /* A repair does one thing at a time. */
 enum repair_wait {
     REPAIR_AWAITS_NOTHING,
-    REPAIR_AWAITS_ANSWER,    /* to its request */
+    REPAIR_AWAITS_ANSWER,    /* the answer to its request */
     REPAIR_AWAITS_ALARM_END, /* the end of the alarm data-differs */
     REPAIR_AWAITS_DISK,
     REPAIR_AWAITS_REOPENING, /* `phase` is already the one in which the node will be reopened */
@@ -46,39 +46,45 @@ enum repair_wait {
 struct holdings {
     struct standing standing;
     struct buffer committed; /* the encoded lineage of the entries known to be committed */
-    uint64_t last_write;     /* no later entry is a client's; UINT64_MAX: the log is damaged */
-    bool has_read_error;     /* a read has failed, so more may be committed */
+    /* No entry after this index is a client's write; UINT64_MAX if the log is damaged. */
+    uint64_t last_write;
+    /* A read has failed, so more entries may be committed than `committed` says. */
+    bool has_read_error;
     bool hides_commit;       /* after a read error, no saved commit index is known */
-    bool is_unknown; /* a read error hides whether the cluster has all writes in the files */
+    /* Because of a read error, it is unknown whether the cluster has all writes that are in the
+     * files. */
+    bool is_unknown;
 };
 
 /* The state of a node's repair. The request itself is in the node's identity. */
 struct repair {
     struct node *node;
-    char *path;   /* of the member's data directory */
-    char *former; /* the names in DATA_FILE_FORMER at the start, or NULL */
+    char *path;   /* the member's data directory */
+    char *former; /* the entries that the directory DATA_FILE_FORMER had at the start, or NULL */
     enum repair_phase phase;
     enum repair_wait awaits;
     struct wanted_repair wanted;
     struct last_repair last;
     uint64_t look_at;
-    /* Since when the leader has been unable to send its state in the phase RECEIVING; 0: it is able
-     * to. */
+    /* In the phase RECEIVING: the time since which the leader has been unable to send its state, or
+     * 0 if the leader is able to send it. */
     uint64_t stuck_since;
     Raftkv__V1__RepairReason reason; /* for the status; changes together with the alarms */
     bool has_alarm;                  /* one of the alarms of a repair is raised */
     bool has_made_room;              /* it has tried to free disk space since the node was opened */
     uint64_t cleared; /* the revision that has ended the alarm data-differs; 0: none yet */
 
-    /* Of a stand-in: an empty node that runs while the member's directory is closed. */
-    struct directory damaged; /* holds the lock */
-    char *stand_in_path;      /* in the phase VOTING, it holds the empty state */
+    /* These fields are for a stand-in, an empty node that runs while the member's directory is
+     * closed. */
+    struct directory damaged; /* the member's directory; this keeps it locked */
+    /* The stand-in's directory; in the phase VOTING, it holds the empty state. */
+    char *stand_in_path;
     bool cannot_vote;         /* the phase VOTING has already been tried */
-    struct holdings holdings; /* belongs to the job of a recheck while that runs */
+    struct holdings holdings; /* only the recheck job may use this while that job runs */
 
     /* asking.c */
     uint64_t found_at;
-    unsigned turn;                /* selects the next caller */
+    unsigned turn;                /* selects the next address in peers->callers */
     char leader[ADDRESS_MAX + 1]; /* if not empty, the address to ask next */
     bool redirected;              /* the last request went to `leader` */
     struct failure answer, logged;
@@ -92,13 +98,15 @@ struct repair {
         bool has_seen_error;
 
         struct job job;
-        uint64_t mark_index; /* of the log, in the phase VOTING */
+        uint64_t mark_index; /* the index of the log's mark; used in the phase VOTING */
         enum damage found;
     } recheck;
 
     /* lost_writes.c */
     struct lost_writes {
-        uint64_t look_at; /* 0: the alarm is not raised; UINT64_MAX: the job runs */
+        /* When to check for the kept files again; 0 if the alarm is not raised; UINT64_MAX while
+         * the job runs. */
+        uint64_t look_at;
         struct job job;
         char *found;
     } lost;
@@ -114,12 +122,13 @@ struct repair {
         enum repair_phase before; /* the phase to return to if the disk is full */
         int result;
         bool lacks_space; /* the alarm no-space was raised when the write began */
-        bool has_freed;   /* it has deleted damaged files */
+        bool has_freed;   /* the write has deleted damaged files */
     } write;
 };
 
 /* phase.c */
-/* The phase in which a directory with these two files is opened. */
+/* Returns the phase in which a node starts, given the stored repair request and the record of the
+ * last repair. */
 enum repair_phase repair_phase_at_start(const struct wanted_repair *wanted,
                                         const struct last_repair *last);
 /* The only function that changes the phase after the start. */
@@ -135,20 +144,21 @@ bool repair_is_pending(const struct repair *repair);
 /* Whether the damaged files have been set aside, and the member is catching up. */
 bool repair_is_receiving(const struct repair *repair);
 
-/* start.c, in the order of a start */
-/* Prepare a stand-in or the phase VOTING, or return NULL if no repair is due. Call
- * repair_if_wanted() before opening the directory, and repair_if_damaged() after that has
+/* start.c. The functions are listed in the order in which a start calls them. */
+/* These two functions prepare a stand-in or the phase VOTING. They return NULL if no repair is due.
+ * Call repair_if_wanted() before opening the directory, and repair_if_damaged() if opening it has
  * failed. */
 struct repair *repair_if_wanted(const struct node_options *options);
 struct repair *repair_if_damaged(const struct node_options *options, const struct failure *failure);
-/* A stand-in for a member that could not be opened in the phase VOTING, or NULL. */
+/* Returns a stand-in for a member that could not be opened in the phase VOTING, or NULL. */
 struct repair *repair_instead_of_voting(const struct node_options *options,
                                         const struct wanted_repair *wanted);
 /* Creates the repair state of an undamaged node. */
 struct repair *repair_new(const struct node_options *options);
 /* Gives the repair to the node, and overrides the options that do not apply during a repair. */
 void repair_attach(struct node *node, struct repair *repair, struct node_options *options);
-/* The random number of this start, which is the member id of a new directory. */
+/* Returns the random number of this start. For a new data directory, it also becomes the member id
+ * of a new directory. */
 uint64_t repair_first_id(const struct node *node);
 /* The directory of the state that the node is to open. */
 const char *repair_state_path(const struct node *node);
@@ -180,8 +190,8 @@ bool repair_recheck_is_due(const struct node *node);
 /* Reads the member's files. If less is damaged than was assumed, the member resumes. */
 void repair_start_recheck(struct node *node);
 
-/* writes.c. Each function starts one write. `damage` and `member_id` are as the leader sees
- * them. */
+/* writes.c. Each function starts one write. `damage` and `member_id` are the leader's view of what
+ * is damaged and of the member's id. */
 void repair_close_member(struct node *node, enum damage damage, uint64_t member_id);
 void repair_resume_member(struct node *node);
 void repair_resume_voting(struct node *node);

@@ -1,4 +1,4 @@
-/* Shows a repair in the alarms, the journal and the metrics, and to the leader. */
+/* Reports a repair in the alarms, the journal and the metrics, and to the leader. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -37,8 +37,8 @@ void repair_log(const struct node *node, int priority, const char *message_id, c
     journal_with(priority, event.fields, "%s", text);
 }
 
-/* Returns how much of the snapshot has arrived, or, without a snapshot, how much of the leader's
- * log. */
+/* Returns the percentage of the snapshot that has arrived. Without a snapshot, returns the
+ * percentage of the leader's log that has arrived. */
 static unsigned percent_received(const struct node *node) {
     const struct staging *staging = &node->transfers->staging;
     uint64_t done = staging->progress.bytes, total = staging->progress.total;
@@ -79,7 +79,8 @@ static enum alarm describe_wait(struct node *node, char **ret) {
     return is_blocked ? ALARM_REPAIR_BLOCKED : ALARM_REPAIRING;
 }
 
-/* Returns ALARM_COUNT if there is nothing to report. */
+/* Returns the alarm to raise, and stores its message in *ret. Returns ALARM_COUNT if there is
+ * nothing to report. */
 static enum alarm describe(struct node *node, char **ret) {
     const struct repair *repair = node->repair;
     const char *cause = repair->last.request.cause;
@@ -109,7 +110,8 @@ static Raftkv__V1__RepairReason reason_of(const struct repair_request *request) 
     return request->is_empty ? REPAIR_REASON(EMPTY_DIRECTORY) : REPAIR_REASON(DAMAGE);
 }
 
-/* Checks the cases in the same order as describe(). */
+/* Returns the reason for the repair, for the status. Checks the cases in the same order as
+ * describe(). */
 static Raftkv__V1__RepairReason find_reason(const struct node *node) {
     if (repair_is_pending(node->repair))
         return reason_of(&node->identity.repair);

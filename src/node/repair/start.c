@@ -29,7 +29,8 @@ void repair_free(struct repair *repair) {
     free(repair);
 }
 
-/* A stand-in gets a new directory, and so a new id, at each start. */
+/* Prepares a stand-in or the phase VOTING, or returns NULL if that is not possible. A stand-in gets
+ * a new directory, and so a new id, at each start. */
 static struct repair *prepare_stand_in(const struct node_options *options,
                                        struct wanted_repair wanted, bool has_others) {
     struct repair *repair = repair_new(options);

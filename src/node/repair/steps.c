@@ -19,9 +19,10 @@ static bool has_lost_directory(const struct node *node) {
            !node->forming->restored.present && !last_repair_is_unfinished(&node->repair->last);
 }
 
-/* Whether this node is an empty successor that the others refuse, or in whose place they expect
- * another id. Both can happen after a restore of disk images. A lagging follower also expects
- * another id, so this first gives the leader time to send entries. */
+/* Whether this node is an empty successor that the cluster does not accept: the others refuse it,
+ * or they expect another member id at its address. Both can happen after a restore of disk images.
+ * A lagging follower also expects another id, so this function first gives the leader time to send
+ * entries. */
 static bool is_abandoned_successor(const struct node *node) {
     const struct announcement *announcement = &node->peers->announcement;
 
@@ -123,9 +124,9 @@ static void finish_if_well(struct node *node) {
     repair_finish(node, &self->repairs);
 }
 
-/* Whether to delete the damaged files to free space. Since the grant, every leader has all that
- * those files hold. But while the repair is unfinished and there is no leader, they are kept,
- * because they may be needed to salvage the cluster. */
+/* Whether to delete the damaged files to free space. Once the repair has been granted, every leader
+ * has all the data in those files. But while the repair is unfinished and there is no leader, the
+ * files are kept, because they may be needed to salvage the cluster. */
 static bool should_make_room(const struct node *node) {
     const struct space *space = &node->storage->space;
     struct member_view view;

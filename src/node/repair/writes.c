@@ -1,4 +1,5 @@
-/* The changes that a repair makes to the data directory. Each names the phase that follows it. */
+/* The changes that a repair makes to the data directory. Each change specifies the phase that
+ * follows it. */
 #include <errno.h>
 #include <sys/param.h>
 

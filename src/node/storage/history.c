@@ -10,13 +10,13 @@
 #include "service/history/history.h"
 
 enum {
-    PAUSE_MS = 100, /* between two compactions */
+    PAUSE_MS = 100, /* the minimum time between two compactions */
     /* A compaction removes at least this fraction of the limit, so that there are few of them. */
     STEP_FRACTION = 16,
     STORED_AGES = 32,
     FULL_DISK_AGE_MS = 2000,
-    /* The lower bound for the space of the fullest member. A minority with full disks blocks no
-     * writes, so it must not cost the other members all their history. */
+    /* The member with the fullest disk is assumed to have at least this much free space. A minority
+     * with full disks blocks no writes, so it must not cost the other members all their history. */
     MINORITY_SPACE_MIN = 24 * 1024 * 1024,
     SPACE_MARGIN = 16 * 1024 * 1024, /* disk space that the history leaves for writes in flight */
     BYTES_MIN = 256 * 1024,          /* less history than this is not worth removing for space */
@@ -54,7 +54,8 @@ static void set_extent(struct node *node, struct history_extent extent) {
     service_set_compacted_revision(node->service, extent.state.compacted_revision);
 }
 
-/* The host time by which the oldest retained change had been made. There must be one. */
+/* Returns the host time by which the oldest retained change had been made. The history must not be
+ * empty. */
 static int64_t oldest_at(const struct node *node) {
     return MIN(node->storage->history.timeline.marks[0].time,
                wall_time_to_host(&node->storage->wall_time, node->storage->history.extent.oldest));
@@ -84,8 +85,8 @@ int history_load(struct node *node) {
     return r;
 }
 
-/* Rebuilds the timeline from the stored ages, which date the changes that have no recorded time.
- * The time that has passed since the ages were stored is not added. */
+/* Rebuilds the timeline from the stored ages, which give the age of the changes that have no
+ * recorded time. The time that has passed since the ages were stored is not added. */
 void history_start(struct node *node) {
     struct node_history *history = &node->storage->history;
     const Raftkv__V1__StoredHistory *stored = history->loaded.stored;
@@ -137,8 +138,8 @@ void history_applied(struct node *node, const struct service_batch *batch,
 
 /* ---- from limits to the new floor of the history; these read no clock and change nothing ---- */
 
-/* Returns how large the history may be: two thirds of the space that it shares with future
- * writes. */
+/* Returns how large the history may be: two thirds of the disk space that is available to the
+ * history and to future writes together. */
 static uint64_t affordable_bytes(struct member_room space) {
     uint64_t least = MAX(space.least, MINORITY_SPACE_MIN);
     uint64_t bytes = MIN(MIN(space.majority, least), UINT64_MAX / 4);
@@ -161,9 +162,9 @@ static struct retention retention_within(struct retention configured, struct mem
     };
 }
 
-/* Returns limits that keep recent changes beyond the default size, until they expire or take more
- * space than is free on every disk. Otherwise a large mistaken write would push the values that it
- * has replaced out of the history. */
+/* Returns limits that let recent changes exceed the default size. Such changes are kept until they
+ * expire, or take more space than is free on the fullest disk. Otherwise a large mistaken write
+ * would push the values that it has replaced out of the history. */
 static struct retention retention_keeping_recent(struct retention configured,
                                                  struct member_room space) {
     configured.old_bytes = configured.bytes - configured.bytes / STEP_FRACTION;
@@ -183,9 +184,9 @@ static struct retention retention_as_fallback(struct retention configured) {
     return configured;
 }
 
-/* Finds the floor, the revision up to which the history is removed. Each step overrides those
- * before it. The first two ignore read errors, because damage to expired history must not prevent
- * its removal. */
+/* Finds the floor, the revision up to which the history is removed. Each of the numbered steps
+ * overrides those before it. The first two steps ignore read errors, because damage to expired
+ * history must not prevent its removal. */
 static int find_floor(struct state *state, const struct floor_limits *limits,
                       struct history_floor *ret) {
     const struct retention *retention = &limits->retention;
@@ -217,7 +218,8 @@ static void proposal_done(struct proposal *proposal, const struct failure *failu
     container_of(proposal, struct node_history, proposal)->proposing = false;
 }
 
-/* The command carries a sample of the timeline, for nodes that restart or receive the state. */
+/* Proposes a compaction up to `floor`. The command carries a sample of the timeline, for nodes that
+ * restart or receive the state. */
 static void propose(struct node *node, uint64_t floor) {
     Raftkv__V1__CompactCommand command = RAFTKV__V1__COMPACT_COMMAND__INIT;
     Raftkv__V1__HistoryAges ages = RAFTKV__V1__HISTORY_AGES__INIT;
@@ -277,7 +279,7 @@ static void postpone(struct node *node) {
         now_of(node) + (int64_t)(history->plan.limits.retention.age / STEP_FRACTION);
 }
 
-/* Whether to propose a compaction. A cluster needs its first one even if that removes nothing
+/* Whether to propose a compaction. A cluster needs its first compaction even if it removes nothing
  * (service/history/common_start.c). */
 static bool plan_needs_command(const struct node *node) {
     const struct node_history *history = &node->storage->history;
@@ -315,7 +317,7 @@ enum compactor {
     COMPACTOR_NONE,
     COMPACTOR_LEADER,   /* proposes a command */
     COMPACTOR_LOCAL,    /* trims its own history, because a member is too old for the command */
-    COMPACTOR_FALLBACK, /* trims it only if the leader fails to compact */
+    COMPACTOR_FALLBACK, /* trims its own history only if the leader fails to compact */
 };
 
 static enum compactor compactor_of(struct node *node) {
@@ -360,7 +362,8 @@ static uint64_t last_change(const struct node_history *history) {
     return history->timeline.marks[history->timeline.count - 1].revision;
 }
 
-/* The host time of the next compaction by age; INT64_MAX: not before the next change. */
+/* Returns the host time of the next compaction by age, or INT64_MAX if none is due until another
+ * change is applied. */
 static int64_t expiry_due_at(const struct node *node, const struct retention *retention) {
     const struct node_history *history = &node->storage->history;
     const struct retention *before = &history->postponed.retention;

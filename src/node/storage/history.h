@@ -1,6 +1,7 @@
 /*
  * history: keeps the history within HistorySec=, HistoryBytes= and the free disk space. The leader
- * proposes compactions. While it cannot, because a member is too old, each node trims its own.
+ * proposes compactions. While a member's release is too old for that, each node trims its own
+ * history instead.
  */
 #pragma once
 
@@ -24,10 +25,13 @@ struct retention {
     uint64_t age, bytes;
     struct kv_tail tail; /* the newest changes, which do not expire by age */
     uint64_t revisions;  /* this many revisions before the last change do not expire by age */
-    uint64_t old_bytes;  /* above this size, `tail` and `revisions` protect nothing; 0: no limit */
+    /* If the history is larger than this, `tail` and `revisions` do not keep expired changes; 0: no
+     * limit. */
+    uint64_t old_bytes;
 };
 
-/* Everything that decides a new floor, with the clocks already read. */
+/* All inputs for computing a new floor. They include the clock readings, so the computation reads
+ * no clock. */
 struct floor_limits {
     struct retention retention;
     uint64_t last_change;
@@ -46,28 +50,30 @@ struct node_history {
     uint64_t max_age, max_bytes, min_changes, min_revisions;
     bool keeps_recent;             /* as in struct node_options */
     struct history_extent extent;  /* as last reported by the state lane */
-    struct history_extent on_lane; /* belongs to the state lane */
+    struct history_extent on_lane; /* the copy that only the state lane uses */
     struct timeline timeline;
     uint64_t compactions;
     uint64_t deadline, not_before; /* host time */
 
-    /* A compaction that was limited by the retained tail. Only further changes allow the next
-     * one. */
+    /* The last compaction that had to keep expired changes because they are in the retained tail.
+     * The next compaction by age waits until there are further changes. */
     struct {
         struct retention retention;
         uint64_t revision; /* the last change at that time; 0 if some history was removed */
         int64_t until;     /* host time */
     } postponed;
 
-    /* From history_load() to history_start(): */
+    /* The results of history_load(), kept for history_start(): */
     struct {
         struct history_extent extent;
         Raftkv__V1__StoredHistory *stored;
         uint64_t applied, time;
-        uint64_t undated; /* the last change, if `stored` lacks its age; else 0 */
+        /* The revision of the last change if `stored` lacks its age; otherwise 0. */
+        uint64_t undated;
     } loaded;
 
-    /* One compaction at a time: a job that finds the new floor, then perhaps a proposal. */
+    /* Only one compaction runs at a time. It consists of a job that finds the new floor, possibly
+     * followed by a proposal. */
     bool planning, proposing;
     struct {
         struct job job;
@@ -86,7 +92,8 @@ struct node_history {
     struct proposal proposal;
 };
 
-/* Reads the history's extent from a state that was just opened or installed. On the state lane. */
+/* Reads the history's extent from a state that was just opened or installed. Call it on the state
+ * lane. */
 int history_load(struct node *node);
 /* Takes over the result of history_load(), on the loop thread. */
 void history_start(struct node *node);

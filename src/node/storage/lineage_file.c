@@ -16,8 +16,8 @@
  * are compacted. */
 static const struct node_record lineage_record = {.file = LINEAGE_FILE, .lane = LANE_LOG};
 
-/* The header names the cluster and the member, because a file that is left from before a recovery
- * or a repair describes another log. */
+/* Returns the file's header. It names the cluster and the member, because a file that is left from
+ * before a recovery or a repair describes another log. */
 static char *format_header(uint64_t cluster_id, uint64_t member_id) {
     return xasprintf("cluster=%016" PRIx64 "\nmember=%016" PRIx64 "\nterms=", cluster_id,
                      member_id);

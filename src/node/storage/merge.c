@@ -2,9 +2,9 @@
  * merge: schedules the state's flushes and merges (store/state/maintenance.h). Each step is
  * prepared on the state lane, runs on the merge lane, and is finished on the state lane.
  *
- * What is applied meanwhile fills the next table. The allowed size of that table grows as the step
- * proceeds, so a slow disk delays every write a little instead of stopping all of them for a whole
- * step.
+ * Entries that are applied during a step fill the next table. The allowed size of that table grows
+ * as the step proceeds, so a slow disk delays every write a little instead of stopping all of them
+ * for a whole step.
  */
 #include <errno.h>
 #include <sys/param.h>
@@ -16,17 +16,23 @@
 enum {
     QUIET_MS = 1000,          /* the table is flushed after this long without a write */
     AGE_MS = 30 * 1000,       /* the table is flushed this long after its first write */
-    TIGHT_AGE_MS = 250,       /* AGE_MS on a nearly full disk, where only a flush frees space */
-    IDLE_AGE_MS = 600 * 1000, /* AGE_MS for a small table without changes */
+    TIGHT_AGE_MS = 250, /* replaces AGE_MS on a nearly full disk, where only a flush frees space */
+    IDLE_AGE_MS = 600 * 1000, /* replaces AGE_MS for a small table without changes */
     SMALL_WEIGHT = 256 * 1024,
     PROMPT_FLUSHES = 3,        /* this many small tables in a row wait only for QUIET_MS */
-    THROTTLE_MS = 2,           /* between checks of a step's progress while applying waits */
+    THROTTLE_MS = 2,           /* how often to check a step's progress while applying is held up */
     SCRATCH_RETRY_MS = 2000,   /* the pause before a merge that lacked space is retried */
-    STUCK_TABLES = 32,         /* tables of changes that may gather while a flush lacks space */
-    SCRATCH_TABLES = 3,        /* with scratch space for fewer tables, merges go before flushes */
-    EARLY_PERCENT_MAX = 50,    /* how early to flush, to get out of step with other members */
-    DRIFT_PERCENT = 10,        /* how early a table is flushed to stay out of step */
-    TRIM_WEIGHT = 1024 * 1024, /* after a table this large, a pause returns memory to the system */
+    /* How many tables' worth of changes may accumulate while a flush lacks space. */
+    STUCK_TABLES = 32,
+    /* If the scratch space holds fewer tables than this, merges go before flushes. */
+    SCRATCH_TABLES = 3,
+    /* A table is flushed up to this many percent early, to get out of step with the other members'
+     * flushes. */
+    EARLY_PERCENT_MAX = 50,
+    DRIFT_PERCENT = 10,        /* the smaller range that is used once they are out of step */
+    /* After a table has grown this large, memory is returned to the system at the next pause in
+     * writes. */
+    TRIM_WEIGHT = 1024 * 1024,
 };
 
 /* ---- throttling ---- */
@@ -42,7 +48,8 @@ bool merge_progress(const struct node *node, uint64_t *ret_done, uint64_t *ret_t
 }
 
 /* Returns how large the table may grow at this point of the step. During a flush, the next table
- * may fill up. Each merge step allows half of the remaining room. */
+ * may grow to its full size. During a merge step, it may grow by half of the room that was left
+ * when the step began. */
 static uint64_t allowed_weight(const struct node *node) {
     const struct merge *merge = &node->storage->merge;
     uint64_t limit = space_for_table(node), most = limit + limit / 2, allowance, done, total;
@@ -90,7 +97,7 @@ static void finish_work(struct job *job) {
     storage->merge.step.backlog = state_get_backlog(node->state);
     if (storage->merge.step.look.wanted || storage->merge.step.result == -ENOSPC)
         storage->merge.step.look = space_look(node);
-    if (storage->merge.step.trims) /* on this lane, whose arena has held the tables */
+    if (storage->merge.step.trims) /* on this lane, because its malloc arena held the tables */
         allocator_trim();
 }
 
@@ -189,8 +196,8 @@ static uint64_t flush_weight(const struct node *node) {
 }
 
 /* Chooses at random how early the next table is flushed. All members apply the same entries, and
- * would otherwise slow down for a flush at the same time. A pause or a log compaction puts them in
- * step again, so after those the range is much wider. */
+ * would otherwise slow down for a flush at the same time. A pause in writes or a log compaction
+ * makes all members flush together again, so the random range is much wider after those. */
 static void stagger_next_flush(struct node *node) {
     bool in_step = node->storage->merge.backlog.weight < flush_weight(node);
 
@@ -242,8 +249,9 @@ static uint64_t merge_due_at(const struct node *node, uint64_t now) {
                : UINT64_MAX;
 }
 
-/* Whether a merge step goes before a flush: if merges are behind, or space is short. Flushed
- * tombstones must not use up the space that a merge needs to remove the deleted data. */
+/* Whether a merge step should run before a flush. It should if merges are behind, or if disk space
+ * is short. Flushed tombstones must not use up the space that a merge needs to remove the deleted
+ * data. */
 static bool merges_go_first(const struct node *node) {
     return node->storage->merge.steps_since_flush < node->storage->merge.backlog.merge_steps ||
            find_scratch(node) < SCRATCH_TABLES * node->limits.table_bytes;

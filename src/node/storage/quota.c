@@ -50,8 +50,9 @@ void data_quota_applied(struct node *node, const struct service_batch *batch) {
         }
 }
 
-/* With `spares_larger`, data above the quota suspends the quota. Such data must be older than the
- * quota: the quota includes the reserve for locks, so no write crosses it while it is in force. */
+/* Returns the quota level for data of this size. With `spares_larger`, the quota is suspended while
+ * the data exceeds it. Such data must predate the quota: the quota includes the reserve for locks,
+ * so no write can exceed the quota while it is in force. */
 static enum quota_level find_level(const struct data_quota *quota, uint64_t size) {
     uint64_t percent = quota->level == QUOTA_AMPLE ? NEAR_PERCENT : NEAR_END_PERCENT;
 

@@ -1,7 +1,7 @@
 /*
  * quota: QuotaBytes=, the limit on the size of all keys and values. The leader puts it into its
- * commands, and the state machine enforces it. This part decides whether it is in force, and raises
- * the alarms.
+ * commands, and the state machine enforces it. This module decides whether the quota is in force,
+ * and raises the alarms.
  */
 #pragma once
 

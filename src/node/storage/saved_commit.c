@@ -8,7 +8,9 @@
 #include "raft/standing.h"
 
 enum {
-    DELAY_MS = 20, /* under load, a write to the log comes first and carries the index */
+    /* The delay before the index is saved separately; under load, a write to the log comes first
+     * and saves the index too. */
+    DELAY_MS = 20,
     RETRY_MS = 1000,
 };
 

@@ -10,7 +10,7 @@
 
 enum {
     BYTES_PER_SECOND = 8 * 1024 * 1024,
-    STEP_BYTES_DEFAULT = 512 * 1024, /* limits the delay of a sync of the log */
+    STEP_BYTES_DEFAULT = 512 * 1024, /* limits how long a step can delay a sync of the log */
     /* The interval between checks for missing files. Each file adds a millisecond to it. */
     LOOK_MS = 1000,
     FAILED_READ_LOG_MS = 60 * 1000,

@@ -1,5 +1,5 @@
 /* scrubbing: paces the search for damaged files (store/scrub/scrub.h) on the background lane, and
- * keeps the alarm file-damaged. */
+ * raises and clears the alarm file-damaged. */
 #pragma once
 
 #include "base/host.h"
@@ -10,20 +10,20 @@ struct statistics;
 
 struct scrubbing {
     struct scrub *scrub;
-    uint64_t interval; /* ms between passes; 0: there are none */
+    uint64_t interval; /* ms between passes; 0 disables the passes */
     size_t step_bytes;
     uint64_t step_at, look_at;        /* host times */
     struct scrub_status status;       /* after the last step */
-    uint64_t quiet_until;             /* host time; no failed read is logged before */
+    uint64_t quiet_until;             /* failed reads are not logged before this host time */
     uint64_t damaged_since, retry_at; /* host times, while the alarm is raised */
 
     bool under_way;
     struct job job;
     struct scrub_options options;
-    bool lacks_incarnations; /* the job found the file of incarnations.c missing */
+    bool lacks_incarnations; /* the job found that the file `runs` (incarnations.c) is missing */
 };
 
-/* Raises the alarm for damage that earlier incarnations found. Needs the service. */
+/* Raises the alarm for damage that earlier incarnations found. node->service must already exist. */
 void scrubbing_start(struct node *node, size_t step_bytes);
 /* Reports that a read of the state for a client or a follower has failed. If the cause is damage,
  * the next step raises the alarm. `data` is the node. */

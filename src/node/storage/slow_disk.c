@@ -19,7 +19,8 @@ void slow_disk_init(struct node *node, uint64_t election_timeout, uint64_t heart
     node->storage->slow_disk.interval = heartbeat;
 }
 
-/* Time in which the whole process did not run, as in a paused virtual machine, does not count. */
+/* Updates the age of each lane's running job. Time in which the whole process did not run, as in a
+ * paused virtual machine, does not count. */
 static void measure_lanes(struct node *node, uint64_t now) {
     struct slow_disk *disk = &node->storage->slow_disk;
     uint64_t elapsed = MIN(now - disk->checked_at, 2 * disk->interval);

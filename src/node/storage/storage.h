@@ -18,7 +18,7 @@
 
 /* A measurement of the free space, taken on a lane. */
 struct space_look {
-    bool wanted; /* false: it was skipped */
+    bool wanted; /* false if the measurement was skipped */
     int result;
     uint64_t free;
     bool lacks_inodes;
@@ -28,7 +28,8 @@ struct space_look {
 enum shortage {
     SHORTAGE_NONE,
     SHORTAGE_LOW,   /* less than the reserve is free, and nothing has failed yet */
-    SHORTAGE_SPACE, /* this and the following values: a write has failed, and waits */
+    /* For this and the following values, a write has failed and is waiting for space. */
+    SHORTAGE_SPACE,
     SHORTAGE_INODES,
     SHORTAGE_QUOTA,
     SHORTAGE_UNKNOWN,
@@ -41,13 +42,13 @@ struct space {
     uint64_t seen_at; /* when the last measurement was taken */
     uint64_t reserve; /* with fewer free bytes, the data may not grow */
     struct space_look found;
-    uint64_t free; /* bytes, less those that the state has yet to write */
+    uint64_t free; /* free bytes, minus those that the state has yet to write */
     bool lacks_inodes;
     enum shortage shortage;
     bool alarm, snapshot_alarm;
     uint64_t incoming_bytes; /* the announced size of the last incoming state */
-    /* Until this host time, an incoming state that does not fit is refused. Set after one has
-     * filled the disk. */
+    /* Until this host time, an incoming state that does not fit is refused. Set after an incoming
+     * state has filled the disk. */
     uint64_t snapshot_checked_until;
     struct {
         uint64_t full;   /* the ballast's target size */
@@ -64,13 +65,14 @@ struct slow_disk {
     uint64_t limit;    /* a longer wait is a stall */
     uint64_t interval; /* between checks */
     uint64_t checked_at;
-    uint64_t ages[LANE_COUNT]; /* of the jobs that were running at checked_at */
+    uint64_t ages[LANE_COUNT]; /* the ages of the jobs that were running at checked_at */
     bool slow;                 /* the alarm is raised */
-    uint64_t stalled_at;       /* the last check that found a stall */
+    uint64_t stalled_at;       /* the time of the last check that found a stall */
     uint64_t worst;            /* the longest recent stall */
     uint64_t worst_at;         /* when `worst` was measured */
-    uint64_t latest;           /* the stall at stalled_at */
-    uint64_t probed_at;        /* 0: not since the last stall */
+    uint64_t latest;           /* the length of the stall that was found at stalled_at */
+    /* When the disk was probed; 0 if it has not been probed since the last stall. */
+    uint64_t probed_at;
 };
 
 struct merge {
@@ -78,20 +80,20 @@ struct merge {
     uint64_t first_applied_at, last_applied_at; /* of the active table */
     uint64_t busy_until;          /* until this time, tables are assumed to fill up quickly */
     uint64_t deadline;            /* for the next merge_advance() */
-    struct retry retry;           /* of a flush */
-    uint64_t scratch_retry_at;    /* of a merge; 0: none lacks space */
-    enum merge_mode checked_mode; /* of the last merge step */
+    struct retry retry;           /* for a flush that found the disk full */
+    uint64_t scratch_retry_at;    /* when to retry a merge that lacked space; 0 if there is none */
+    enum merge_mode checked_mode; /* the mode of the last merge step */
     unsigned steps_since_flush;
-    unsigned small_flushes; /* in a row */
+    unsigned small_flushes; /* how many flushes in a row were of small tables */
     bool has_changes;       /* the active table has more than barriers and checkpoints */
-    unsigned early_percent; /* the active table is flushed when it lacks this much of being full */
-    uint64_t microseconds;  /* of all steps */
+    unsigned early_percent; /* the active table is flushed this many percent before it is full */
+    uint64_t microseconds;  /* the total duration of all steps */
     bool has_grown;         /* the heap has grown since it was last trimmed */
 
     bool under_way; /* a step has started */
     bool running;   /* the step has been prepared */
     struct state_step_options options;
-    uint64_t start_weight; /* of the active table when the step was prepared */
+    uint64_t start_weight; /* the weight of the active table when the step was prepared */
     uint64_t expected;     /* about how many bytes the step writes */
     struct job job;
     struct {
@@ -106,7 +108,7 @@ struct merge {
 /* The compaction of the log. */
 struct compaction {
     bool under_way;
-    bool awaits_merge; /* until the state is flushed up to the mark */
+    bool awaits_merge; /* the compaction waits until the state is flushed up to the mark */
     struct job job;
     struct log_mark mark;
     uint64_t keep_from, first_index;
@@ -128,7 +130,7 @@ struct install {
     bool reset_put;  /* the reset is in the log's buffer */
     struct job job;
     struct stage *stage;
-    uint64_t number; /* of the stream that brought it */
+    uint64_t number; /* the number of the stream that delivered the staged state */
     const struct log_mark *mark;
     int result;
     struct failure failure;
@@ -146,12 +148,12 @@ struct measure {
         struct state_stats state;
     } next, last;
     bool has_last;
-    struct histogram write_latency; /* us, of a write to the log */
+    struct histogram write_latency; /* of writes to the log, in microseconds */
 };
 
 struct saved_commit {
     struct log_position taken; /* the last position that was given to the log lane */
-    uint64_t due_at;           /* when to save a later position; 0: there is none */
+    uint64_t due_at;           /* when to save a newer position; 0 if there is no newer one */
     bool in_flight;
 
     struct job job;
@@ -178,7 +180,7 @@ struct storage {
     size_t apply_count;                  /* entries in the batch */
     size_t apply_done;                   /* entries applied so far */
     size_t apply_part;                   /* entries in this part */
-    uint64_t apply_weight_max;           /* of a part, see state_weight() */
+    uint64_t apply_weight_max;           /* the weight limit of one part; see state_weight() */
     struct state_backlog apply_backlog;  /* after this part */
     struct history_extent apply_history; /* after this part */
     struct space_look apply_look;
@@ -186,8 +188,9 @@ struct storage {
     bool apply_wants_changes, apply_awaited;
     uint64_t apply_pin; /* for kv_retain_from() */
     int apply_result;   /* -EAGAIN: the part is not applied yet */
-    bool apply_held;    /* while a merge is behind */
-    /* Used in turn: the next batch may start while the results of the last are delivered. */
+    bool apply_held;    /* applying is paused, because a merge is behind */
+    /* The two buffers are used alternately, because the next batch may start while the results of
+     * the previous one are being delivered. */
     struct apply_results {
         struct kv_result *items;
         size_t capacity;
@@ -259,7 +262,8 @@ bool compaction_busy(const struct node *node);
 void compaction_deinit(struct node *node);
 
 /* lineage_file.c */
-/* An id of 0 matches any. After a negative errno, the buffer is still empty. */
+/* Reads the saved lineage of this cluster and member into `ret`. An id of 0 matches any id. Returns
+ * 0, or a negative errno and leaves `ret` empty. */
 int lineage_file_read(const char *directory, uint64_t cluster_id, uint64_t member_id,
                       struct buffer *ret);
 /* Implements member_effects.save_lineage(). */
@@ -275,7 +279,8 @@ uint64_t saved_commit_deadline(const struct node *node);
 bool saved_commit_busy(const struct node *node);
 
 /* install.c */
-/* Takes over the complete stage that the stream `number` has brought. */
+/* Starts to install `stage`, a completely received state, and takes ownership of it. `number`
+ * identifies the stream that delivered it. */
 void install_start(struct node *node, const struct log_mark *mark, struct stage *stage,
                    uint64_t number);
 void install_advance(struct node *node);
@@ -287,14 +292,16 @@ void install_deinit(struct node *node);
 void space_init(struct node *node);
 /* Updates the alarm and the member's capacity after a wait for space has begun or ended. */
 void space_update(struct node *node);
-/* Why a write has failed with ENOSPC, to follow "The disk": for example "is full". */
+/* Returns why a write has failed with ENOSPC, as words that follow "The disk" in a message, such as
+ * "is full". */
 const char *space_explain(const struct node *node);
 /* Whether the next write should measure the free space. */
 bool space_wants_look(const struct node *node);
 /* Measures the free space, on any lane. space_seen() takes the result on the loop thread. */
 struct space_look space_look(const struct node *node);
 void space_seen(struct node *node, struct space_look look);
-/* The free bytes that puts may not use: ReserveBytes=, or more with large leases. */
+/* The free bytes that puts may not use: ReserveBytes=, or more if ending a large lease needs more
+ * space. */
 uint64_t space_reserved(const struct node *node);
 /* Bytes that the state may grow by; UINT64_MAX if the free space is unknown. */
 uint64_t space_room(const struct node *node);
@@ -313,7 +320,7 @@ bool space_busy(const struct node *node);
 void snapshot_space_check(struct node *node);
 /* Reports that an incoming state has filled the disk. */
 void snapshot_space_exhausted(struct node *node);
-/* Whether to try receiving a state of about this size. Logs a refusal. */
+/* Whether to try receiving a state of about `bytes` bytes. If not, logs the refusal. */
 bool snapshot_space_admits(struct node *node, uint64_t index, uint64_t bytes);
 
 /* slow_disk.c */

@@ -1,6 +1,6 @@
 /*
- * timeline: when this node applied the retained changes, by its monotonic clock. All ages are lower
- * bounds.
+ * timeline: records when this node applied the retained changes, by its monotonic clock. A change
+ * may be older than the timeline says, but never younger.
  */
 #pragma once
 
@@ -14,14 +14,14 @@ struct timeline_mark {
     int64_t time;      /* host time; may precede the start of the clock */
 };
 
-/* Oldest first. Zero-initialized is empty. */
+/* The marks are ordered oldest first. A zeroed timeline is empty. */
 struct timeline {
     struct timeline_mark marks[TIMELINE_MARKS_MAX];
     size_t count;
     int64_t opened; /* when the last mark was added */
 };
 
-/* Changes within `resolution` milliseconds share a mark. */
+/* Adds a mark. Marks that are added within `resolution` milliseconds are combined into one. */
 void timeline_add(struct timeline *timeline, struct timeline_mark mark, uint64_t resolution);
 /* Drops the marks up to a revision. */
 void timeline_forget(struct timeline *timeline, uint64_t revision);

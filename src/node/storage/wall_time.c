@@ -21,7 +21,7 @@ static int64_t end_of(uint64_t time) {
     return (int64_t)(MIN(time, TIME_MAX) + 1) * SECOND_MS;
 }
 
-/* Sets the offset from `time`, the latest time that was recorded before this start. */
+/* Computes wall->offset from `time`, the latest time that was recorded before this start. */
 static void inherit_time(struct wall_time *wall, uint64_t time) {
     int64_t recorded = end_of(time) - wall->started;
 
@@ -61,8 +61,8 @@ static void check_agreement(struct node *node, uint64_t recorded) {
     node->storage->wall_time.disagrees = disagrees;
 }
 
-/* The offset is only lowered here, so that a local clock that is ahead of the leader's does not
- * make the history look older. */
+/* A new revision can only lower the offset, so that a local clock that is ahead of the leader's
+ * does not make the history look older. */
 void wall_time_applied(struct node *node, struct kv_moment moment) {
     struct wall_time *wall = &node->storage->wall_time;
 

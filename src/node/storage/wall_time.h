@@ -1,7 +1,8 @@
 /*
  * wall_time: the node's use of the wall clock. As leader it records the time of revisions
- * (kv/mvcc/times.h). Those times give the age of the changes from before this start. Later changes
- * are aged by the monotonic clock (timeline.h), so a wall clock that jumps expires nothing.
+ * (kv/mvcc/times.h). Those times give the age of the changes from before this start. The age of
+ * later changes is measured with the monotonic clock (timeline.h), so a wall clock that jumps
+ * expires nothing.
  */
 #pragma once
 
@@ -20,12 +21,14 @@ struct wall_time {
 
 /* Starts from the applied index and the time of a state that was just opened or installed. */
 void wall_time_start(struct node *node, uint64_t applied, uint64_t time);
-/* member_effects.submitting: adds the time to the first command of each second. */
+/* Implements member_effects.submitting. Adds the time to the first command of each second. */
 void wall_time_stamp(void *data, struct proposal *proposal);
 /* Updates the offset after an applied revision has changed the recorded time. */
 void wall_time_applied(struct node *node, struct kv_moment moment);
 
-/* The host time by which an inherited change had been made; INT64_MAX for any other. */
+/* Returns the host time by which the change at `moment` had been made. Returns INT64_MAX unless its
+ * revision is at most `inherited`. */
 int64_t wall_time_to_host(const struct wall_time *wall, struct kv_moment moment);
-/* The last second that had ended by this host time; 0: none. */
+/* Returns the last full second of recorded time that had ended by `host_time`, or 0 if there is
+ * none. */
 uint64_t wall_time_ended_by(const struct wall_time *wall, int64_t host_time);

@@ -1,7 +1,7 @@
 /*
- * transfer: copies of the whole state over the network: sent to followers, received from the
- * leader, and read by clients as backups. It never changes the current state or the log. Within
- * src/node it may use core, peers and storage. Times are host times.
+ * transfer: copies the whole state over the network. It sends the state to followers, receives it
+ * from the leader, and lets clients read it as a backup. It never changes the current state or the
+ * log. Within src/node it may use core, peers and storage. Times are host times.
  */
 #pragma once
 
@@ -53,23 +53,23 @@ struct stream {
     struct reader_job reader_job; /* makes a chunk */
     bool job_under_way, abandoned;
     int result;
-    struct part window[STREAM_WINDOW]; /* at sequence % STREAM_WINDOW */
+    struct part window[STREAM_WINDOW]; /* indexed by sequence % STREAM_WINDOW */
     uint64_t made;                     /* the sequence number of the last chunk made */
     uint64_t sent;                     /* the sequence number of the last chunk sent */
     uint64_t arrived;                  /* the sequence number of the last chunk acknowledged */
     bool all_made;
     size_t window_bytes;
     struct progress progress;
-    uint64_t link_epoch; /* in which the unacknowledged chunks were sent */
+    uint64_t link_epoch; /* the link's epoch when the unacknowledged chunks were sent */
     bool interrupted;    /* chunks were lost, and none was acknowledged since */
-    uint64_t alive_at;   /* the last sign that the stream can advance */
+    uint64_t alive_at;   /* the time of the last sign that the stream can advance */
     uint64_t ask_at;     /* when to ask for an acknowledgement */
     uint64_t install_at; /* when to send InstallSnapshot again */
 };
 
 /* A state that is being received from the leader. */
 struct staging {
-    uint64_t number; /* of the stream; 0: none */
+    uint64_t number; /* the number of the stream; 0 if nothing is being received */
     uint64_t from;
     char from_name[MEMBER_NAME_MAX + 1]; /* from the configuration in the stream */
     struct stage *stage;
@@ -112,14 +112,15 @@ struct transfers {
     struct stream streams[STREAMS_MAX];
     uint64_t streams_not_before; /* set after the history could not be read */
     struct staging staging;
-    const char *state_path; /* of the open state, beside which another is staged */
+    const char *state_path; /* the path of the open state; a new state is staged next to it */
     struct backup backups[BACKUP_PLACES];
 };
 
 /* snapshot_streams.c */
 void streams_want(void *data, uint64_t id); /* member_effects.snapshot_wanted */
 void streams_receive_ack(struct node *node, uint64_t from, const Raftkv__V1__SnapshotAck *ack);
-/* The first index that the log must keep for the open streams; UINT64_MAX: none. */
+/* Returns the first index that the log must keep for the open streams, or UINT64_MAX if they need
+ * none. */
 uint64_t streams_keep_from(const struct node *node);
 void streams_advance(struct node *node);
 uint64_t streams_deadline(const struct node *node);
@@ -127,7 +128,8 @@ bool streams_busy(const struct node *node);
 void streams_deinit(struct node *node);
 
 /* staging.c */
-/* Takes the chunk out of the message if it is the next one. */
+/* Handles a chunk from the leader. If it is the next expected chunk, takes ownership of the data in
+ * `part`. */
 void staging_receive(struct node *node, uint64_t from, Raftkv__V1__SnapshotPart *part);
 void staging_install(void *data, const struct log_mark *mark); /* member_effects.install */
 bool staging_is_active(const struct node *node);
