@@ -1,7 +1,7 @@
 /*
- * The client of bench/bus. It makes one call of each kind in turn, so that all kinds meet the same
- * noise, and prints the microseconds of each round as one line: Ping, Get over TCP, Get over D-Bus,
- * Put over TCP, Put over D-Bus.
+ * The client of bench/bus. It makes one call of each kind in turn, so that all kinds are exposed to
+ * the same noise, and prints the microseconds of each round as one line: Ping, Get over TCP, Get
+ * over D-Bus, Put over TCP, Put over D-Bus.
  *
  *     bus-calls BUS-NAME ENDPOINT VALUE ROUNDS
  *

@@ -20,8 +20,8 @@ def mark(x: float, y: float, series: int) -> str:
 
 
 def draw(title: str, series: list[str], groups: dict[str, dict[str, list[float]]]) -> str:
-    """`groups` maps heading -> label of a row -> one factor for each series. Each factor gets a mark, and the
-    row's bar extends to its lowest factor."""
+    """Returns the chart. `groups[heading][label]` is a row, with one factor for each series. Each factor gets
+    a mark, and the row's bar extends to its lowest factor."""
     factors = [0.5, 10, *(factor for group in groups.values() for row in group.values() for factor in row)]
     low, high = min(factors), max(factors)
 

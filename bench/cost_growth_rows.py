@@ -19,7 +19,7 @@ WATCHERS = 6  # connections
 
 
 class Reason(NamedTuple):
-    """Why a job needs more than is allowed; see docs/reference/performance.md."""
+    """Why a job's cost grows more than is allowed; see docs/reference/performance.md."""
 
     text: str
     ratio_max: float  # the highest ratio that this reason explains
@@ -153,8 +153,9 @@ def count_on_each_member(cluster: Cluster) -> None:
 
 
 def with_lists(delete: Row, title: str) -> list[Row]:
-    """Returns two rows: the delete together with the first lists after it, and later lists. The first lists
-    count as a cost of the delete, because they step over its tombstones until a merge drops those."""
+    """Returns two rows. One measures the delete together with the first list requests after it, and the other
+    measures later list requests. The first requests count as a cost of the delete, because they step over its
+    tombstones until a merge drops those."""
     lists = request("list", title=title, prefix=PREFIX)
     first = f"{delete.title}, with the first lists"
     return [delete._replace(title=first, run=lambda c: (delete.run(c), lists.run(c))), lists]

@@ -1,4 +1,4 @@
-"""The scenarios of bench/compare on quiet clusters and on large amounts, through etcd's protocol."""
+"""The scenarios of bench/compare on quiet clusters and on large workloads, through etcd's protocol."""
 
 import os
 import statistics

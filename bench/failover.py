@@ -22,8 +22,8 @@ from sides import WITH_ETCD_PORT, Side, wait_until
 PUT_INTERVAL = 0.01
 OUTAGE_LIMIT = 30
 
-# A fault takes the index of the leader, and must not affect the node with the previous index. It yields the
-# seconds that it needs to take effect.
+# A fault gets the leader's position in the list of nodes, and must not affect the node just before it in that
+# list. It yields the seconds that it needs to take effect.
 Fault = Callable[[Side, int], AbstractContextManager[float]]
 
 
@@ -54,7 +54,7 @@ def syncs_hang(side: Side, leader: int) -> Iterator[float]:
         try:
             if not tracer.stderr or " attached" not in tracer.stderr.readline():
                 sys.exit(f"compare: strace cannot attach to {side.title}")
-            # Writes may stop late: the followers' syncs commit them until the leader steps down.
+            # Writes may continue for a while: the followers' syncs commit them until the leader steps down.
             yield side.options.seconds
         finally:
             tracer.kill()
@@ -78,8 +78,8 @@ FAULTS: dict[str, Fault] = {
 
 
 def acknowledgements(api: EtcdApi, seconds: float) -> list[float]:
-    """Starts a put every PUT_INTERVAL, and returns the sorted times at which puts were acknowledged. It ends
-    when a put succeeds that was started at least `seconds` after this call."""
+    """Starts a put every PUT_INTERVAL, and returns the sorted times at which puts were acknowledged. Returns
+    at the first success of a put that was started at least `seconds` after this call."""
     begun, puts = time.monotonic(), []
     succeeded: list[tuple[float, float]] = []
 

@@ -1,11 +1,12 @@
 /*
- * A part of the fleet of bench/fleet. It uses only released functions of libraftkv.
+ * Runs some of the clients of bench/fleet. It uses only released functions of libraftkv.
  *
  *     fleet-clients CLIENTS LOCKS TTL_SECONDS ENDPOINTS...
  *
- * The clients take the lists of endpoints in turn. Each watches a counter, and the first LOCKS of
- * them hold a lock. For each byte of input, it prints a line with these numbers for each client:
- * the counter (-1 until it has started), handshakes, lost events, lost locks.
+ * The lists of endpoints are assigned to the clients round-robin. Each client watches a counter,
+ * and the first LOCKS clients hold a lock. For each byte of input, the program prints a line with
+ * these numbers for each client: the counter (-1 until it has started), handshakes, lost events,
+ * lost locks.
  */
 #include <err.h>
 #include <raftkv.h>

@@ -1,5 +1,6 @@
 /*
- * floor DIRECTORY SECONDS: the rates that the kernel and the disk allow one client of three nodes.
+ * floor DIRECTORY SECONDS: measures the highest rates that the kernel and the disk allow for a
+ * single client of a cluster of three nodes.
  *
  * Three processes with one thread each exchange the fewest messages that Raft needs, over TCP on
  * loopback. They parse nothing, keep no state, and wait for the disk in their only thread.
@@ -203,7 +204,7 @@ static double measure(enum kind kind, enum process node, double seconds) {
     return (number - first) / (now() - start);
 }
 
-/* The node has printed why it failed. */
+/* Exits when a node has ended. The node has already printed why it failed. */
 static void exit_with_node(int signal) {
     (void)signal;
     _exit(EXIT_FAILURE);

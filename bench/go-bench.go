@@ -100,7 +100,7 @@ func connect() *clientv3.Client {
 	return connected
 }
 
-// parallel calls step for each number below count, from that many goroutines.
+// parallel calls step for each number below count, using the given number of goroutines.
 func parallel(goroutines, count int, step func(number int)) {
 	var next int64
 	var running sync.WaitGroup
@@ -120,7 +120,7 @@ func perPrefix() int { return *objects / prefixes }
 
 func prefixOf(number int) string { return fmt.Sprintf("%snamespace-%03d/", root, number) }
 
-// keyOf sorts as the numbers do.
+// keyOf returns the key of an object. Keys sort in the order of the objects' numbers.
 func keyOf(object int) string {
 	return fmt.Sprintf("%sobject-%08d", prefixOf(object/perPrefix()), object)
 }
@@ -164,7 +164,8 @@ func putInTransactions(version int) {
 	})
 }
 
-// list expects count objects from the first one on. Later pages have the revision of the first.
+// list reads a prefix in pages, and expects count objects, starting with the object numbered first.
+// All pages are read at the revision of the first page.
 func list(prefix string, first, count, version int, limit, revision int64) {
 	end, next := clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix)), first
 	for from, more := prefix, true; more; {
@@ -209,7 +210,7 @@ func countAfterWrites() {
 	}
 }
 
-// takeOldest fills a queue. It then adds an item, finds the oldest one, and deletes that, in turns.
+// takeOldest fills a queue. It then repeatedly adds an item, and finds and deletes the oldest one.
 func takeOldest(orders ...[]clientv3.OpOption) {
 	const prefix = "/jobs/"
 	length := *objects / 500
@@ -241,8 +242,8 @@ func saveSnapshots() {
 	}
 }
 
-// receive expects count events, in the order of their revisions. The events of a transaction share
-// one, so check must detect duplicates.
+// receive expects count events, in the order of their revisions. The events of a transaction have
+// the same revision, so it is up to check to detect duplicates.
 func receive(watch clientv3.WatchChan, count int, check func(key, value []byte, revision int64)) {
 	var last int64
 	for count > 0 {
@@ -258,7 +259,8 @@ func receive(watch clientv3.WatchChan, count int, check func(key, value []byte, 
 	require(count == 0, "a watch has received %d events too many", -count)
 }
 
-// catchUp expects the overwrites of count objects from the first one on.
+// catchUp watches a prefix from an old revision. It expects the overwrites of count objects,
+// starting with the object numbered first.
 func catchUp(prefix string, first, count int) {
 	watch := client.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(*oldRevision+1))
 	seen := make([]bool, count)
@@ -393,7 +395,8 @@ func useMutex() {
 }
 
 // useQueue fills a queue. For each item, a consumer then reads the first key, deletes the item,
-// and updates an object. The read ends at the item, so that it need not count the whole queue.
+// and updates an object. The read's range ends at the item, so the server need not count the whole
+// queue.
 func useQueue(prefix string, reads bool) {
 	items = *objects / 30
 	order, value := shuffled(overwritten), string(valueOf(0, created, *valueSize))

@@ -1,5 +1,5 @@
 // The counterpart of fleet-clients.c with etcd's Go client. It counts only the handshakes that the
-// server answers, and a lock only as lost when its session has ended.
+// server answers. A lock counts as lost only when its session has ended.
 package main
 
 import (

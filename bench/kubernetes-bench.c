@@ -1,8 +1,9 @@
 /*
  * The requests of a Kubernetes API server. Each put is a transaction that compares the key's modify
- * revision, and is repeated after a conflict. 100 watches with previous values divide the keys
- * among them. Each second, a tenth of the keys is listed in pages at one revision, and every other
- * list is followed by a compaction up to the revision that was current at the previous compaction.
+ * revision, and is repeated after a conflict. The keys are divided among 100 watches, which also
+ * receive previous values. Each second, a tenth of the keys is listed in pages at one revision.
+ * Every second list is followed by a compaction up to the revision that was current at the previous
+ * compaction.
  */
 #include <stdio.h>
 #include <string.h>

@@ -50,7 +50,8 @@ def make_parser(description: str | None) -> argparse.ArgumentParser:
 
 
 def begin(options: argparse.Namespace) -> str:
-    """Refuses a disk without real syncs, and prints what the figures depend on. Returns the machine."""
+    """Refuses a disk without real syncs, and prints what the figures depend on. Returns a description of the
+    machine."""
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     options.build, options.directory = options.build.resolve(), options.directory.resolve()
     kind = file_system_of(options.directory)
@@ -87,7 +88,7 @@ def file_system_of(path: pathlib.Path) -> str:
 
 
 def fsync_milliseconds(directory: pathlib.Path) -> float:
-    """The median of appending 280 bytes and syncing them."""
+    """The median time to append 280 bytes and sync them."""
     times = []
     with tempfile.NamedTemporaryFile(dir=directory) as file:
         for _ in range(100):
@@ -117,7 +118,7 @@ def latencies(results: list[Result]) -> str:
 
 
 def measure(sides: list[Side], loads: list[Load | None], rounds: int) -> list[list[Result]]:
-    """Measures the sides in turns, in each round. A side without a load is left out."""
+    """Measures each side once per round. A side whose load is None is left out."""
     results: list[list[Result]] = [[] for _ in sides]
     for turn in range(rounds):
         for i, side in enumerate(sides):

@@ -71,7 +71,8 @@ class Record:
         self.etcds = [name for name in self.programs if name.startswith("etcd ")] or ["etcd"]
 
     def compared(self, title: str) -> list[float | None]:
-        """Each etcd, and raftkv through its etcd port. Only the rates use raftkv's own protocol."""
+        """Returns the row's figure for each etcd, and then for raftkv through its etcd port. The side
+        "raftkv" can stand in for the latter, except in the rates, where it uses raftkv's own protocol."""
         row = self.figures[title]
         raftkv = row.get("raftkv-grpc", None if title in rates.LOADS | rates.PATTERNS else row.get("raftkv"))
         return [*map(row.get, self.etcds), raftkv]

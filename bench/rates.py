@@ -1,4 +1,5 @@
-"""The scenarios of bench/compare on small puts and gets of one client and of many, and their floor."""
+"""The scenarios of bench/compare on small puts and gets, from one client or many, and on the limit that the
+kernel and the disk set for them (floor.c)."""
 
 import json
 import statistics

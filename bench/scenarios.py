@@ -164,7 +164,8 @@ def wait_for_archive(side: BenchSide) -> None:
 
 
 def puts_with_archiver(side: BenchSide, place: Path) -> Result:
-    """The archiver reads from a follower, and is the side's last process. It saves its base first."""
+    """Measures puts while an archiver runs. The archiver reads from a follower, and is the side's last
+    process. It saves its base backup before the measurement starts."""
     program = str(side.options.build / "src/client/raftkvctl")
     own_settings = ["env", "RAFTKV_TLS=no", "RAFTKV_CONFIG=none"]
     endpoint = f"--endpoints={side.endpoints[-1]}"

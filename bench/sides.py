@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, Self, TypeVar
 
 START_LIMIT = 120  # seconds for a cluster to be ready
-IDLE_SHARE = 0.04  # of a processor; a node that uses less, as for its heartbeats, counts as idle
+IDLE_SHARE = 0.04  # a node is idle if it uses less than this share of a CPU, as with heartbeats alone
 # Keep the JVM's compiler threads alive, because compiler_seconds() misses the CPU time of those that have
 # ended.
 JAVA = ["java", "-XX:-UseDynamicNumberOfCompilerThreads", "-cp", "/usr/share/java/zookeeper.jar"]
@@ -73,7 +73,7 @@ class Side:
     tls = False
 
     def __init__(self, title: str, options: Namespace, keys: int = 0, nodes: int = 3, cache: int = 0):
-        """`cache`: bytes for pages of raftkv's state; 0: its default."""
+        """`cache` is the size of the cache for raftkv's state, in bytes; 0 selects raftkv's default."""
         self.title = title
         self.options = options
         self.keys, self.nodes, self.cache = keys or options.keys, nodes, cache
@@ -136,8 +136,8 @@ class Side:
         self.start()
 
     def addresses(self, count: int) -> list[str]:
-        """Addresses for the nodes: free ports on the first call, and then the same, as the data records
-        them."""
+        """Returns addresses for the nodes. The first call picks free ports. Later calls return the same
+        addresses, because the nodes have stored them in their data."""
         file = self.directory / "addresses"
         if not file.exists():
             file.write_text(" ".join(f"127.0.0.1:{port}" for port in free_ports(count)))
@@ -156,7 +156,7 @@ class Side:
             self.processes[number] = subprocess.Popen(self.processes[number].args, stdout=log, stderr=log)
 
     def io_bytes(self, name: str) -> float:
-        """A line of /proc/PID/io, on average."""
+        """The counter `name` of /proc/PID/io, averaged over the processes."""
         texts = [Path(f"/proc/{process.pid}/io").read_text().split() for process in self.processes]
         return sum(int(words[words.index(f"{name}:") + 1]) for words in texts) / len(texts)
 
@@ -169,7 +169,7 @@ class Side:
         return [time.clock_gettime(cpu_clock(process.pid)) for process in self.processes]
 
     def memory(self, name: str) -> list[float]:
-        """MiB of each process, the largest first; name is a line of /proc/PID/status."""
+        """The field `name` of /proc/PID/status for each process, in MiB, the largest first."""
         sizes = []
         for process in self.processes:
             found = re.search(
@@ -190,7 +190,7 @@ class Side:
             self.processes.pop().wait()
 
     def measure(self, load: Load, first: int = 0) -> Result:
-        """The clients go to all nodes in turn, beginning with the one of this number."""
+        """Runs a load. Its clients are assigned to the nodes round-robin, starting with node `first`."""
         self.check_alive()
         first %= len(self.endpoints)
         before, written = self.cpu_seconds(), self.written_bytes()
@@ -470,7 +470,7 @@ class ZooKeeper(BenchSide):
 class Redis(Side):
     """One server without replicas, which syncs each write before it answers.
 
-    redis-benchmark measures it: it has one thread, and knows no rate."""
+    It is measured with redis-benchmark, which has one thread and cannot send at a fixed rate."""
 
     open_loop = False
 
@@ -499,7 +499,7 @@ class Redis(Side):
         return lines[0] if result.returncode == 0 and lines else None
 
     def run(self, load: Load, endpoints: list[str]) -> Result:
-        """redis-benchmark takes a number of requests, not a time: a short run before says how many."""
+        """redis-benchmark takes a number of requests, not a duration. A short trial run finds the number."""
         test = "set" if load.operation == "put" else "get"
         trial = self.ask(test, load, 50 * load.clients)
         requests = int(float(trial["rps"]) * (load.seconds or self.options.seconds)) + 1 if trial else 1

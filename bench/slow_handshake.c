@@ -1,6 +1,7 @@
 /*
  * A preloaded library that makes each TLS handshake block its thread for $SLOW_HANDSHAKE_MS, while
- * the file $SLOW_HANDSHAKE_SWITCH exists. A few clients then queue for as long as a large fleet.
+ * the file $SLOW_HANDSHAKE_SWITCH exists. A few clients then have to queue for as long as the
+ * clients of a large fleet would.
  */
 #include <dlfcn.h>
 #include <openssl/evp.h>

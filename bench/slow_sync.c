@@ -1,7 +1,8 @@
 /*
- * slow-sync DIRECTORY PROGRAM...: executes the program, and delays each of its syncs by the
- * microseconds in the file DIRECTORY/PID, while that exists. Syncs overlap, as on a device with a
- * queue. It uses seccomp_unotify(2), because a preloaded library does not see the calls of Go.
+ * slow-sync DIRECTORY PROGRAM...: executes the program, and delays each of its syncs while the file
+ * DIRECTORY/PID exists. That file holds the delay in microseconds. Syncs overlap, as on a device
+ * with a queue. It uses seccomp_unotify(2), because a preloaded library does not see the system
+ * calls of a Go program.
  */
 #include <err.h>
 #include <errno.h>

@@ -98,8 +98,8 @@ def queue(options: Namespace) -> Rows:
 
 
 def start_with_little_memory(contender: Contender, options: Namespace, stack: ExitStack) -> Side:
-    """Loads the data before the memory limit is set, and restarts the node, because etcd keeps its log since
-    the last snapshot in memory."""
+    """Loads the data, restarts the node, and only then sets the memory limit. The restart is needed because
+    etcd keeps all log entries since its last snapshot in memory."""
     limit = stack.enter_context(cgroups.memory_limit(options.cgroup or cgroups.own_group()))
     side = contender.side(Namespace(**vars(options) | {"keys": 0}), nodes=1)
     side.launcher = cgroups.launcher(limit)

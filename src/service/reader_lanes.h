@@ -1,6 +1,7 @@
 /*
- * reader_lanes: runs jobs that may wait for the disk on views of the state, several at a time
- * (docs/internals/backpressure.md). On the loop thread. A job holds a view only while it runs.
+ * reader_lanes: runs several read jobs at a time, each on a view of the state. The jobs may wait
+ * for the disk (docs/internals/backpressure.md). A job holds a view only while it runs. Call these
+ * functions on the loop thread.
  */
 #pragma once
 
@@ -10,24 +11,25 @@
 struct state;
 struct reader_lanes;
 
-/* Embed it, and set the first group of members. */
+/* Embed this in your own structure, and set the members up to `view_number`. */
 struct reader_job {
-    /* On a reader lane. The view is the job's alone, and is closed afterwards. */
+    /* Called on a reader lane. No other job uses the view, which is closed afterwards. */
     void (*run)(struct reader_job *job, struct state *view);
-    /* On the loop thread. It may free the job, or submit it again. */
+    /* Called on the loop thread. It may free the job, or submit it again. */
     void (*done)(struct reader_job *job);
     bool is_bulk;      /* bulk jobs together get only a share of the lanes */
-    bool has_own_view; /* run() gets NULL */
-    /* With 0, the view is opened after the submission, in the order of the state lane, and its
-     * number is stored here. A job that continues another may keep that number. It then gets a view
-     * that is at least as new, usually without waiting. */
+    bool has_own_view; /* the job brings its own view, so run() gets NULL */
+    /* If this is 0, the job gets a view that the state lane opens after the submission, in order
+     * with its other work. The view's number is then stored here. A job that continues an earlier
+     * job may keep that number. It then gets a view that is at least as new, usually without
+     * waiting. */
     uint64_t view_number;
 
     struct job job;
     struct reader_lanes *lanes;
     struct list link;
     struct state *view;
-    uint64_t flushes; /* of the view */
+    uint64_t flushes; /* state_flushes() of the view */
     bool has_run;
 };
 

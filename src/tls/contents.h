@@ -11,7 +11,7 @@ struct tls_contents {
     struct trust trust;
 };
 
-/* Appends a file's contents to `text`. A `secret` one must not be readable by every user. */
+/* Appends a file's contents to `text`. If `secret` is set, a world-readable file is refused. */
 int tls_read_file(const char *path, bool secret, struct buffer *text, struct failure *failure);
 
 /* Fills zero-initialized contents, which need tls_contents_deinit() even after a failure.
@@ -20,7 +20,7 @@ int tls_contents_read(struct tls_contents *contents, const struct tls_files *fil
                       struct failure *failure);
 void tls_contents_deinit(struct tls_contents *contents);
 
-/* As tls_credentials_load(), from contents that remain the caller's. The paths are only for
- * messages. */
+/* Like tls_credentials_load(), but from `contents`, which the caller still owns. The paths in
+ * `files` are used only in messages. */
 int tls_credentials_new(struct tls_credentials **ret, const struct tls_contents *contents,
                         const struct tls_files *files, struct failure *failure);

@@ -141,8 +141,8 @@ int tls_credentials_new(struct tls_credentials **ret, const struct tls_contents 
     int r = 0;
 
     credentials->context = tls_context_new();
-    /* etcd trusts whatever its CA file has, and sends only the chain in its certificate file. It
-     * lets the other side decide whether that chain is strong enough. */
+    /* etcd trusts every certificate in its CA file, and sends only the chain in its certificate
+     * file. It lets the other side decide whether that chain is strong enough. */
     if (files->policy) {
         SSL_CTX_set_security_level(credentials->context, 0);
         check(SSL_CTX_set1_sigalgs_list(credentials->context, TLS_ETCD_SIGNATURES) == 1);

@@ -37,12 +37,12 @@ struct tls_files {
     const char *key;
     const char *authority; /* one or more CAs, and optionally CRLs */
     const char *crl;       /* may be NULL */
-    /* CRLs in default places; each may be NULL. A rotation may have deleted one since it was found,
-     * which is no error. */
+    /* CRLs in default places; each may be NULL. A missing file is not an error, because a rotation
+     * may have deleted it since it was found. */
     const char *found_crls[TLS_FOUND_CRLS_MAX];
     const struct tls_policy *policy; /* NULL: raftkv's rules */
-    /* The credentials in use, whose CAs and generated certificate are kept. Only with a policy; may
-     * be NULL. */
+    /* The credentials that are being replaced, or NULL. The new credentials take over their CAs and
+     * their generated certificate. Used only with a policy. */
     const struct tls_credentials *previous;
 };
 

@@ -242,7 +242,8 @@ static bool has_supported_signature(X509 *certificate) {
            hash == NID_sha512;
 }
 
-/* `below` is the number of intermediate CAs between this one and the certificate. */
+/* Checks that `issuer` may act as a CA. `below` is the number of intermediate CAs between `issuer`
+ * and the certificate that is being verified. */
 static int check_authority(const X509 *issuer, bool is_trusted, int below) {
     enum { KEY_CERT_SIGN_BIT = 5 };
     BASIC_CONSTRAINTS *basic = X509_get_ext_d2i(issuer, NID_basic_constraints, NULL, NULL);
@@ -275,7 +276,7 @@ static int check_constraints(STACK_OF(X509) * path) {
     return error;
 }
 
-/* Policies matter only if a certificate requires one (RFC 5280, section 4.2.1.11). */
+/* Certificate policies matter only if a certificate requires one (RFC 5280, section 4.2.1.11). */
 static int check_policies(STACK_OF(X509) * path) {
     STACK_OF(ASN1_OBJECT) * any;
     X509_POLICY_TREE *tree = NULL;
@@ -352,8 +353,8 @@ static int try_issuer(struct search *search, X509 *candidate, bool is_trusted) {
     return error;
 }
 
-/* Tries all issuers, depth first. Returns the error of the first issuer that really signed the
- * certificate. */
+/* Tries all possible issuers, depth first. If none completes the path, returns the error of the
+ * first issuer that really signed the certificate. */
 static int complete_path(struct search *search) {
     int trusted = sk_X509_num(search->authorities), error = TRUST_UNKNOWN_ISSUER;
 

@@ -43,7 +43,8 @@ void tls_visit_expiries(const struct tls_credentials *credentials, tls_expiry_cb
     if (sk_X509_num(path) > 1)
         visitor.issuer_end = certificate_seconds(X509_get0_notAfter(sk_X509_value(path, 1)));
     report_certificate(visitor, TLS_OWN_CERTIFICATE, own, 0);
-    /* A certificate stops working with its issuer, so the issuer needs at least as much notice. */
+    /* A certificate stops working when its issuer expires, so the warning about the issuer must
+     * start at least as long in advance. */
     for (int i = 1; i < sk_X509_num(path); i++)
         report_certificate(visitor, TLS_ISSUING_CA, sk_X509_value(path, i), lifetime_of(own));
     for (int i = 0; !credentials->has_system_authorities && i < sk_X509_num(trust->authorities);

@@ -15,7 +15,8 @@ struct tls_expiry {
     const char *name;       /* of the subject; for a CRL, of the issuer */
     const char *date;       /* `end` as text */
     int64_t warn_from, end; /* seconds since 1970 */
-    bool ends_with_issuer;  /* of the own certificate: renewing it would not help */
+    /* Our own certificate expires together with its issuer, so renewing it would not help. */
+    bool ends_with_issuer;
 };
 
 typedef void (*tls_expiry_cb)(void *data, const struct tls_expiry *expiry);

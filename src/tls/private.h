@@ -12,7 +12,8 @@
     "ECDSA+SHA256:ECDSA+SHA384:ECDSA+SHA512:ed25519:rsa_pss_rsae_sha256:rsa_pss_rsae_sha384:" \
     "rsa_pss_rsae_sha512:RSA+SHA256:RSA+SHA384:RSA+SHA512"
 
-enum { TLS_NOT_ALLOWED = X509_V_ERR_CERT_REJECTED }; /* by the lists of a policy */
+/* A policy's `names` or `hosts` do not allow the certificate. */
+enum { TLS_NOT_ALLOWED = X509_V_ERR_CERT_REJECTED };
 
 /* What a policy changes about verifying the other side. All zero: raftkv's rules. */
 struct tls_checks {
@@ -23,7 +24,8 @@ struct tls_checks {
 
 struct tls_checks tls_checks_copy(const struct tls_checks *checks);
 void tls_checks_deinit(struct tls_checks *checks);
-/* Applies the versions, the cipher suites and the lists of a policy to new credentials. */
+/* Applies a policy's TLS versions, cipher suites, and allowed names and hosts to new
+ * credentials. */
 int tls_policy_apply(const struct tls_policy *policy, struct tls_credentials *credentials,
                      struct failure *failure);
 /* Verifies a certificate by etcd's rules. `host` is the one that was dialled, or NULL. Returns a
@@ -40,8 +42,8 @@ struct tls_credentials {
     char *certificate_path, *authority_path; /* for messages */
 };
 
-/* Copies the common name. `ret` is empty unless there is exactly one, and it fits and has no
- * NUL. */
+/* Copies the certificate's common name. `ret` is empty if there is not exactly one common name, or
+ * if that name is too long or contains a NUL. */
 void tls_common_name(X509 *certificate, char ret[static TLS_NAME_MAX + 1]);
 
 /* Returns a context with the settings that all sessions of raftkv share. */

@@ -4,6 +4,6 @@
 #include "base/cluster/crl_summary.h"
 #include "tls/credentials.h"
 
-/* The result depends only on what is revoked, and not on the files that say so. Elements of `sides`
- * may be NULL. */
+/* Summarizes the CRLs of all credentials in `sides`, whose elements may be NULL. The result depends
+ * only on what is revoked, and not on which files list the revocations. */
 struct crl_summary tls_summarize_revocations(struct tls_credentials *const *sides, size_t count);

@@ -24,12 +24,14 @@ struct tls {
     bool http;
     bool can_wait;
     bool admits_guests;
-    bool admitted_guest; /* no certificate is verified, even if a second hello lacks the protocol */
+    /* The client was admitted as a guest. No certificate is verified, even if a second ClientHello
+     * lacks the guest protocol. */
+    bool admitted_guest;
     uint8_t fingerprint[TLS_FINGERPRINT_SIZE]; /* for TLS_DIALS_AS_GUEST */
     struct trust trust;                        /* until the handshake is done */
     struct tls_checks checks;
     char *host;         /* the dialled host, for etcd's checks; may be NULL */
-    struct bytes input; /* not read by OpenSSL yet, within tls_receive() */
+    struct bytes input; /* during tls_receive(): the bytes that OpenSSL has not read yet */
     struct buffer output;
     struct tls_failure failure;
     bool greeted; /* the handshake is done */
@@ -126,7 +128,8 @@ static int verify(const struct tls *tls, const struct trust *trust, X509 *certif
     return error;
 }
 
-/* A guest trusts only the certificate with its fingerprint, which the other side has to send. */
+/* A guest trusts only the CA whose certificate matches tls->fingerprint. The other side has to send
+ * that certificate in its chain. */
 static int verify_as_guest(const struct tls *tls, X509 *certificate, STACK_OF(X509) * chain) {
     _cleanup_(trust_deinit) struct trust trust = {.authorities = sk_X509_new_null()};
 

@@ -42,8 +42,9 @@ struct tls;
 
 /* The session may outlive the credentials. A session that dials has output to send immediately. */
 struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_options *options);
-/* Dials as a guest, who has no files yet. The other side must present a node certificate, and in
- * its chain the CA whose certificate has this SHA-256 hash. The host is not checked. */
+/* Dials as a guest, who has no TLS files yet. The other side must present a node certificate. Its
+ * chain must include the CA certificate whose SHA-256 hash is `fingerprint`. The host is not
+ * checked. */
 struct tls *tls_guest_new(const uint8_t fingerprint[static TLS_FINGERPRINT_SIZE]);
 /* Accepts NULL, and returns NULL. */
 struct tls *tls_free(struct tls *tls);
@@ -83,9 +84,10 @@ const char *tls_peer_name(const struct tls *tls);
 /* Returns the other side's certificate, or NULL if it has presented none. */
 X509 *tls_peer_certificate(const struct tls *tls);
 /*
- * Whether the other side of an open session may connect from this numeric address: it has shown no
- * certificate, one without host names and addresses, or one with this address. Otherwise *ret_names
- * gets the host names that remain to be looked up, separated by spaces (malloc'd).
+ * Whether the other side of an open session may connect from this numeric address. That is so if it
+ * has presented no certificate, or if its certificate has this address, or has no host names and
+ * addresses at all. Otherwise *ret_names gets the certificate's host names, for the caller to look
+ * up, separated by spaces (malloc'd).
  */
 bool tls_peer_has_address(const struct tls *tls, const char *address, char **ret_names);
 /* Whether both sides have agreed, by ALPN, that the client is a guest. A guest is not asked for a
@@ -101,5 +103,6 @@ const char *tls_recheck(struct tls *tls, const struct tls_credentials *credentia
 /* Whether a TLS stream can start with this byte. A raftkv frame never does, because its length
  * would exceed all limits. */
 bool tls_begins_with(uint8_t first);
-/* Whether a client's first bytes say that other handshakes may be served first. */
+/* Whether a client's first bytes (its ClientHello) say that its handshake can wait, so that other
+ * handshakes may be served first. */
 bool tls_hello_can_wait(const uint8_t *data, size_t size);

@@ -52,8 +52,9 @@ static const char *named_key(char *const *environment) {
     return environment_value_in(environment, TLS_VARIABLE_KEY);
 }
 
-/* Returns the directory in $RAFTKV_TLS, or NULL. It overrides the variables that name files, unless
- * it was inherited from raftkvctl and they were not. */
+/* Returns the directory in $RAFTKV_TLS, or NULL. Normally it overrides the variables that name
+ * individual files. It is ignored if it was inherited from raftkvctl while those variables were
+ * not. */
 static const char *named_directory(char *const *environment) {
     if (inheritance_of(environment, "RAFTKV_TLS") != NOT_INHERITED &&
         (variable_is_own(environment, TLS_VARIABLE_AUTHORITY) ||

@@ -10,14 +10,14 @@
 #define TLS_VARIABLE_AUTHORITY "RAFTKV_CACERT"
 #define TLS_VARIABLE_CERTIFICATE "RAFTKV_CERT"
 #define TLS_VARIABLE_KEY_FILE "RAFTKV_KEY_FILE"
-/* The older variable for the key file, before TLS_VARIABLE_KEY_FILE. "raftkvctl watch" also uses it
- * for the key that has changed. */
+/* The older name of TLS_VARIABLE_KEY_FILE. "raftkvctl watch" also uses this variable, to name the
+ * key of the store that has changed. */
 #define TLS_VARIABLE_KEY "RAFTKV_KEY"
 
 /* What a user has asked for. If all are NULL, the default directories apply. */
 struct tls_choice {
     const char *directory;                     /* as $RAFTKV_TLS; it overrides the files */
-    const char *authority, *certificate, *key; /* under etcd's rules */
+    const char *authority, *certificate, *key; /* individual files, to which etcd's rules apply */
     char *const *environment;                  /* for the default directories */
 };
 

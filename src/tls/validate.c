@@ -68,8 +68,8 @@ static int check_roots(const struct tls_credentials *credentials, struct failure
     return 0;
 }
 
-/* Only a handshake shows whether TLS 1.3 can use the key and carry the chain. This one runs in
- * memory and verifies nothing. */
+/* Runs a handshake in memory, without verifying certificates. Only a handshake reveals whether TLS
+ * 1.3 can use the key and send the chain. */
 static int check_handshake(const struct tls_credentials *credentials, struct failure *failure) {
     enum { ROUNDS = 8 };
     SSL *client = SSL_new(credentials->context), *server = SSL_new(credentials->context);

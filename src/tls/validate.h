@@ -9,15 +9,15 @@
 enum tls_verdict {
     TLS_VALID,
     TLS_NO_ADDRESSES, /* nodes can connect, clients cannot */
-    TLS_UNTRUSTED,    /* rejected by those who have the same CAs */
-    TLS_REJECTED,     /* under etcd's rules: rejected by all who verify it */
+    TLS_UNTRUSTED,    /* a peer that trusts the same CAs would reject it */
+    TLS_REJECTED,     /* under etcd's rules: every peer that verifies it would reject it */
     TLS_REVOKED,
     TLS_OUT_OF_DATE, /* expired, or not valid yet */
     TLS_UNUSABLE,
 };
 
-/* Validates credentials that include a certificate, for the node with this name or, with NULL, for
- * a user. Unless they are valid, the failure names the file and the cause. */
+/* Validates credentials that include a certificate. `node` is the name of the node that is to use
+ * them, or NULL for a user. Unless they are valid, the failure names the file and the cause. */
 enum tls_verdict tls_validate(const struct tls_credentials *credentials, const char *node,
                               struct failure *failure);
 /* Like tls_validate(), for a certificate that only clients see. Its name and its issuer do not
@@ -31,7 +31,7 @@ enum tls_verdict tls_validate_server(const struct tls_credentials *credentials,
 int tls_validate_host(const struct tls_credentials *credentials, const char *host,
                       struct failure *failure);
 
-/* Calls warn() for each CRL whose issuer is unknown, and for each CRL of `previous` (may be NULL)
- * that is now missing or older. */
+/* Calls warn() for each CRL whose issuer is unknown. Also calls it for each CRL of `previous` (may
+ * be NULL) that `credentials` lack, or have only in an older version. */
 void tls_review_crls(const struct tls_credentials *credentials,
                      const struct tls_credentials *previous, void (*warn)(const char *message));

@@ -7,29 +7,29 @@
 
 struct service;
 
-/* All times are on the lease clock. A renewal moves only expires_at: the deadlines `expiry` and
- * `review` may be early, and are corrected when they are reached. */
+/* All times are on the lease clock. A renewal changes `expires_at`, but does not move the deadlines
+ * `expiry` and `review`. They may thus be too early, and are corrected when they are reached. */
 struct lease {
     uint64_t id;
-    uint64_t granted; /* the revision of the grant, which tells leases with the same ID apart */
+    uint64_t granted; /* the revision of the grant; distinguishes leases with the same ID */
     uint64_t ttl_ms;
     uint64_t user; /* the owner, as in Command */
     uint64_t expires_at;
     uint64_t idle_ms;    /* the lease counts as idle this long after its last renewal */
-    uint64_t cleared_by; /* the number of the checkpoint item that last cleared its expiry */
+    uint64_t cleared_by; /* the number of the checkpoint item that last cleared its saved expiry */
     struct deadline_entry expiry, review;
     bool saved;       /* its expiry is in the state, or queued for a checkpoint */
-    bool ending;      /* its end is proposed */
+    bool ending;      /* the entry that ends this lease has been proposed */
     bool unrenewable; /* see permission.h */
 };
 
 /* The state of a call that renews leases. */
 struct renewal {
-    uint64_t term;    /* in which the renewal arrived */
-    uint64_t time;    /* of its arrival, on the lease clock */
+    uint64_t term;    /* the term in which the renewal arrived */
+    uint64_t time;    /* when the renewal arrived, on the lease clock */
     uint64_t item;    /* the checkpoint item that must be applied before the answer */
-    bool checked;     /* its unrenewable leases have been checked again */
-    uint64_t *shared; /* the leases of other users that it may renew; sorted */
+    bool checked;     /* the permission check of its leases has been started; see permission.h */
+    uint64_t *shared; /* the sorted IDs of other users' leases that the caller may renew */
     size_t shared_count;
 };
 
@@ -39,16 +39,18 @@ enum { CLOCK_PERIODS_MAX = 30 };
 
 /* Private to checkpoints.c. */
 struct checkpoints {
-    struct deadlines reviews; /* all leases except those that stay saved until renewed */
+    /* When to check next whether each lease's expiry should be saved. A lease whose expiry stays
+     * saved until its next renewal has no entry. */
+    struct deadlines reviews;
     struct buffer queue;      /* of struct kv_lease_expiry: the items that are not applied yet */
     uint64_t applied;         /* the number of items that were applied before those in `queue` */
     struct checkpoint *in_flight;
     size_t saved; /* the number of leases whose expiry is saved */
-    /* The saved leases, counted by how many review periods may pass between two saves of the lease
-     * clock. */
+    /* A histogram of the leases whose expiry is saved. The index is the number of review periods
+     * that a lease's TTL allows between two saves of the lease clock. */
     size_t saved_by_period[CLOCK_PERIODS_MAX + 1];
     uint64_t review_at, proposed_at; /* on the lease clock */
-    uint64_t retry_at;               /* host time, after a proposal was refused */
+    uint64_t retry_at;               /* host time at which to retry after a proposal was refused */
     enum handover handover;
     uint64_t handover_until; /* host time */
 };
@@ -56,24 +58,28 @@ struct checkpoints {
 struct leases {
     void *holdings;   /* a tsearch() tree, on every node; see holders.h */
     uint64_t last_id; /* the last lease ID that this node has generated; 0: none */
-    uint64_t term;    /* in which this member serves; 0: it does not, and the table is empty */
+    /* The term in which this member is the serving leader. While it is not, this is 0 and the table
+     * is empty. */
+    uint64_t term;
     void *by_id;      /* a tsearch(3) tree */
     void *owners;     /* a tsearch(3) tree with the number of leases of each owner */
     size_t count;
 
     bool known;               /* all leases have been read from the state */
     uint64_t read_from;       /* the first id of the next page */
-    uint64_t read_bytes;      /* of the keys of the leases in the pages so far */
-    struct leases_page *page; /* being read, or NULL */
+    /* The total size of the keys that are attached to the leases in the pages read so far. */
+    uint64_t read_bytes;
+    struct leases_page *page; /* the page of leases that is being read, or NULL */
     bool outdated;            /* users or roles have changed since the first page was read */
 
     uint64_t time;       /* the lease clock, in ms */
     uint64_t resumed_at; /* the lease clock at the start of this term */
-    uint64_t grace_ms;   /* no lease expires for this long after resumed_at */
+    uint64_t grace_ms;   /* no lease with a saved expiry expires for this long after resumed_at */
     uint64_t seen_at;    /* the host time up to which the lease clock has counted */
     uint64_t step_at;    /* the host time of the lease clock's next step */
     uint64_t stepped;    /* the lease clock at its last step */
-    uint64_t due; /* the lease clock one step earlier; leases that had expired by then are ended */
+    /* The lease clock at the step before `stepped`. Leases that had expired by then are ended. */
+    uint64_t due;
 
     struct deadlines expiries; /* of the leases that are not ending */
     struct list ends;          /* proposals in flight */
@@ -88,10 +94,11 @@ struct leases {
 /* Advances the lease clock by the time in which this leader could have accepted renewals. */
 void leases_count_time(struct service *service);
 uint64_t lease_remaining(const struct service *service, const struct lease *lease);
-/* The time of the last renewal, or an upper bound of it. */
+/* Returns the time of the last renewal on the lease clock. This is an upper bound: the renewal may
+ * have been earlier. */
 uint64_t lease_renewed_at(const struct lease *lease);
 
-/* Orders IDs, or structures that start with one. */
+/* Compares two IDs, or two structures that start with an ID. */
 int lease_compare_ids(const void *a, const void *b);
 /* NULL if the lease does not exist. */
 struct lease *leases_find(const struct service *service, uint64_t id);

@@ -1,5 +1,6 @@
-/* Collects the statistics. The node first reads what only its lanes know; then all waiting requests
- * get the same values. Metrics are needed most when the disk hangs, so they wait only briefly. */
+/* Collects the statistics. The node first fetches the values that only its lanes know, and then
+ * answers all waiting requests with the same values. Metrics are needed most when the disk hangs,
+ * so requests for metrics wait only briefly. */
 #include "base/memory.h"
 #include "metrics/statistics.h"
 #include "service/auth/callers.h"

@@ -1,4 +1,4 @@
-/* Lists this node's client connections, and the load by user of all members. */
+/* Lists this node's client connections, and the load that each user causes on all members. */
 #include <sys/param.h>
 
 #include "base/memory.h"
@@ -19,7 +19,7 @@ struct load_collection {
     size_t count, awaited;
     struct {
         char *name;        /* NULL once the member's load is included */
-        uint64_t question; /* a forward id; 0: none in flight */
+        uint64_t question; /* the id from forward_send() of the request in flight; 0: none */
     } members[MEMBERS_MAX];
 };
 
@@ -104,8 +104,9 @@ static void add_connections(struct service *service, const struct user_loads *us
 
 /* ---- the call ---- */
 
-/* Answers the call. Another member gets the rows of all users and machines, and no connections. A
- * release before 0.9.0 reads a machine's row as that of a user with no load. */
+/* Answers the call. If the request came from another member, the response has the rows of all users
+ * and machines, and no connections. A release before 0.9.0 mistakes a machine's row for the row of
+ * a user with no load. */
 static void answer(struct call *call) {
     Raftkv__V1__ClientsResponse body = RAFTKV__V1__CLIENTS_RESPONSE__INIT;
     size_t limit = call->request->clients->limit ?: LISTED_DEFAULT;

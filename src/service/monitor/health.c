@@ -6,8 +6,8 @@
 #include "service/core/core.h"
 #include "service/monitor/monitor.h"
 
-/* While a member is slow to answer, each scrape shows the health that the previous scrape
- * requested, up to this age. */
+/* While a member is slow to answer, each scrape reports the health that the previous scrape
+ * requested. A result that is older than this limit is not reported. */
 enum { HEALTH_AGE_MAX_MS = 5 * 60 * 1000 };
 
 static void answered(void *data, const Raftkv__V1__Response *response) {

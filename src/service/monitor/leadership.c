@@ -1,4 +1,4 @@
-/* Reports as statistics what the raft member knows of the leader and its peers. */
+/* Provides the statistics about the leader and the peers, as this raft member sees them. */
 #include "metrics/statistics.h"
 #include "service/core/core.h"
 #include "service/monitor/monitor.h"

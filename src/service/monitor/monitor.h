@@ -1,6 +1,5 @@
 /* service/monitor: statistics, metrics, the list of clients and the log of slow requests. It only
- * observes, and requests nothing from other nodes but their status and load. May use the core and
- * auth. */
+ * observes. From other nodes, it requests only their status and load. May use the core and auth. */
 #pragma once
 
 #include "service/core/feature.h"
@@ -15,7 +14,7 @@ struct monitor {
      * scrape_deadline. */
     struct list stats_calls, metrics_calls, scrapes;
     uint64_t scrape_deadline; /* UINT64_MAX: none is waiting */
-    bool measuring;           /* for the metrics */
+    bool measuring;           /* the metrics are waiting for service_measured() */
     struct {
         struct call *call;        /* the status request in flight, or NULL */
         Raftkv__V1__Health *last; /* NULL: none has been answered */
@@ -23,7 +22,7 @@ struct monitor {
         size_t differences;       /* the number of differences between the members in `last` */
         void (*done)(struct service *service);
     } health;
-    unsigned load_collections; /* clients requests that wait for other members */
+    unsigned load_collections; /* the number of `clients` requests that wait for other members */
     service_doors doors;
     void *doors_data;
     uint64_t leader_changes; /* the number of terms in which a leader was known */

@@ -9,7 +9,8 @@
  * uses the previous values. */
 enum { SCRAPE_WAIT_MS = 250 };
 
-/* Embed it. It must be finished or cancelled before service_free(). */
+/* A request for the metrics, to be embedded in the caller's structure. It must be finished or
+ * cancelled before service_free(). */
 struct scrape {
     /* Called once, after service_scrape() has returned. The text is valid during the call. */
     void (*done)(struct scrape *scrape, const char *text);
@@ -20,5 +21,6 @@ struct scrape {
 void service_scrape(struct service *service, struct scrape *scrape);
 void service_cancel_scrape(struct scrape *scrape);
 
-/* Logs requests that take at least this long. 0, the initial value, logs none. */
+/* Makes the service log each request that takes at least `milliseconds`. With 0, the initial value,
+ * no request is logged. */
 void service_set_slow_threshold(struct service *service, uint64_t milliseconds);

@@ -1,5 +1,5 @@
-/* Adds up the members' loads by user and by machine. A row with an address is a machine's, and
- * counts only address_cost_microseconds. */
+/* Adds up the members' loads by user and by machine. A row with an address describes a machine, and
+ * its only counter is address_cost_microseconds. */
 #pragma once
 
 #include "service/service.h"
@@ -16,10 +16,10 @@ void user_loads_deinit(struct user_loads *loads);
 void user_loads_add(struct user_loads *loads, const Raftkv__V1__UserLoad *load);
 /* Adds what this node has counted. */
 void user_loads_add_own(struct user_loads *loads, struct service *service);
-/* Puts the users before the machines, and in each group the most costly first. */
+/* Sorts the rows: users come before machines, and each group is sorted by descending cost. */
 void user_loads_sort(struct user_loads *loads);
-/* After user_loads_sort(): returns a malloc'd array with a copy of each user's row, which names the
- * user's most costly machine. The strings still belong to `loads`. */
+/* Returns a malloc'd array with a copy of each user's row. Each copy also names the user's most
+ * costly machine. The strings still belong to `loads`. Call user_loads_sort() first. */
 Raftkv__V1__UserLoad *user_loads_summarize(const struct user_loads *loads);
 /* Returns the user's cost, or 0 for a user without a row. */
 uint64_t user_loads_cost(const struct user_loads *loads, const char *user);

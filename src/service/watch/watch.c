@@ -173,7 +173,7 @@ bool service_wants_changes(const struct service *service, unsigned *ret_parts) {
     return service->watches->count > 0 || !list_empty(&service->authors.list);
 }
 
-/* Makes the live watches read this batch from the history. */
+/* Makes the live watches fall behind, so that they read the applied batch from the history. */
 static void leave_behind(struct service *service, uint64_t first_index, bool with_grace) {
     LIST_DRAIN (struct watch, watch, &service->watches->live, link) {
         if (watch->next.revision < first_index)
@@ -205,8 +205,8 @@ static void applied(struct service *service, const struct service_batch *batch) 
     watch_progress_answer(service);
 }
 
-/* After a state transfer, makes the live watches read the revisions that this node has skipped from
- * the new state's history. */
+/* A state transfer makes this node skip revisions. This makes the live watches read those revisions
+ * from the new state's history. */
 static void state_replaced(struct service *service, uint64_t index) {
     uint64_t first_skipped = service->watches->newest + 1;
 

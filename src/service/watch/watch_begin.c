@@ -121,7 +121,8 @@ static struct kv_range watched(const Raftkv__V1__WatchRequest *watch, size_t i) 
                              : kv_range_of(watch->ranges[i - watch->n_keys]);
 }
 
-/* Whether items i and j share a key; i < j. Keys are numbered before ranges. */
+/* Whether the request's items `i` and `j` have a key in common. The items are its keys, followed by
+ * its ranges. Requires i < j. */
 static bool overlap(const Raftkv__V1__WatchRequest *watch, size_t i, size_t j) {
     struct kv_range a = watched(watch, i), b = watched(watch, j);
 
@@ -193,8 +194,8 @@ static int check_watch(struct watcher *watcher, const Raftkv__V1__Request *reque
         r = check_revision(watcher, request->watch->from_revision, failure);
     if (r != 0 || !same)
         return r;
-    /* End the existing watch too, because the client will take an error with its ID to mean
-     * that. */
+    /* End the existing watch too, because the client takes any error with this ID to mean that the
+     * watch has ended. */
     watch_remove(same);
     return failure_set(
         failure, ERROR_ALREADY_EXISTS,

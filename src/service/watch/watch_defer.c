@@ -1,9 +1,10 @@
-/* A node that must not use its own state cannot serve watches, but it still renews leases. A waiter
- * for a lock that has no other endpoint would retry a refused watch forever, and block the queue.
+/* A node that must not use its own state cannot serve watches, but it still renews leases. Suppose
+ * that a client waits for a lock and has no other endpoint. If the node refused its watch, the
+ * client would retry forever, and block the lock's queue.
  *
  * The watch of a lock therefore ends with Compacted instead. Clients of every release then try
- * their other endpoints, and otherwise read the queue again, which the leader answers. The error is
- * delayed, so that the clients do not poll too fast. */
+ * their other endpoints. Failing that, they read the queue again, and the leader answers that read.
+ * The error is delayed, so that the clients do not poll too fast. */
 #include "base/memory.h"
 #include "service/core/core.h"
 #include "service/watch/watches.h"

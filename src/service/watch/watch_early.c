@@ -21,8 +21,8 @@ void watches_settle_early(struct service *service) {
     }
 }
 
-/* Whether the watch starts beyond the end of the leader's log, as seen after the watch was
- * requested. */
+/* Whether the watch starts beyond the end of the leader's log. A follower goes only by what the
+ * leader has reported since the watch was requested. */
 static bool is_in_the_future(const struct service *service, const struct watch *watch,
                              const struct member_view *view) {
     struct member_statistics statistics;

@@ -1,7 +1,7 @@
-/* Delivers changes to watches. Each change of a batch is first matched with the watches that want
- * it, and then each of those gets its responses. In a slice of the history, one watch at a time
- * finds its events. Nothing is queued for a watch that cannot accept more: it falls behind, and
- * reads the changes from the history later. */
+/* Delivers changes to watches. For an applied batch, each change is first matched with the watches
+ * that want it, and then each of those watches gets its responses. For a slice of the history, each
+ * watch looks up its own events. Nothing is queued for a watch that cannot accept more: it falls
+ * behind, and reads the changes from the history later. */
 #include "base/memory.h"
 #include "service/core/core.h"
 #include "service/core/response.h"
@@ -11,11 +11,12 @@ enum {
     /* Limits of one feed. Beyond them, watches continue from the history in a later turn. */
     MATCHES_MAX = 256 * 1024,
     WATCHER_MATCHES_MAX = MATCHES_MAX / 8, /* leaves a share for other connections */
-    /* The most changes to skip because a watch already has them. */
+    /* The limit on changes that are skipped because a watch has already received them. */
     SKIPS_MAX = 1024 * 1024,
     FEED_BYTES_MAX = 256 * 1024 * 1024,
 
-    SLICE_BYTES_MAX = 512 * 1024, /* for one watch at a time; about what a connection takes */
+    /* The most bytes of a slice to give to one watch at a time; about what a connection accepts. */
+    SLICE_BYTES_MAX = 512 * 1024,
     RANGE_WORK = 512,             /* the cost of searching a slice, in bytes of events */
     SELECTED_WORK = 8,            /* the cost of each event that is found, in the same unit */
 
@@ -34,7 +35,7 @@ struct watch_answer {
     Raftkv__V1__Event *pointers[ANSWER_EVENTS_MAX];
     const struct kv_event *sources[ANSWER_EVENTS_MAX];
     size_t count, bytes;
-    uint64_t slice; /* the slice that the sources belong to; 0: a batch */
+    uint64_t slice; /* the number of the slice that `sources` point into; 0: they are in a batch */
     unsigned parts;
     bool without_puts;
 };
@@ -50,7 +51,8 @@ struct matching {
     struct watch *first, *last; /* the watches that have matched */
 };
 
-/* Returns false at the limit of matches. The watch then resumes from this change later. */
+/* Makes space for one more match. Returns false at the limit of matches; the watch then resumes
+ * from the current change later. */
 static bool reserve_match(struct matching *matching, struct watcher *watcher) {
     struct watches *watches = matching->service->watches;
 
@@ -94,7 +96,8 @@ static bool has_stopped(const struct matching *matching, const struct watch *wat
     return watch->stopped_in == matching->service->watches->feeds;
 }
 
-/* Returns whether the watch may want later changes of the feed. */
+/* Offers the current change to the watch. Returns whether the watch may want later changes of the
+ * feed. */
 static bool match(struct matching *matching, struct watch *watch) {
     const struct kv_event *event = &matching->feed->events[matching->at];
     bool known = kv_is_before(kv_position_of(event), watch->next);
@@ -174,8 +177,9 @@ static size_t size_of(const struct watch *watch, const struct kv_event *event) {
            (watch->parts & KV_PREVIOUS_VALUE ? event->previous.size : 0);
 }
 
-/* Returns the first match that does not belong in the response that starts at `first`, or 0. A
- * revision is split only if it does not fit by itself. */
+/* Finds the end of the response that starts at the match `first`. Returns the first match that is
+ * left out, or 0 if all fit. A revision is split only if it does not fit into a response by
+ * itself. */
 static uint32_t find_end(const struct matching *matching, const struct watch *watch,
                          uint32_t first) {
     uint32_t revision_start = first;
@@ -243,7 +247,7 @@ uint64_t watcher_events_id(const struct watcher *watcher,
     return watches->answer && response->events == watches->answer->pointers ? watches->answers : 0;
 }
 
-/* Sends one response with the events from a match on. Returns the next match, or 0. */
+/* Sends one response, starting with the match `at`. Returns the first unsent match, or 0. */
 static uint32_t answer_from(struct matching *matching, struct watch *watch, uint32_t at) {
     struct watch_answer *answer = matching->service->watches->answer;
     Raftkv__V1__WatchResponse response = RAFTKV__V1__WATCH_RESPONSE__INIT;

@@ -1,7 +1,7 @@
 /*
  * A client resumes a watch after the last event that it received. For quiet keys, that revision may
- * have been compacted long ago. Such a watch goes on from the start of the history if
- * kv/mvcc/gaps.h finds that it has missed nothing, and otherwise ends with Compacted.
+ * have been compacted long ago. If kv/mvcc/gaps.h finds that such a watch has missed nothing, the
+ * watch continues from the start of the history. Otherwise it ends with Compacted.
  */
 #include "base/memory.h"
 #include "kv/mvcc/gaps.h"

@@ -1,8 +1,8 @@
 /*
- * A live watch gets a large batch from the history, slice by slice. A compaction that follows at
- * once must not end it, because its client has done nothing to fall behind. So while there are
- * watches, each batch is applied with its events pinned. A watch that the batch leaves behind gets
- * its own pin, until it is live again or the pin expires.
+ * If an applied batch is large, a live watch has to read it from the history, slice by slice. A
+ * compaction right after the batch must not end that watch, because the client is not to blame for
+ * falling behind. So while there are watches, each batch is applied with its events pinned. A watch
+ * that the batch leaves behind gets its own pin, until it is live again or the pin expires.
  */
 #include "service/core/core.h"
 #include "service/watch/watches.h"

@@ -1,11 +1,11 @@
 /*
  * Reads the history for watches that are behind, one slice at a time:
  *
- * 1. One watch sets the start, and others that are a little ahead of it join the slice.
- * 2. A job reads the events of their keys, each from the position of its watch on. It runs on a
+ * 1. The slice starts at the position of one watch. Watches a little ahead of it join the slice.
+ * 2. A job reads the events of each watch's keys, from that watch's position on. The job runs on a
  *    reader lane if it needs the disk or is part of a long catch-up, and else on the state lane.
- * 3. The slice is added to those of watch_slices.c, which delivers them.
- * 4. A watch that now has everything applied becomes live, in the same turn of the loop.
+ * 3. The slice is passed to watch_slices.c, which keeps it and delivers its events.
+ * 4. A watch that has now received all applied changes becomes live, in the same turn of the loop.
  */
 #include <errno.h>
 #include <string.h>
@@ -100,7 +100,7 @@ static size_t count_interests(const struct history_job *job) {
     return job->interests.size / sizeof(struct kv_interest);
 }
 
-/* Uses only the job, its slice and the state. */
+/* Runs on a lane, so it may use only the job, its slice and the state. */
 static void read_slice(struct history_job *job, struct state *state) {
     job->result =
         kv_read_events(state, job->slice->from, (const struct kv_interest *)job->interests.data,
@@ -129,8 +129,8 @@ static void submit_to_reader(struct history_job *job) {
     reader_lanes_submit(job->service->reader_lanes, &job->reader_job);
 }
 
-/* A job on the state lane completes before later batches do, so a watch can catch up despite steady
- * writes. */
+/* Reads the slice on the state lane. There, the job completes before any later batch does, so a
+ * watch can catch up despite steady writes. */
 static void state_work(struct job *base) {
     struct history_job *job = container_of(base, struct history_job, job);
 
@@ -240,7 +240,7 @@ static struct watch *find_farthest_behind(const struct watches *watches, uint64_
     return found;
 }
 
-/* NULL for a watch without a user or a connection. */
+/* Returns NULL if the watch has neither a user nor a connection. */
 static struct tenant *tenant_of(const struct watch *watch) {
     const struct watcher *watcher = watch->watcher;
 
@@ -278,10 +278,10 @@ static bool can_use_large_slice(const struct watch *watch) {
     return watch->read_to > 0 && watch->next.revision >= watch->read_to;
 }
 
-/* Alternates between the watch that is farthest behind and a watch of the next tenant, so that
- * neither one long catch-up nor many catch-ups delay another tenant's watch. Only the farthest
- * watch gets large slices, so it catches up with the others, and from then on they share each
- * slice. */
+/* Starts to read the next slice. The slices alternate between the watch that is farthest behind and
+ * a watch of the next tenant. So neither one long catch-up nor many catch-ups delay another
+ * tenant's watch. Only the watch that is farthest behind gets large slices. It thus catches up with
+ * the other watches, and from then on they all use the same slices. */
 static void read_next_slice(struct service *service) {
     struct watches *watches = service->watches;
     uint64_t now = service->host->now(service->host);
@@ -297,16 +297,17 @@ static void read_next_slice(struct service *service) {
     start_job(service, first, is_large ? LARGE_SLICE : SMALL_SLICE);
 }
 
-/* Holds the watches that have used a slice and whose connection is full. A connection's watches
- * finish a slice one after another, and the first would otherwise read the next slice without the
- * others. */
+/* Moves a watch to WATCH_HELD if it has used a slice and its connection is full. A connection's
+ * watches finish a slice one after another. If the first to finish were not held, it would read the
+ * next slice without the others. */
 static void hold_blocked(struct watches *watches) {
     LIST_EACH (struct watch, watch, &watches->behind, link)
         if (watch->read_to > 0 && !watch_takes_more(watch))
             watch_move_to(watch, WATCH_HELD);
 }
 
-/* A read waits this many turns of the loop while earlier slices are still being delivered. */
+/* While earlier slices are being delivered, the next read waits for at most this many turns of the
+ * loop. */
 enum { POSTPONED_MAX = 16 };
 
 void watch_history_advance(struct service *service) {

@@ -15,7 +15,8 @@ struct watched_range {
 
     /* Private to the index: */
     struct watched_range *left, *right;
-    /* The visible range of this subtree that ends last; NULL: all are hidden. */
+    /* Among the visible ranges of this subtree, the one with the highest end; NULL: all are
+     * hidden. */
     const struct watched_range *highest;
     uint64_t number; /* orders ranges with the same first key */
     uint32_t priority;
@@ -27,20 +28,21 @@ struct watched_range {
 struct watch_index {
     struct watched_range *root;
     uint64_t added;
-    uint64_t seed; /* of the priorities, so that a client cannot unbalance the tree */
+    uint64_t seed; /* seeds the priorities, so that a client cannot unbalance the tree */
 };
 
 void watch_index_add(struct watch_index *index, struct watched_range *range);
 void watch_index_remove(struct watch_index *index, struct watched_range *range);
 
 /*
- * Visits all visible ranges that hold the key. The callback returns false to hide the range: it
- * then costs later searches nothing. Call watch_index_reveal() before adding or removing a range.
+ * Visits all visible ranges that contain the key. If the callback returns false, the range is
+ * hidden, and later searches skip it at no cost. Call watch_index_reveal() before adding or
+ * removing a range.
  */
 typedef bool (*watch_index_visit)(void *data, struct watched_range *range);
 void watch_index_find(struct watch_index *index, struct bytes key, watch_index_visit visit,
                       void *data);
-/* Visits the ranges that overlap the keys from `first` to before `end` (empty: no end). */
+/* Visits the ranges that overlap first <= key < end. An empty `end` means no upper bound. */
 void watch_index_find_range(struct watch_index *index, struct bytes first, struct bytes end,
                             watch_index_visit visit, void *data);
 /* Makes all ranges visible again, in time proportional to the number of hidden ones. */

@@ -1,6 +1,6 @@
-/* The slices of the history that were read last. A watch that is behind gets its events from any of
- * them that has all its keys, so the node need not read the history again for a watch that starts a
- * little later than others, or whose connection was full for a moment.
+/* Keeps the slices of the history that were read last. A watch that is behind gets its events from
+ * any slice that covers all its keys. So the node need not read the history again when a watch
+ * starts a little later than others, or when its connection was full for a moment.
  *
  * No watch holds a slice. When the slices take too much memory, the oldest is dropped, and the
  * watches that still needed it read the history again. Dropping the least recently used slice would
@@ -18,7 +18,7 @@ enum {
     /* Limits of one turn of the loop. */
     TURN_WORK = 16 * 1024 * 1024, /* see watch_feed_give_slice() */
     WATCH_WORK = 16,              /* for each watch that is examined */
-    /* After this many range comparisons, slices serve only their own watches. */
+    /* After this many range comparisons, a slice serves only the watches already assigned to it. */
     TURN_COMPARISONS = 64 * 1024,
 };
 

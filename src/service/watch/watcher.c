@@ -34,7 +34,7 @@ struct watcher *watcher_free(struct watcher *watcher) {
     return NULL;
 }
 
-/* Ends the watches that the watcher's user is no longer allowed. */
+/* Ends the watches for which the watcher's user has lost the permission. */
 static void check_watches(struct watcher *watcher) {
     struct service *service = watcher->service;
 

@@ -103,7 +103,8 @@ static const unsigned transitions[] = {
     [WATCH_NEW] = TO(EARLY) | SETTLED | INTERRUPTED,
     [WATCH_EARLY] = SETTLED | INTERRUPTED,
     [WATCH_LIVE] = SETTLED | INTERRUPTED,
-    /* Only a read of the history finds that it has been compacted. */
+    /* A watch enters WATCH_IN_GAP only from here, because only a read of the history detects the
+     * compaction. */
     [WATCH_BEHIND] = TO(IN_GAP) | SETTLED | INTERRUPTED,
     [WATCH_HELD] = SETTLED | INTERRUPTED,
     [WATCH_IN_GAP] = SETTLED | INTERRUPTED,

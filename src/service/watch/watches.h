@@ -10,9 +10,9 @@
  * watch_feed.c     delivers changes from an applied batch or from the history
  * watch_history.c  reads the history for watches that are behind
  * watch_slices.c   keeps what was read last, and delivers it to the watches that can use it
- * watch_gap.c      resumes watches from before the history if they have missed nothing
+ * watch_gap.c      resumes watches that start at a compacted revision but have missed nothing
  * watch_grace.c    retains the history for watches that a large batch has left behind
- * watch_defer.c    keeps locks moving while the node avoids its own state
+ * watch_defer.c    keeps waiters for locks from blocking while the node must not use its state
  *
  * Each watch is in the list of its phase. watches.c has the table of transitions.
  *
@@ -21,7 +21,7 @@
  * WATCH_LIVE       has received all that is applied, and gets each new batch
  * WATCH_BEHIND     reads the history, starting at `next`
  * WATCH_HELD       is behind, and waits until its watcher accepts more; only `next` is kept
- * WATCH_IN_GAP     `next` is before the history; waits to learn whether it has missed anything
+ * WATCH_IN_GAP     `next` has been compacted; waits to learn whether it has missed anything
  * WATCH_SUSPENDED  waits until the node knows the current roles
  * WATCH_DEFERRED   belongs to a lock, and the node cannot serve it
  * WATCH_ENDED      has no watcher, and waits for its ranges to be removed from the index
@@ -65,12 +65,12 @@ struct watch {
     /* The first change that has not been sent. A live watch has received all that is applied, so
      * for it this is only a lower bound. */
     struct kv_position next; /* owns its key: see watch_set_next() */
-    uint64_t sent;           /* the last reported revision; all up to it was sent */
+    uint64_t sent;           /* the last revision reported; all changes up to it were sent */
     uint64_t sent_at;        /* host time */
     uint64_t requested_at;   /* host time */
     uint64_t expires_at;     /* WATCH_EARLY: host time */
     bool begun;              /* its first response has been sent */
-    bool no_leader;          /* the flag that its last response had */
+    bool no_leader;          /* the value of no_leader in its last response */
     bool more;               /* its last response left a revision incomplete */
     bool without_puts, without_deletes;
     bool of_lock;             /* see watch_is_of_lock() */
@@ -85,7 +85,7 @@ struct watch {
     /* Used while a feed is delivered (watch_feed.c): */
     uint32_t first_match, last_match; /* positions among the feed's matches, from 1; 0: none */
     struct watch *next_matched;
-    uint64_t stopped_in; /* the last feed that it did not accept completely */
+    uint64_t stopped_in; /* the number of the last feed that it has received only in part */
 
     size_t bytes; /* of its keys and ranges */
     struct quota_charge charge;
@@ -118,7 +118,8 @@ struct watch_slice {
     uint64_t number;
     struct kv_position from;
     struct kv_event_slice content;
-    struct arena keys; /* of `from` and the interests; copies, because watches may end */
+    /* holds copies of the keys of `from` and the interests, as watches may end */
+    struct arena keys;
     uint64_t used_at;  /* host time */
 };
 
@@ -127,7 +128,7 @@ enum { WATCH_SLICES_MAX = 32 };
 struct watch_slices {
     struct watch_slice *items[WATCH_SLICES_MAX]; /* in the order in which they were read */
     size_t count, bytes;
-    bool may_serve; /* a watch that is behind may be able to use one */
+    bool may_serve; /* some watch that is behind may be able to use one of the slices */
 };
 
 struct watch_history {
@@ -135,9 +136,13 @@ struct watch_history {
     uint64_t reads;          /* started so far */
     uint64_t applied;        /* the revision of the state that was read last */
     unsigned postponed;      /* turns for which the next read has waited */
-    uint64_t long_before;    /* a catch-up from before this revision has taken several slices */
+    /* A catch-up that starts before this revision is long: it has been seen to take several
+     * slices. */
+    uint64_t long_before;
     uint64_t gather_until;   /* host time; see watch_history_gather() */
-    bool is_tenants_turn;    /* otherwise the watch that is farthest behind starts the next slice */
+    /* A watch of the next tenant starts the next slice. If false, the watch that is farthest behind
+     * does. */
+    bool is_tenants_turn;
     bool is_gathering;       /* all watches that are behind wait until gather_until */
 };
 
@@ -179,7 +184,7 @@ struct watches {
     struct gap_job *gap_job; /* in flight; NULL: none */
 
     /* watch_grace.c */
-    struct kv_pin next_batch; /* at `newest`, while there are watches */
+    struct kv_pin next_batch; /* pins the revision `newest` while there are watches */
     uint64_t before_batch;    /* the revision before the latest batch */
 };
 
@@ -196,16 +201,16 @@ void watches_settle_early(struct service *service);
 void watches_expire_early(struct service *service, uint64_t now);
 
 /* watcher.c */
-/* Ends the watches that their users are no longer allowed. */
+/* Ends the watches for which their users have lost the permission. */
 void watches_check_rights(struct service *service);
 
 /* watches.c */
-/* Adds a watch to its watcher and to the index. It is one allocation that includes its ranges. */
+/* Adds a watch to its watcher and to the index. The watch and its ranges must be one allocation. */
 void watch_add(struct watch *watch);
 /* Ends a watch without a response. It must not be used afterwards. */
 void watch_remove(struct watch *watch);
-/* Frees ended watches with about this many ranges. One connection may leave a million behind, too
- * many for one turn of the loop. */
+/* Frees ended watches, until about `ranges` of their ranges have left the index. One connection may
+ * leave a million ranges behind, too many for one turn of the loop. */
 void watches_sweep(struct watches *watches, size_t ranges);
 /* Returns NULL if the watcher has no watch with this ID. */
 struct watch *watcher_find(const struct watcher *watcher, uint64_t id);
@@ -214,8 +219,9 @@ void watcher_send_error(struct watcher *watcher, uint64_t id, const struct failu
                         uint64_t resume_revision);
 /* The first revision that has not been sent completely. */
 uint64_t watch_resume_revision(const struct watch *watch);
-/* Return what the watch still wants of one of its ranges. watch_interest() points to the watch's
- * keys, and watch_copy_interest() copies them. */
+/* These return the events that the watch still wants from its range with the index `range`. The
+ * result of watch_interest() points to the watch's keys; watch_copy_interest() copies the keys into
+ * `memory`. */
 struct kv_interest watch_interest(const struct watch *watch, size_t range);
 struct kv_interest watch_copy_interest(const struct watch *watch, size_t range,
                                        struct arena *memory);
@@ -230,8 +236,8 @@ bool watch_takes_more(const struct watch *watch);
 bool watch_needs_progress(const struct watch *watch);
 /* Tells the client that the watch has been sent everything up to `revision`. */
 void watch_send_progress(struct watch *watch, uint64_t revision);
-/* Sends the watch's first response, unless that was done. It confirms that the history reaches back
- * far enough. */
+/* Sends the watch's first response, unless it has been sent already. That response confirms that
+ * the history reaches back far enough. */
 void watch_confirm(struct watch *watch);
 /* Sets watch->next, and copies its key. */
 void watch_set_next(struct watch *watch, struct kv_position next);
@@ -239,7 +245,8 @@ void watch_set_next(struct watch *watch, struct kv_position next);
 void watch_settle(struct watch *watch);
 /* Like watch_settle(), for a new or resumed watch, which may be early. */
 void watch_start(struct watch *watch);
-/* Ends a watch with an error, and the revision at which a new watch can resume; 0: none. */
+/* Ends a watch with an error. `resume_revision` tells the client where a new watch can resume; 0 if
+ * it cannot. */
 void watch_end(struct watch *watch, const struct failure *failure, uint64_t resume_revision);
 /* Ends a watch whose next changes have been compacted. */
 void watch_end_compacted(struct watch *watch);
@@ -269,7 +276,7 @@ void watch_slices_add(struct service *service, struct watch_slice *slice);
 /* Delivers events to the watches that are behind. Leaves `may_serve` set if there is more to do. */
 void watch_slices_serve(struct service *service);
 uint64_t watch_slices_deadline(const struct watch_slices *slices);
-/* Drops the slices that have not been used for a while; all of them at UINT64_MAX. */
+/* Drops the slices that have not been used for a while, or all slices if `now` is UINT64_MAX. */
 void watch_slices_expire(struct watch_slices *slices, uint64_t now);
 
 /* watch_gap.c */
@@ -281,11 +288,11 @@ void watch_gap_advance(struct service *service);
 void watch_gap_deinit(struct service *service);
 
 /* watch_grace.c */
-/* Moves the pin next_batch. Call it when `newest` changes, and when the first watch starts or the
- * last one ends. */
+/* Updates the pin watches->next_batch. Call it when `newest` changes, and when the first watch
+ * starts or the last one ends. */
 void watch_grace_follow(struct service *service);
-/* Retains the batch being delivered for WATCH_GRACE_MS, for a live watch that has to read it from
- * the history. */
+/* Pins the batch that is being delivered, for WATCH_GRACE_MS. Call it for a live watch that has to
+ * read this batch from the history. */
 void watch_grace_begin(struct watch *watch);
 bool watch_is_in_grace(const struct watch *watch);
 /* Whether the watch's next change is known to be compacted, and no grace period retains it. */

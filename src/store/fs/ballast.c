@@ -145,8 +145,8 @@ static bool cut(struct ballast *ballast, uint64_t size) {
 
 /* ---- building ---- */
 
-/* Allocates one portion per call. XFS requires free space for the whole range of a call, even for
- * the part that is already allocated. */
+/* Calls fallocate() once for each portion. XFS requires free space for the whole range of a call,
+ * even for the part that is already allocated. */
 static bool allocate_portions(int fd, uint64_t size) {
     for (uint64_t at = 0; at < size; at += PORTION)
         if (fallocate(fd, 0, (off_t)at, (off_t)MIN(PORTION, size - at)) < 0)
@@ -154,8 +154,8 @@ static bool allocate_portions(int fd, uint64_t size) {
     return true;
 }
 
-/* Whether to replace a file from before the start, which may be one large extent instead of
- * portions. It is replaced only if a new one is sure to fit. */
+/* Whether to replace a file that existed before this start. Such a file may be one large extent
+ * instead of one extent per portion. It is replaced only if a new file is sure to fit. */
 static bool should_replace(const struct ballast *ballast, uint64_t size) {
     uint64_t free;
 

@@ -64,7 +64,7 @@ ssize_t fetch_pread(int fd, void *data, size_t size, off_t offset) {
     }
     n = read_once(fetch, fd, data, size, offset);
     /* Without `waits`, any failed or short read counts as refused, because some file systems reject
-     * RWF_NOWAIT. The later, blocking read reports a real error. */
+     * RWF_NOWAIT. If the error is real, the blocking read that follows reports it. */
     if (fetch->waits || n == (ssize_t)size)
         return n;
     fetch->refused = true;

@@ -22,12 +22,14 @@ struct fetch {
 };
 
 /* Until fetch_end(), the library's reads on this thread are served from the fetched data or from
- * the page cache, or with `waits` also from the disk. All reads must be of one file. If the library
- * asks for fewer than `ahead` bytes, `ahead` bytes are fetched, to serve its following reads. */
+ * the page cache. If `waits` is set, they may also go to the disk. All reads must be of one file.
+ * If the library asks for fewer than `ahead` bytes, `ahead` bytes are fetched, to serve its
+ * following reads. */
 void fetch_begin(struct fetch *fetch, bool waits, size_t ahead);
 void fetch_end(void);
-/* Waits for a part of the file, which replaces the fetched data. It is shorter at the end of the
- * file. Returns a negative errno. */
+/* Reads a part of the file into fetch->data, replacing its content, and waits for the disk if
+ * necessary. At the end of the file, it gets fewer than `size` bytes. Returns 0 or a negative
+ * errno. */
 int fetch_read(struct fetch *fetch, int fd, off_t offset, size_t size);
 
 /* The pread() that Berkeley DB's hook calls. */

@@ -24,9 +24,10 @@ struct gather {
  * buffer pool stay in place, but a page with the library's checksum is written from a temporary
  * buffer. */
 void gather_begin(struct gather *gather, bool copies);
-/* Writes the rest. After an error (a negative errno) the file must be discarded. */
+/* Writes the pages that are still deferred. After an error (a negative errno) the file must be
+ * discarded. */
 int gather_end(struct gather *gather);
 
-/* For the library's hooks. False: this thread is not gathering. */
+/* Berkeley DB's hooks call these. They return false if this thread is not gathering. */
 bool gather_seek(off_t offset);
 bool gather_write(int fd, const void *data, size_t size);

@@ -12,8 +12,9 @@
 
 #include <stdbool.h>
 
-/* Remembers which directory is at the path, and with `with_stores` also its log and state
- * directories. Directories that are already remembered are kept. `replaced` must not return. */
+/* Remembers which directory is at `path`. If `with_stores` is set, does the same for its log and
+ * state directories. A path that is already watched keeps its remembered directory. `replaced` must
+ * not return. */
 void guard_watch(const char *path, bool with_stores, void (*replaced)(const char *reason));
 void guard_end(void);
 /* Calls `replaced` if a watched directory has been replaced. Call it, on any thread, before a file

@@ -45,7 +45,8 @@ static bool library_would_retry(int error) {
     return error == EINTR || error == EAGAIN || error == EBUSY || error == EIO;
 }
 
-/* Takes space from the ballast, and otherwise retries as the library does without a hook. */
+/* Berkeley DB's write(). On a full disk, it takes space from the ballast. After other errors, it
+ * retries as the library does without a hook. */
 static ssize_t library_write(int fd, const void *data, size_t size) {
     int tries = 100;
 

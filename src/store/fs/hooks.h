@@ -1,6 +1,6 @@
 /*
  * hooks: replaces Berkeley DB's open, seek, pread, write, fsync and malloc, so that its files
- * follow the same rules as the others (sync.h).
+ * follow the same rules as the store's other files (sync.h).
  */
 #pragma once
 
@@ -10,5 +10,6 @@
  * any of the hooks. */
 void store_hooks_init(void);
 
-/* While set, Berkeley DB's syncs on this thread do nothing. For files that the caller syncs. */
+/* While `skip` is true, Berkeley DB's syncs on this thread do nothing. Use it for files that the
+ * caller syncs itself. */
 void store_skip_library_syncs(bool skip);

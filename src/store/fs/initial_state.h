@@ -11,8 +11,9 @@
 
 struct initial_state {
     char members[INITIAL_CLUSTER_SIZE]; /* as InitialCluster= */
-    uint64_t checksum; /* of the data and of all that the initial members must agree on; never 0 */
-    uint64_t first_index; /* that this node proposes for the cluster's first entry */
+    /* Covers the data, and everything else that the initial members must agree on. Never 0. */
+    uint64_t checksum;
+    uint64_t first_index; /* the index that this node proposes for the cluster's first entry */
 };
 
 /* Creates the empty directory for the state. The caller frees *ret_state_path. */
@@ -22,7 +23,8 @@ int initial_state_write(const char *directory, const struct initial_state *initi
 int initial_state_read(const char *directory, struct initial_state *ret);
 /* Returns 1 if an initial state, or a part of one, exists; otherwise 0. */
 int initial_state_exists(const char *directory);
-/* Durably replaces the node's state, which must not be open. Does nothing the second time. */
+/* Durably moves the initial state to `state_path`, replacing the node's state, which must not be
+ * open. A second call does nothing. */
 int initial_state_activate(const char *directory, const char *state_path);
 /* Removes what is left of the initial state. */
 int initial_state_remove(const char *directory);

@@ -7,7 +7,8 @@
 
 #include "base/limits.h"
 
-/* Empty if none is recorded, or the file cannot be read. */
+/* Reads the address. `ret` is empty if no address is recorded, or the file cannot be read. */
 void last_address_read(const char *directory, char ret[static ADDRESS_MAX + 1]);
-/* Writes only if the address has changed. Needs the directory's lock. Negative errno. */
+/* Records the address, unless it is unchanged. The caller must hold the directory's lock. Returns 0
+ * or a negative errno. */
 int last_address_write(const char *directory, const char *address);

@@ -65,9 +65,9 @@ static int read_records(const char *directory, struct position from, size_t size
     return store_read_uncached(path, from.offset, length, ret);
 }
 
-/* Whether the file's records really end here. Zeros follow the last record of a file, so only the
- * next file can show whether records were lost. If the next file is damaged, its own check reports
- * that. */
+/* Whether the file's records really end at check->position. Zeros follow the last record of a file,
+ * so only the next file can reveal whether records were lost. If the next file is damaged, its own
+ * check reports that. */
 static bool ends_here(const char *directory, const struct log_check *check) {
     _cleanup_(buffer_deinit) struct buffer data = BUFFER_NULL;
     struct log_check next = {.position = {check->position.file + 1, FIRST_OFFSET}};
@@ -95,7 +95,8 @@ ssize_t log_check_continue(const char *directory, struct log_check *check, struc
          done = check->position.offset - start.offset)
         if (!pass_record(check, (struct bytes){data.data + done, data.size - done}))
             break;
-    /* If this call has made progress, the next call judges the record at which it stopped. */
+    /* Report damage only if this call has made no progress. Otherwise the next call examines the
+     * record at which this call stopped. */
     if (check->position.offset == start.offset) {
         if (start.file == end.file || frame_of(buffer_bytes(&data)).length != 0 ||
             !ends_here(directory, check))

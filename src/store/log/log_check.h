@@ -6,8 +6,8 @@
 #include "base/memory.h"
 #include "store/log/log.h"
 
-/* Whether `data`, the start of the log file number `file`, consists of its header and whole, intact
- * records. */
+/* Whether `data` consists of a file header followed by whole, intact records. `data` is the start
+ * of the log file with the number `file`. */
 bool log_check_records(uint32_t file, struct bytes data);
 
 /* Set position.file and zero the rest. */

@@ -20,7 +20,7 @@ struct reading {
     uint32_t file;     /* the file that has the last record */
     bool has_debris;   /* invalid bytes follow the last record */
     bool has_hole;     /* records were lost since the last entry was kept */
-    bool contradicts;  /* the log has another entry at after_index */
+    bool contradicts;  /* the log's entry at after_index has a term other than after_term */
 };
 
 static void truncate_entries(struct log_salvage *salvage, size_t count) {
@@ -28,8 +28,9 @@ static void truncate_entries(struct log_salvage *salvage, size_t count) {
         free(without_const(salvage->entries[--salvage->count].data));
 }
 
-/* Whether an entry of this term can follow the kept entries. After lost records, that is certain
- * only if it has the same term, and so the same leader. */
+/* Whether an entry of this term can follow the entries kept so far. If records were lost in
+ * between, that is certain only if the entry has the same term as the last kept entry, and so comes
+ * from the same leader. */
 static bool follows(const struct reading *reading, uint64_t term) {
     const struct log_salvage *found = &reading->found;
 
@@ -79,7 +80,8 @@ static void take_record(struct reading *reading, const struct record *record) {
     }
 }
 
-/* Unreadable sectors become bytes that are neither zeros nor records. */
+/* Reads a whole file. Unreadable sectors are filled with 0xff, so that they look neither like zeros
+ * nor like records. */
 static void read_sectors(const char *directory, uint32_t file, struct buffer *ret) {
     _cleanup_free_ char *path = log_file_path(directory, file);
     _cleanup_close_ int fd = open(path, O_RDONLY | O_CLOEXEC);

@@ -8,11 +8,12 @@ struct log_salvage {
     struct log_entry *entries;
     size_t count;
     uint64_t last_index; /* of the log, as far as it is known */
-    bool has_end;        /* nothing suggests that there were more records */
+    bool has_end; /* the end of the log was found: nothing suggests that later records are lost */
 };
 
-/* Ignores the records of other members, unless member_id is 0. after_term is 0 if it is unknown.
- * Keeps the entries in memory. */
+/* Reads the entries that follow `after_index` into memory. `after_term` is the term of the entry at
+ * that index, or 0 if it is unknown. Ignores the records of other members, unless `member_id` is
+ * 0. */
 struct log_salvage log_salvage_read(const char *directory, uint64_t member_id, uint64_t after_index,
                                     uint64_t after_term);
 void log_salvage_deinit(struct log_salvage *salvage);

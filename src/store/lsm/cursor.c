@@ -4,7 +4,7 @@ enum { SOURCES_AT_ONCE = 8 };
 
 struct lsm_source {
     struct row row;
-    struct table_cursor in_table; /* used if its table is set; otherwise the files are */
+    struct table_cursor in_table; /* used if in_table.table is set; otherwise `files` is used */
     struct file_list files;       /* borrowed */
     const struct row_key *start;  /* see struct sorted_run; NULL: a history file */
     size_t file_index;
@@ -180,7 +180,8 @@ static int advance(struct lsm_cursor *cursor, size_t index) {
     return 0;
 }
 
-/* Takes the row of the root, and moves the other sources past the rows that it hides. */
+/* Makes the row of the heap's root the cursor's row, and moves the other sources past their older
+ * rows with the same key. */
 static int settle(struct lsm_cursor *cursor) {
     size_t next;
     int r = 0;

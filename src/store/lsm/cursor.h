@@ -1,7 +1,7 @@
 /*
- * cursor: merges tables, runs and history files into one sequence of rows. Of rows with the same
- * key it returns the newest, tombstones included. Functions return 0, ERROR_NOT_FOUND at the end of
- * the range, or file_read_error().
+ * cursor: merges tables, runs and history files into one sequence of rows. If several rows have the
+ * same key, it returns the newest, even if that is a tombstone. Functions return 0, ERROR_NOT_FOUND
+ * at the end of the range, or file_read_error().
  */
 #pragma once
 
@@ -16,13 +16,14 @@ struct lsm_cursor {
     bool backwards;
     bool reads_once; /* see struct file_cursor */
 
-    struct row row;    /* valid until the cursor moves; `fresh` is that of the oldest source */
+    /* Valid until the cursor moves. row.fresh comes from the oldest source that has this key. */
+    struct row row;
     bool from_table;   /* `row` comes from a table, not from a file */
     uint64_t examined; /* rows so far, including hidden ones */
 
     struct lsm_source *sources;
     size_t source_count;
-    struct lsm_source **heap; /* the sources that have a row, the next one first */
+    struct lsm_source **heap; /* the sources that have a row; the root has the next row */
     size_t heap_count;
 };
 
@@ -35,10 +36,10 @@ void lsm_cursor_deinit(struct lsm_cursor *cursor);
 /* Moves to the first row at or after `key`; backwards, to the last one before it. */
 int lsm_cursor_seek(struct lsm_cursor *cursor, const struct row_key *key);
 int lsm_cursor_next(struct lsm_cursor *cursor);
-/* Seeks ahead, but only in the sources without old versions. The cursor's row must come from such a
- * source. */
+/* Skips ahead to `key`, but only in the sources that hold no old versions. The cursor's row must
+ * come from such a source. */
 int lsm_cursor_skip_current(struct lsm_cursor *cursor, const struct row_key *key);
 
-/* Going forwards: the file that starts at the cursor's row, if no other source has a row within
- * it. Otherwise NULL. */
+/* Returns the file that starts at the cursor's row, if no other source has a row within that file's
+ * range of keys. Otherwise returns NULL. Only for a cursor that moves forwards. */
 struct file *lsm_cursor_whole_file(const struct lsm_cursor *cursor);

@@ -66,8 +66,8 @@ static struct deleted_range *take(struct deleted_ranges *ranges, size_t index) {
     return range;
 }
 
-/* Evicts a pseudo-random range, so that scans that cycle through more ranges than fit still find
- * some of them. */
+/* Evicts a pseudo-random range. Scans that cycle through more ranges than the cache holds then
+ * still find some of them. */
 static void evict(struct deleted_ranges *ranges) {
     uint32_t fraction = ++ranges->evictions * 0x9e3779b9U;
 
@@ -116,8 +116,8 @@ void deleted_ranges_add(struct deleted_ranges *ranges, const struct deleted_rang
 
     if (range->tombstones < ranges->tombstones_min && !starts_by(ranges, index, &range->high.key))
         return;
-    /* If a known range already covers this one, it keeps its earlier time, so that older views can
-     * still use it. */
+    /* If a known range already covers the new range, leave it unchanged. It keeps its earlier
+     * `since`, so older views can still use it. */
     if (starts_by(ranges, index, &range->low.key) &&
         row_key_compare(&range->high.key, &ranges->items[index]->high.key) <= 0)
         return;

@@ -16,13 +16,13 @@ struct lsm_header {
     uint64_t applied_index, applied_term, installed_index, configuration_index, protocol;
     uint64_t floor, complete_from, history_bytes;
     uint64_t keys, live_bytes;
-    uint64_t shared_names; /* bytes */
-    uint64_t live_weight;  /* of the current rows; the rest of the runs' weight is garbage */
+    uint64_t shared_names; /* the total size of the names of the shared records */
+    uint64_t live_weight;  /* the weight of the current rows; the rest of the runs is garbage */
 };
 
 /* Whether to write format 6: value files in key order, pages without Berkeley DB's checksum, and
- * short keys in the manifest. Release 0.2.0 supports none of these, and must be able to open the
- * state until the state has the protocol of 0.3.0. */
+ * short keys in the manifest. Release 0.2.0 supports none of these, and it must be able to open any
+ * state whose protocol is older than that of 0.3.0. */
 static inline bool lsm_has_format_6(uint64_t protocol) {
     return protocol >= PROTOCOL_V6;
 }

@@ -10,21 +10,22 @@
 struct found_row {
     struct row row;
     struct block *block;
-    struct block *earlier; /* of the last row from another file; may be NULL */
+    struct block *earlier; /* the last block that came from another file; may be NULL */
 };
 
 void found_row_deinit(struct found_row *found);
 
-/* The newest row in the runs, which may be a tombstone. `hash` is the key's row_key_hash(). */
+/* Finds the key's newest row in the runs, which may be a tombstone. `hash` is the key's
+ * row_key_hash(). */
 int lookup_current(struct file_reader *reader, const struct layout *layout,
                    const struct row_key *key, uint32_t hash, struct found_row *found);
-/* The old version that is visible at a revision. */
+/* Finds the old version of the key that is visible at `revision`. */
 int lookup_old(struct file_reader *reader, const struct layout *layout, struct bytes key,
                uint64_t revision, struct found_row *found);
 
-/* The sum of version_bytes() over the versions in a history file that end after a revision. The
- * file stores that sum in SPACE_SIZES, for each revision at which a version ends. A damaged file
- * counts in full until it expires. */
+/* Sums version_bytes() over the history file's versions that end after `revision`. The file stores
+ * that sum in SPACE_SIZES, for each revision at which a version ends. For a damaged file, all
+ * versions count until the file expires. */
 int history_bytes_after(struct file_reader *reader, const struct file *file, uint64_t revision,
                         uint64_t *ret);
 /* The sum of history_bytes_after() over all history files. */

@@ -88,9 +88,9 @@ static void put_key(struct buffer *out, struct key_encoder *keys, const struct r
     put_number(out, key->number + 1);
 }
 
-/* Bounds are shorter keys that stand for the first and last key of a file. A bound keeps the bytes
- * that tell its key from the neighbouring keys, and this many more. So it rules out nearly as many
- * lookups as the whole key. */
+/* The manifest stores shortened keys, called bounds, in place of a file's first and last key. A
+ * bound keeps the bytes that distinguish its key from the neighbouring keys, and EXTRA_BYTES more.
+ * So it rules out nearly as many lookups as the whole key. */
 enum { EXTRA_BYTES = 16 };
 
 static size_t shared_with(const struct row_key *key, const struct row_key *other) {
@@ -109,8 +109,8 @@ static struct row_key file_lower_bound(const struct file *file, const struct row
     return (struct row_key){first->space, {first->bytes.data, size}, 0};
 }
 
-/* Computes a bound that is at least the file's last key, and below `after`. `after` is NULL, or a
- * key that no later row of the run precedes. */
+/* Computes a bound that is at least the file's last key, and below `after`. `after` is a lower
+ * bound of the run's later rows, or NULL. */
 static void file_upper_bound(const struct file *file, const struct row_key *after,
                              struct saved_key *ret) {
     const struct row_key *last = &file->last.key;
@@ -118,7 +118,8 @@ static void file_upper_bound(const struct file *file, const struct row_key *afte
     size_t size = shared + EXTRA_BYTES;
 
     saved_key_set(ret, last);
-    /* `after` may itself be a lower bound, which says nothing about the bytes that it lacks. */
+    /* Keep the whole key if `after` is not above it. `after` may itself be a shortened bound, whose
+     * missing bytes are unknown. */
     if (after && row_key_compare(last, after) >= 0)
         return;
     while (size < last->bytes.size && last->bytes.data[size - 1] == UINT8_MAX)
@@ -130,7 +131,8 @@ static void file_upper_bound(const struct file *file, const struct row_key *afte
     ret->key.number = ROW_CURRENT;
 }
 
-/* `end` is where a merge will continue the list, or NULL. */
+/* Writes the first and last key of the list's file at `index`, or their bounds. `end` is the key at
+ * which a merge will continue the list, or NULL. */
 static void put_bounds(struct buffer *out, struct key_encoder *keys, const struct file_list *list,
                        size_t index, const struct row_key *end) {
     const struct file_entry *entry = &list->items[index];

@@ -5,8 +5,8 @@
 
 #define MANIFEST_NAME "manifest"
 
-/* Makes the names in the directory durable, and then the new manifest. After an error (a negative
- * errno) the old manifest is still in place. */
+/* Syncs the directory, and then durably replaces the manifest. After an error (a negative errno)
+ * the old manifest is still in place. */
 int manifest_write(const char *directory, const struct layout *layout);
 /* -EBADMSG: it is damaged. -EPROTONOSUPPORT: the state has data of a newer release. */
 int manifest_read(const char *directory, struct layout **ret);

@@ -18,7 +18,7 @@ bool row_cache_find(struct row_cache *cache, const struct row_key *key, uint32_t
 /* See block_cache_prefetch(). */
 void row_cache_prefetch(struct row_cache *cache, const uint32_t *hashes, size_t count,
                         unsigned depth);
-/* Copies a row that was read. */
+/* Adds a copy of a row that was read. */
 void row_cache_add(struct row_cache *cache, const struct row *row, uint32_t hash);
 /* Must be called for each row that is written, including tombstones. */
 void row_cache_update(struct row_cache *cache, const struct row *row, uint32_t hash);

@@ -11,7 +11,7 @@ enum {
     LEVELS_MAX = 12,
     SLOTS_MIN = 64,
     /* A node that finds no free slot within this distance is only in the skip list. So keys that
-     * were chosen for their equal hashes cost little more than others. */
+     * were crafted to have equal hashes cost little more than others. */
     PROBES_MAX = 8,
     /* New nodes join the skip list in batches, so that the list stays in the CPU's cache
      * meanwhile. */
@@ -25,7 +25,7 @@ struct version {
     struct state_record record;
     uint64_t value_id;
     uint64_t since;    /* the end of the previous version; never decreases within a node */
-    uint32_t sequence; /* the savepoint before it was added */
+    uint32_t sequence; /* the table's savepoint just before this version was added */
     bool deleted, inherited;
 };
 
@@ -39,7 +39,7 @@ struct table_node {
     uint32_t capacity;
     struct row_key key;
     uint8_t levels;
-    struct table_node *_Atomic next[]; /* on each of its levels; the key's bytes follow */
+    struct table_node *_Atomic next[]; /* one for each level; the key's bytes follow this array */
 };
 
 /* Stores with release ordering, so that other lanes see all earlier writes. This is cheaper than a
@@ -71,7 +71,7 @@ struct table {
     struct arena node_memory, version_memory; /* separate, so that a search touches few pages */
     size_t keys, bytes, inherited_bytes;
     struct table_node *head; /* before all nodes, on all levels */
-    struct buffer unsorted;  /* struct table_node *; in the hash table only */
+    struct buffer unsorted;  /* struct table_node *: the nodes not yet in the skip list */
     uint64_t random;
     struct slot *slots;
     size_t slot_count; /* a power of two, at least twice the keys */
@@ -129,8 +129,8 @@ size_t table_inherited_bytes(const struct table *table) {
 
 /* ---- finding nodes ---- */
 
-/* Returns the last node before the key, or the head. If `ret_path` is set, it gets that node for
- * each level. */
+/* Returns the last node before the key, or the head if there is none. If `ret_path` is set, it
+ * receives the last such node on each level. */
 static struct table_node *descend(const struct table *table, const struct row_key *key,
                                   struct table_node **ret_path) {
     struct table_node *node = table->head, *after = NULL;
@@ -323,7 +323,8 @@ void table_inherit(struct table *table, struct table_node *node, const struct ro
     append(table, node, &version);
 }
 
-/* The row number of one of `count` versions, or 0 if it is not part of the history. */
+/* Returns row_key.number for the version at `index` among the node's first `count` versions.
+ * Returns 0 for an old version that is not part of the history. */
 static uint64_t number_of(const struct table_node *node, uint32_t index, uint32_t count) {
     const struct version *version = versions_of(node)[index];
     uint64_t end;
@@ -426,8 +427,8 @@ static bool is_at_row(const struct table_cursor *cursor) {
                                  number_of(cursor->node, cursor->index, cursor->count) != 0);
 }
 
-/* Nodes and versions lie in memory in the order of their writes, so a walk in key order would miss
- * the CPU's cache at each node. */
+/* Nodes and versions lie in memory in the order of their writes. Without prefetching, a walk in key
+ * order would miss the CPU's cache at each node. */
 __attribute__((always_inline)) static inline void prefetch(const struct table_node *node,
                                                            bool with_old) {
     enum { VERSION_BYTES = 384 };

@@ -14,10 +14,11 @@
 struct table;
 struct table_node;
 
-/* As a savepoint for reading: everything. */
+/* Reading at this savepoint sees all changes. */
 #define TABLE_LATEST UINT32_MAX
 
-/* Values of keys get an id from `first_value_id` on if they have `large_value` bytes or more. */
+/* Creates an empty table. A key's value can count as large from `large_value` bytes on. Each large
+ * value gets an id, starting at `first_value_id`. */
 struct table *table_create(uint64_t first_value_id, size_t large_value);
 struct table *table_ref(struct table *table);
 /* Takes NULL; returns NULL. */
@@ -35,16 +36,18 @@ size_t table_inherited_bytes(const struct table *table);
 struct table_node *table_node_for(struct table *table, const struct row_key *key, uint32_t hash);
 /* Prefetches a key's slot (depth 0), its node (1) or its latest version (2). */
 void table_prefetch(const struct table *table, uint32_t hash, unsigned depth);
-/* Gives a node without versions the current row of an older table or run. */
+/* Copies the key's current row from an older table or run into `node`, which must not have a
+ * version yet. */
 void table_inherit(struct table *table, struct table_node *node, const struct row *row);
-/* Copies a version, or with record NULL adds a tombstone. Returns the revision at which the
- * previous version of a user's key ends, or 0 if that adds nothing to the history. */
+/* Adds a copy of `record` as the node's latest version, or a tombstone if `record` is NULL. Returns
+ * the revision at which the previous version of a user's key ends, or 0 if no old version joins the
+ * history. */
 uint64_t table_add_version(struct table *table, struct table_node *node,
                            const struct state_record *record, uint64_t revision);
 
 /* Changes since a savepoint can be undone, until table_keep(). */
 uint32_t table_savepoint(const struct table *table);
-/* Lowers the savepoint by one, and returns the key whose change it has undone. */
+/* Undoes the last change, which lowers the savepoint by one. Returns the key of that change. */
 const struct row_key *table_undo_last(struct table *table);
 void table_keep(struct table *table);
 
@@ -52,7 +55,8 @@ void table_keep(struct table *table);
 
 /* The node's latest version, which may be a tombstone. False: it has none. */
 bool table_node_latest(const struct table_node *node, struct row *ret);
-/* The first row of that key or name with a number of at least key->number. */
+/* Finds the first row that has the space and bytes of `key`, and a number of at least
+ * key->number. */
 bool table_get(const struct table *table, uint32_t savepoint, const struct row_key *key,
                uint32_t hash, struct row *ret);
 
@@ -79,8 +83,10 @@ uint64_t table_next_value_id(const struct table *table);
 /* Reads the version whose large value has this id, which must be one of the table's. A version that
  * was never visible has the number 0. */
 void table_large_value(const struct table *table, uint64_t id, struct row *ret);
-/* Reads the index-th inherited version that has an id. False: there are no more. */
+/* Reads one of the inherited versions that have a large value; `index` counts only those. Returns
+ * false if there are no more. */
 bool table_inherited_value(const struct table *table, size_t index, struct row *ret);
 
-/* The sum of version_bytes() over versions that table_add_version() ended after a revision. */
+/* The sum of version_bytes() over the versions that table_add_version() has ended, and whose end is
+ * after `floor`. */
 uint64_t table_history_bytes(const struct table *table, uint64_t floor);

@@ -94,7 +94,8 @@ static int find_blocks(struct file_reader *reader, struct request *requests, siz
     return r == ERROR_NOT_FOUND ? value_file_lacks_value(reader, cursor.file) : r;
 }
 
-/* How many requests have blocks that follow each other without a gap. Sets their total size. */
+/* Counts the requests, from `first` on, whose blocks follow each other without a gap. Sets
+ * *ret_size to the total size of those blocks. */
 static size_t count_neighbours(const struct request *first, size_t count, size_t *ret_size) {
     size_t size = first->block.size, n;
 
@@ -143,8 +144,8 @@ static int read_blocks(struct file_reader *reader, const struct request *request
     return 0;
 }
 
-/* If the cache cannot hold the state, a large batch bypasses it: the batch would get few hits and
- * evict many blocks. */
+/* If the state does not fit into the cache, a large batch bypasses the cache: it would get few hits
+ * and evict many blocks. */
 int value_batch_read(struct value_batch *batch, struct file_reader *reader,
                      const struct layout *layout, bool descending) {
     struct request *requests = (struct request *)batch->requests.data;

@@ -15,7 +15,8 @@ struct value_batch {
     uint64_t bytes;
 };
 
-/* Requests the value of a row. `to` has space for it. Keys must ascend, or all descend. */
+/* Requests the value of a row, to be copied to `to`, which must be large enough. The keys of a
+ * batch must be added in ascending order, or all in descending order. */
 void value_batch_add(struct value_batch *batch, const struct row *row, uint8_t *to);
 /* Fills in all requested values. */
 int value_batch_read(struct value_batch *batch, struct file_reader *reader,

@@ -1,7 +1,8 @@
 /*
- * value_file: the entries of a value file. It has the values, followed by the owner of each: its
- * key, modify revision and size. The owners let garbage collection find the values in use without
- * reading the dead values. Functions return as those of file/reader.h.
+ * value_file: the entries of a value file. The values come first. They are followed by an owner
+ * entry for each value, with its key, modify revision and size. The owners let garbage collection
+ * find the values in use without reading the dead values. Functions return as those of
+ * file/reader.h.
  */
 #pragma once
 
@@ -11,14 +12,14 @@
 
 /* Sorts rows that have a value_id into the order of the file. */
 void value_file_sort(const struct file *file, struct row *rows, size_t count);
-/* Add all values in the order of value_file_sort(), and then all owners. */
+/* To write a file, add all values in the order of value_file_sort(), and then all owners. */
 int value_file_add_value(struct file_writer *writer, const struct row *row);
 int value_file_add_owner(struct file_writer *writer, const struct row *row);
 
 /* Decodes the cursor's entry in SPACE_OWNERS. The row is valid until the cursor moves. */
 int value_file_read_owner(const struct file_cursor *cursor, struct row *ret);
 
-/* The entry of the value file that covers an id; NULL: none does. */
+/* Returns the layout's entry for the value file whose range of ids includes `id`, or NULL. */
 struct file_entry *lookup_value_file(const struct layout *layout, uint64_t id);
 /* Marks the file as damaged, because it lacks a value that a row refers to. Returns the error. */
 int value_file_lacks_value(struct file_reader *reader, const struct file *file);

@@ -20,7 +20,8 @@ bool repair_lacks_log(const char *path) {
            directory_read_identity(&directory, NULL, NULL) == 0 && directory.cluster_id != 0;
 }
 
-/* Returns 1 for wrong permissions anywhere below, a read-only file system, or a dangling link. */
+/* Returns 1 if the entry `name`, or anything below it, has wrong permissions, is on a read-only
+ * file system, or is a dangling link. */
 static int is_inaccessible(void *parent, const char *name) {
     _cleanup_free_ char *path = xasprintf("%s/%s", (const char *)parent, name);
     struct stat status;
@@ -33,8 +34,8 @@ static int is_inaccessible(void *parent, const char *name) {
            store_each_entry(path, is_inaccessible, path) != 0;
 }
 
-/* Whether the directory is a node's. This keeps a repair out of another program's directory, to
- * which DataDirectory= may point by mistake. */
+/* Whether a node has used the directory. DataDirectory= may point to another program's directory by
+ * mistake, and a repair must not touch that. */
 static bool was_used_by_a_node(const char *path) {
     struct data_survey survey;
 

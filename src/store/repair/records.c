@@ -11,7 +11,7 @@
 #include "store/fs/sync.h"
 #include "store/repair/repair.h"
 
-/* Both files have the keys `final` and `time`, each with its own meaning. */
+/* Both files have the keys `final` and `time`, but their meaning differs between the files. */
 static bool parse(const char *text, struct repair_request *request, bool *flag, uint64_t *time) {
     uint64_t damage, count, final, empty;
 

@@ -10,8 +10,8 @@
 #include "store/fs/directory.h"
 
 #define REPAIR_DAMAGED_DIRECTORY "damaged"
-/* Holds the sets of files with lost writes, each as a data directory. The node never deletes
- * them. */
+/* Holds sets of files that contain writes which the cluster may have lost. Each set is laid out as
+ * a data directory. The node never deletes them. */
 #define REPAIR_DIVERGED_DIRECTORY "diverged"
 #define REPAIR_STAND_IN_DIRECTORY "stand-in"
 /* The file that records damage which the next start might not find by itself. */
@@ -27,12 +27,14 @@ struct wanted_repair {
     bool unusable;        /* the member cannot run on the damaged files */
     bool has_failed;      /* the files can be opened, but their damage has ended the process */
     bool log_only;        /* the next start is to run the member without its state */
-    uint64_t granted_at;  /* 0: no file has been moved yet */
-    uint64_t diverged_at; /* not 0: the files have lost writes, and are kept under this time */
+    uint64_t granted_at;  /* when the granted repair began; 0: no file has been moved yet */
+    /* If not 0, the files contain writes that the cluster may have lost. They are kept in a
+     * subdirectory of REPAIR_DIVERGED_DIRECTORY that is named after this time. */
+    uint64_t diverged_at;
 };
 
-/* Whether the repair is needed even if the files turn out to be intact, because some were already
- * moved or they are out of date. */
+/* Whether the repair is needed even if the files turn out to be intact. That is so if some files
+ * were already moved, or if the files are out of date. */
 static inline bool wanted_repair_is_final(const struct wanted_repair *wanted) {
     return wanted->granted_at != 0 || (wanted->unusable && wanted->request.damage == DAMAGE_MEMBER);
 }
@@ -41,7 +43,7 @@ struct last_repair {
     struct repair_request request;
     bool finished;
     uint64_t time;        /* when it began or finished */
-    uint64_t diverged_at; /* from the wanted repair; it is not stored here */
+    uint64_t diverged_at; /* copied from struct wanted_repair; not stored in REPAIR_LAST_FILE */
 };
 
 static inline bool last_repair_is_unfinished(const struct last_repair *last) {
@@ -59,10 +61,10 @@ int last_repair_write(const char *directory, const struct last_repair *last);
 /* Whether the directory belongs to a member, and yet a start would create a new log. */
 bool repair_lacks_log(const char *path);
 /*
- * Locks a damaged directory, fills in the request's ids as far as they are readable, and raises
- * request->damage if more is lost than it says. Returns false if anything other than damage is
- * wrong: permissions, a newer format, another owner than `name` (NULL: any), a copy, a removed
- * member, an interrupted tool.
+ * Locks a damaged directory, and fills in those ids of the request that can still be read. Raises
+ * request->damage if more is lost than the request says. Returns false if anything other than
+ * damage is wrong: the permissions, a newer format, a member name other than `name` (NULL accepts
+ * any), a copied directory, a removed member, or an interrupted tool.
  */
 bool repair_examine(struct directory *ret, const char *path, const char *name,
                     struct repair_request *request);
@@ -76,14 +78,16 @@ enum damage repair_recheck(const char *path);
 enum damage repair_recheck_state(const char *path, uint64_t mark_index);
 
 /*
- * set_aside.c. Moves the lost parts of an examined directory to REPAIR_DAMAGED_DIRECTORY, or to
- * REPAIR_DIVERGED_DIRECTORY if they have lost writes. With DAMAGE_MEMBER, the directory gets the
- * record's member id. Stores the record as the last repair. After a failure or a crash, the
- * directory wants a repair again.
+ * set_aside.c. After repair_examine(), moves the parts of the directory that the repair replaces to
+ * REPAIR_DAMAGED_DIRECTORY. If they contain writes that the cluster may have lost, they go to
+ * REPAIR_DIVERGED_DIRECTORY instead. With DAMAGE_MEMBER, the directory gets the member id in
+ * `record`. Stores `record` as the last repair. After a failure or a crash, REPAIR_WANTED_FILE asks
+ * for the repair again.
  */
 int repair_set_aside(const struct directory *directory, const char *name,
                      const struct last_repair *record);
-/* Returns the path of the newest set with lost writes, or NULL. The caller frees it. */
+/* Returns the path of the newest set of files in REPAIR_DIVERGED_DIRECTORY, or NULL. The caller
+ * frees it. */
 char *repair_find_diverged(const char *directory);
 /* Creates the directories that a member needs to run without its state. */
 int repair_prepare_log_only(const char *directory);

@@ -83,8 +83,8 @@ static int copy_atomically(const char *from, const char *to, const char *parent)
     return rename(temporary, to) < 0 ? -errno : store_sync_directory(parent);
 }
 
-/* If a repair starts over, the files that it first set aside are kept, and the newer ones are
- * removed. */
+/* Moves one file. If a repair starts over, the file that it set aside the first time is kept, and
+ * the newer file of the same name is removed. */
 static int move_entry(void *data, const char *name) {
     const struct move *move = data;
     _cleanup_free_ char *from = xasprintf("%s/%s", move->from, name);
@@ -130,8 +130,8 @@ static int move_lost_files(struct move *move, enum damage damage) {
     return r;
 }
 
-/* Writes the successor's identity without a cluster ID. Like any new member, it adopts that ID with
- * its first entries. */
+/* Writes the successor's identity without a cluster ID. Like any new member, the successor adopts
+ * the cluster ID when it receives its first entries. */
 static int replace_member(struct move *move, const char *name, uint64_t id) {
     _cleanup_(directory_deinit) struct directory successor = directory_at(move->from);
 
@@ -141,7 +141,8 @@ static int replace_member(struct move *move, const char *name, uint64_t id) {
     return move_lost_files(move, DAMAGE_MEMBER) ?: directory_write_identity(&successor);
 }
 
-/* Files that an earlier repair set aside are removed, unless this repair continues that one. */
+/* Records that the repair has begun. Removes the files that an earlier repair set aside, unless
+ * this repair continues the earlier one. */
 static int begin(const char *path, const struct last_repair *record) {
     const struct last_repair last = last_repair_read(path);
     const struct wanted_repair wanted = {.request = record->request,

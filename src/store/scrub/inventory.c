@@ -16,7 +16,8 @@
 #include "store/lsm/manifest.h"
 #include "store/state/current.h"
 
-enum { MTIME_TICK_NS = 20 * 1000 * 1000 }; /* two changes this close may get the same time */
+/* Two changes within this interval may get the same mtime. */
+enum { MTIME_TICK_NS = 20 * 1000 * 1000 };
 
 static char *path_of(const struct inventory *inventory, const struct item *item) {
     return xasprintf("%s/%s", inventory->directory->path, item->name);

@@ -12,10 +12,12 @@ enum { ITEM_NAME_SIZE = 80 };
 
 struct item {
     enum item_kind kind;
-    uint64_t number;           /* of a sorted or log file; otherwise its place in the inventory */
+    /* The number of a sorted file or log file. For a metadata file, its position in the
+     * inventory. */
+    uint64_t number;
     char name[ITEM_NAME_SIZE]; /* relative to the data directory */
     const struct file *file;   /* of a sorted file */
-    int error;                 /* of reading a metadata file for the inventory */
+    int error;                 /* the error from reading a metadata file for the inventory */
 };
 
 /* Set `directory` and zero the rest. */
@@ -28,17 +30,18 @@ struct inventory {
     struct layout *layout;
 };
 
-/* Replaces the items. */
+/* Reads the lists of files from the disk, and replaces the inventory's items. */
 void inventory_load(struct inventory *inventory);
 void inventory_deinit(struct inventory *inventory);
 /* NULL: there is no such item. */
 const struct item *inventory_find(const struct inventory *inventory, const char *name);
-/* The first item that is not before this kind and number, or NULL. */
+/* Returns the first item at or after this kind and number, or NULL. */
 const struct item *inventory_seek(const struct inventory *inventory, enum item_kind kind,
                                   uint64_t number);
 
-/* Returns a number that changes whenever a file is created or removed, or 0 if that has happened
- * too recently to tell. It only looks at the times of the directories. */
+/* Returns a number that changes whenever a file is created or removed. It is based only on the
+ * times of the directories. Returns 0 if the last change is so recent that another change might get
+ * the same time. */
 uint64_t inventory_stamp(const struct inventory *inventory);
 
 /* The checks return a negative errno; -EBADMSG: the file is damaged. */

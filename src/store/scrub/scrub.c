@@ -26,7 +26,7 @@ struct scrub {
     uint64_t stamp; /* the inventory's stamp at the last check */
     struct scrub_record record;
     bool unsaved;
-    uint64_t last[ITEM_KINDS]; /* the numbers at which this pass ends */
+    uint64_t last[ITEM_KINDS]; /* for each kind, the number of the last item of this pass */
 
     char retried[ITEM_NAME_SIZE]; /* the finding that is being read again */
     struct item_check retried_check;
@@ -105,7 +105,7 @@ static void note_suspect(struct scrub *scrub, enum item_kind kind, uint64_t numb
 
 /* ---- files that have gone ---- */
 
-/* Collects the names of the files that fail. */
+/* Collects the names of the files that fail inventory_check_presence(). */
 static void find_absent(struct scrub *scrub, struct buffer *names) {
     for (size_t i = 0; i < scrub->inventory.count; i++) {
         const struct item *item = &scrub->inventory.items[i];
@@ -118,8 +118,8 @@ static void find_absent(struct scrub *scrub, struct buffer *names) {
     }
 }
 
-/* Checks that all files are present. The node removes a file only after it has stopped listing it,
- * so a missing file counts only if a new inventory still lists it. */
+/* Checks that all files are present. The node removes a file only after it has stopped listing the
+ * file. So a file counts as missing only if a new inventory still lists it. */
 static void look(struct scrub *scrub) {
     _cleanup_(buffer_deinit) struct buffer names = BUFFER_NULL;
     uint64_t stamp = inventory_stamp(&scrub->inventory);
@@ -149,9 +149,9 @@ static void look(struct scrub *scrub) {
 
 /* ---- reading ---- */
 
-/* Reads the next part of a file. A failure counts if it repeats with a new inventory. Returns the
- * bytes read, or the negative errno of the failure; *check is marked as finished unless the failure
- * may be transient. */
+/* Reads the next part of a file. A failure counts as damage only if it recurs after the inventory
+ * has been reloaded. Returns the bytes read, or the negative errno of the failure. After a failure,
+ * *check is marked as finished unless the failure may be transient. */
 static ssize_t read_part(struct scrub *scrub, const char *name, struct item_check *check,
                          const struct scrub_options *options) {
     const struct item_check start = *check;
@@ -278,8 +278,8 @@ static ssize_t continue_pass(struct scrub *scrub, const struct scrub_options *op
         return n;
     move_to(record, record->kind, record->number + 1);
     finding = scrub_record_find(record, name);
-    /* Read a known damaged file again: it may have failed in a part that this pass had already
-     * read. */
+    /* If the file has a finding although this pass found no damage, read it again: it may have
+     * failed in a part that this pass had already read. */
     if (finding && n >= 0)
         finding->doubtful = true;
     return n;

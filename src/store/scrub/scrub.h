@@ -1,6 +1,6 @@
 /*
- * scrub: finds the damaged and missing files of a running node. It learns from the disk which files
- * there must be, so it takes no lock and delays no lane but its own. It repairs nothing, and may
+ * scrub: finds the damaged and missing files of a running node. It reads the lists of expected
+ * files from the disk, so it takes no lock and delays no other lane. It repairs nothing, and may
  * use the rest of store. docs/internals/storage-failures.md explains the design.
  */
 #pragma once
@@ -14,7 +14,7 @@ struct scrub_options {
     uint64_t interval;       /* ms from the end of a pass to the next one; 0: no passes */
     size_t budget;           /* about how many bytes to read */
     bool looks;              /* look for missing files if a directory has changed */
-    bool retries;            /* read the failed files again, because the error may have passed */
+    bool retries;            /* read the failed files again, as the error may be transient */
     struct position log_end; /* from log_store_durable_end() */
     uint64_t suspect;        /* the number of a sorted file that has failed a read; 0: none */
     uint64_t log_suspect;    /* the number of a log file that has failed a read; 0: none */
@@ -43,9 +43,9 @@ struct scrub *scrub_close(struct scrub *scrub);
 void scrub_step(struct scrub *scrub, const struct scrub_options *options);
 struct scrub_status scrub_get_status(const struct scrub *scrub);
 
-/* For a process that is about to end: makes this sorted file a finding of the next scrub_open(). On
- * any thread. */
+/* Records that the sorted file with this number has failed, so that the next scrub_open() has a
+ * finding for it. Meant for a process that is about to end. May be called on any thread. */
 void scrub_leave_suspect(const struct directory *directory, uint64_t number);
-/* Returns the file number from scrub_leave_suspect(), until a scrub has recorded it; otherwise
- * 0. */
+/* Returns the file number that scrub_leave_suspect() has stored. Returns 0 if there is none, or if
+ * a scrub has recorded it since. */
 uint64_t scrub_read_suspect(const struct directory *directory);

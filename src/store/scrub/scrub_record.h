@@ -6,9 +6,9 @@
 #define SCRUB_RECORD_NAME "scrub"
 
 struct finding {               /* A damaged file. */
-    char name[ITEM_NAME_SIZE]; /* of its item */
-    int error;                 /* of its check */
-    bool absent;               /* it has failed the check of its presence */
+    char name[ITEM_NAME_SIZE]; /* the name of its item in the inventory */
+    int error;                 /* the negative errno with which its check has failed */
+    bool absent;               /* it has failed inventory_check_presence() */
     bool doubtful;             /* it may have been repaired or replaced, and is to be read again */
     bool retries;              /* it is to be read again, and counts as damaged meanwhile */
     bool is_invalid; /* a reader has rejected its contents, although the checksums may match */
@@ -23,9 +23,10 @@ struct scrub_record {
     size_t finding_count;
 };
 
-/* Without a readable file, the record is that of a node that was never scrubbed. */
+/* Reads the record. If the file cannot be read, returns the record of a node that was never
+ * scrubbed. */
 struct scrub_record scrub_record_read(const char *directory);
-/* Negative errno. */
+/* Returns 0 or a negative errno. */
 int scrub_record_write(const char *directory, const struct scrub_record *record);
 void scrub_record_deinit(struct scrub_record *record);
 

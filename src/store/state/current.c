@@ -16,7 +16,8 @@
 
 #define CURRENT "current"
 #define CURRENT_PREFIX "state-"
-/* A durable marker, from before the first state is created until `current` names that state. */
+/* A marker file. It is made durable before the first state is created, and stays until `current`
+ * names that state. */
 #define MAKING "making-the-first"
 /* Temporary directories of earlier releases. */
 #define ASIDE_PREFIX "aside-"
@@ -25,8 +26,8 @@ enum {
     FORMAT_OF_BTREES = 1,
     FORMAT_OF_FILES = 5,
     FORMAT_OF_TIMES = 6,
-    /* This format has the same files as FORMAT_OF_TIMES. The new number locks out 0.4.0 and 0.3.0,
-     * which do not check a state's protocol. */
+    /* This format has the same files as FORMAT_OF_TIMES. The higher number locks out releases 0.4.0
+     * and 0.3.0, which do not check a state's protocol. */
     FORMAT_OF_PROTOCOL_8 = 7,
     FORMAT_MAX = FORMAT_OF_PROTOCOL_8,
 };

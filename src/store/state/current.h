@@ -1,19 +1,21 @@
-/* current: the file that names the directory of the state in use, and the directories beside it.
- * Functions return a negative errno. */
+/* current: manages the file `current`, which names the directory of the state in use, and the other
+ * state directories next to it. Functions return a negative errno. */
 #pragma once
 
 #include "base/error.h"
 #include "store/fs/directory.h"
 #include "store/lsm/layout.h"
 
-/* The caller frees the name. -ENOENT: there is no `current`. Other errors as for state_open(). */
+/* Reads the name of the current state, which the caller frees. Returns -ENOENT if `current` does
+ * not exist. Other errors are as for state_open(). */
 int state_read_current(const char *directory, char **ret_name, struct failure *failure);
 /* ERROR_INVALID_ARGUMENT if the state of that name has data of a newer release. Ignores damage. */
 int state_check_release(const char *directory, const char *name, struct failure *failure);
 /* Returns ERROR_INVALID_ARGUMENT, with the message that the state at `path` is of a newer
  * release. */
 int state_refuse_newer(const char *path, struct failure *failure);
-/* `protocol` is the state's, and determines its format. */
+/* Makes `current` name the state `name`. `protocol` is that state's protocol version, and
+ * determines its format. */
 int state_write_current(const char *directory, const char *name, uint64_t protocol);
 int state_format_of(uint64_t protocol);
 

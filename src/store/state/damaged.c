@@ -16,7 +16,8 @@ struct damaged_state {
     struct raw_pages raw;
     struct layout *readable; /* its runs skip the gaps */
     bool has_key_gaps, has_value_gaps;
-    uint64_t hidden_after; /* the gaps that hide older rows hold only changes after this revision */
+    /* Gaps that may hide rows of older runs hold only changes after this revision. */
+    uint64_t hidden_after;
 };
 
 /* ---- finding the manifest ---- */
@@ -129,9 +130,9 @@ static uint64_t revision_of(const struct row *row) {
 }
 
 /*
- * Returns the newest revision in the runs before `end`, so that later runs hold only later changes.
- * Returns 0 if a range delete was in progress: it goes on ending versions at its own, earlier
- * revision.
+ * Returns the newest revision in the runs before the index `end`. Later runs hold only changes
+ * after that revision. Returns 0 if a range delete was in progress, because such a delete continues
+ * to end versions at its own, earlier revision.
  */
 static uint64_t newest_revision(struct damaged_state *damaged, size_t end) {
     _cleanup_(lsm_cursor_deinit) struct lsm_cursor cursor = {
@@ -225,9 +226,9 @@ uint64_t damaged_state_total(const struct damaged_state *damaged, bool shared) {
 
 /* ---- walking ---- */
 
-/* A row is current if a lookup reaches it without meeting a gap. After a gap, the row is current
- * only if the history covers the revisions that the gaps may hold, and does not have the row as an
- * old version. */
+/* Whether the row is certain to be current. That is so if a lookup reaches it without meeting a
+ * gap. If the lookup meets a gap, two things must hold: the history covers the revisions that the
+ * gaps may hide, and the history does not have the row as an old version. */
 static bool is_current(struct damaged_state *damaged, const struct row *row) {
     _cleanup_(found_row_deinit) struct found_row found = {0};
     struct file_reader *reader = &damaged->state->reader;

@@ -26,17 +26,19 @@ struct state *damaged_state_get(const struct damaged_state *damaged);
 bool damaged_state_is_whole(const struct damaged_state *damaged);
 /* Returns the revision after which the gaps may hide changes to shared records. */
 uint64_t damaged_state_hidden_after(const struct damaged_state *damaged);
-/* What a walk finds in an intact state: the number of keys, or the bytes of the shared names. */
+/* Returns the total that a walk would find if the state were intact: the number of keys, or if
+ * `shared` is set, the size of the names of all shared records. */
 uint64_t damaged_state_total(const struct damaged_state *damaged, bool shared);
 
 enum certainty {
     RECORD_CURRENT,
     RECORD_WITHOUT_VALUE, /* current, but its value is lost */
-    RECORD_DOUBTFUL, /* a gap may hide a later version or a deletion; a key has no value then */
+    /* A gap may hide a later version or a deletion. A key's value must then not be used. */
+    RECORD_DOUBTFUL,
 };
 
-/* Visits the newest readable version of each key or shared record, in order. The callback returns 0
- * or the error with which the walk ends. */
+/* Visits the newest readable version of each key, in order; if `shared` is set, of each shared
+ * record instead. The callback returns 0 or the error with which the walk ends. */
 typedef int (*damaged_visit)(void *data, struct bytes key, const struct state_record *record,
                              enum certainty certainty);
 int damaged_state_walk(struct damaged_state *damaged, bool shared, damaged_visit visit, void *data);

@@ -9,7 +9,7 @@ struct gap_bound {
 };
 
 struct gap {
-    bool shared; /* of the names of shared records */
+    bool shared; /* the bounds are names of shared records, not keys */
     struct gap_bound low, high;
     char *file; /* the path of the damaged file */
 };
@@ -20,7 +20,8 @@ struct gaps {
     size_t count;
 };
 
-/* Copies its arguments. A gap that continues the last one extends it. */
+/* Adds a gap, and copies the arguments. If the gap continues the last gap, that one is extended
+ * instead. */
 void gaps_add(struct gaps *gaps, const char *file, bool shared, struct bytes low, bool low_included,
               struct bytes high, bool high_included);
 /* Whether a gap may hold a shared record whose name starts with this byte. */

@@ -74,8 +74,8 @@ void state_pin(struct state *state, uint64_t revision) {
         state->maintenance.wants_merge = true;
 }
 
-/* Returns the lowest last revision of the history files that reach `revision`. A walk up to that
- * revision needs only the few files that overlap it. */
+/* Returns the lowest last_end among the history files that end at or after `revision`. A walk from
+ * `revision` up to the result needs only the few files that overlap that window. */
 static uint64_t window_end(const struct file_list *history, uint64_t revision) {
     uint64_t end = UINT64_MAX;
 
@@ -85,7 +85,8 @@ static uint64_t window_end(const struct file_list *history, uint64_t revision) {
     return end;
 }
 
-/* Returns ERROR_NOT_FOUND if all pieces up to the revision `end` were visited. */
+/* Visits the pieces from `from` up to the revision `end`. Returns ERROR_NOT_FOUND if all of them
+ * were visited. */
 static int walk_window(struct state *state, struct change_place from, uint64_t end,
                        state_visit_changes visit, void *data) {
     const struct file_list *history = &state->layout->history;

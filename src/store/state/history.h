@@ -2,8 +2,8 @@
  * history: the state at earlier revisions, and the changes between them.
  *
  * A version of a key is visible from its modify revision until its end: the revision that replaced
- * or deleted it. One that ends in the revision that wrote it is never visible, and is not kept.
- * Reads see the open transaction, and work on views too.
+ * or deleted it. A version that ends in the revision that wrote it is never visible, and is not
+ * kept. Reads see the open transaction, and work on views too.
  */
 #pragma once
 
@@ -22,28 +22,30 @@ int state_set_floor(struct state *state, uint64_t revision);
 /* Returns what an old version adds to state_history_bytes(). The key counts twice, because it is
  * also stored in its change. */
 uint64_t state_version_bytes(size_t key_size, size_t value_size);
-/* The sum over all retained old versions; the same on all members. Does no I/O. */
+/* The sum of state_version_bytes() over all retained old versions. It is the same on all members.
+ * Does no I/O. */
 uint64_t state_history_bytes(const struct state *state);
-/* The lowest floor, from the present one to the applied index, that leaves at most `bytes`. */
+/* Finds the lowest floor at which the history takes at most `bytes`. The result lies between the
+ * present floor and the applied index. */
 int state_floor_for_bytes(struct state *state, uint64_t bytes, uint64_t *ret_floor);
 
-/* Keeps this revision and the changes after it readable once the floor has passed it; 0 releases
- * the pin. A new pin replaces the previous one, and cannot bring back a revision that is already
- * gone. The pin ends when the state is replaced. Unlike a view, it holds no memory. */
+/* Keeps this revision and the changes after it readable even after the floor has passed it; 0
+ * releases the pin. A new pin replaces the previous one, and cannot bring back a revision that is
+ * already gone. The pin ends when the state is replaced. Unlike a view, it holds no memory. */
 void state_pin(struct state *state, uint64_t revision);
 
-/* Returns the revision below which a state that was converted from an earlier format lacks some
- * versions. The state only stores the number; callers must not present a lower revision as
- * complete. */
+/* A state that was converted from an earlier format lacks some old versions. This returns the
+ * revision from which on none are missing. The state only stores the number; callers must not
+ * present a lower revision as complete. */
 uint64_t state_complete_from(const struct state *state);
 
 /* ---- keys ---- */
 
 /*
- * The version visible at `revision` (0: the current one), valid until the next call. With
- * `headers_only`, value is NULL and value_size is still the value's size. Returns ERROR_NOT_FOUND
- * if there is no such version, and ERROR_COMPACTED if the revision is below the floor and below the
- * pin.
+ * Gets the key's version that is visible at `revision`, or its current version if `revision` is 0.
+ * The result is valid until the next call. With `headers_only`, value is NULL and value_size is
+ * still the value's size. Returns ERROR_NOT_FOUND if there is no such version, and ERROR_COMPACTED
+ * if the revision is below the floor and below the pin.
  */
 int state_get_at(struct state *state, struct bytes key, uint64_t revision, bool headers_only,
                  struct state_record *ret);
@@ -56,8 +58,8 @@ struct state_value {
     uint8_t *to; /* where state_read_values() copies it */
 };
 
-/* Like state_get_at(), but a value in a value file is left for state_read_values(). It is then NULL
- * and *ret_id identifies it; otherwise *ret_id is 0. */
+/* Like state_get_at(), but a value in a value file is left for state_read_values(). In that case,
+ * ret->value is NULL and *ret_id identifies the value; otherwise *ret_id is 0. */
 int state_locate_at(struct state *state, struct bytes key, uint64_t revision,
                     struct state_record *ret, uint64_t *ret_id);
 /* Whether two ids of state_locate_at() are in the same value file. */
@@ -71,9 +73,9 @@ struct state_budget {
     /* Reduced by 1 for each row examined and each 256 bytes read; a unit takes about 0.1 to 0.3
      * microseconds. A scan makes progress even with 0. */
     uint64_t work;
-    /* Set by each scan: whether it stopped for lack of work. To continue, pass `resume` as `from`
-     * (backwards: as `before`). That bound may point directly into `resume`, which the caller
-     * frees. */
+    /* Each scan sets this to whether it stopped because `work` was used up. To continue, pass
+     * `resume` as the next scan's `from`, or as its `before` if it runs backwards. That bound may
+     * point directly into `resume`. The caller frees `resume`. */
     bool exhausted;
     struct buffer resume;
     uint64_t resume_end; /* state_scan_versions(): the next `start_end` */
@@ -86,15 +88,17 @@ struct state_scan {
     bool headers_only;           /* as for state_get_at() */
     struct state_budget *budget; /* NULL: no limit */
 
-    /* For state_scan(): if set, a value in a value file is visited as NULL. The callback requests
-     * it by setting *value_to to memory of its size, which the scan fills before it returns. */
+    /* For state_scan(). If this is set, the callback gets NULL for a value that is in a value file.
+     * To request the value, the callback points *value_to at memory of the value's size. The scan
+     * fills that memory before it returns. */
     uint8_t **value_to;
 
     /* For state_scan_versions(): */
     bool with_pinned; /* include the versions that only the pin retains */
     bool old_only;    /* omit current versions */
-    /* If not 0, start within a key: at the first version of `from` with end >= start_end, or
-     * backwards at the last version of `before` itself with end <= start_end. */
+    /* If not 0, the scan starts within a key. Forwards, it starts at the first version of `from`
+     * with end >= start_end. Backwards, it starts at the last version of `before` itself with end
+     * <= start_end. */
     uint64_t start_end;
 };
 
@@ -123,7 +127,8 @@ struct change_place {
 void state_add_changes(struct state *state, struct change_place last, const void *data,
                        size_t size);
 /* Visits the pieces with last >= from in order, until the callback returns false. The callback may
- * read the state. ERROR_COMPACTED: from.revision is above neither the floor nor the pin. */
+ * read the state. Returns ERROR_COMPACTED unless from.revision is above the floor or above the
+ * pin. */
 typedef bool (*state_visit_changes)(void *data, struct change_place last, const uint8_t *changes,
                                     size_t size);
 int state_walk_changes(struct state *state, struct change_place from, state_visit_changes visit,

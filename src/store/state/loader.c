@@ -1,5 +1,6 @@
 /*
- * Items gather in a table, which is flushed like that of a state. The manifest comes last.
+ * The loader collects the items in a table, and flushes it as a state does. It writes the manifest
+ * last.
  *
  * The history's revisions are divided into periods. An old version first waits in the spool of the
  * period in which it ends. The spools are released to the table in order, each when
@@ -37,7 +38,7 @@ struct loader {
     struct layout *layout;
     struct table *table;
     struct period periods[PERIODS];
-    uint64_t first_end, period_length; /* in revisions; length 0: nothing was announced */
+    uint64_t first_end, period_length; /* in revisions; the length is 0 until loader_announce() */
     size_t released;                   /* the number of released periods */
     struct period *writing;            /* the unreleased period whose versions are in the table */
     bool finished;

@@ -1,6 +1,7 @@
 /*
- * loader: builds a state in a new directory beside the current one, in bounded memory. A crash
- * leaves the one or the other complete; state_open() removes what `current` does not name.
+ * loader: builds a state in a new directory next to the current state's directory, in bounded
+ * memory. After a crash, either the old or the new state is complete. state_open() removes the one
+ * that `current` does not name.
  *
  * Functions run one at a time, on any lane, and return a negative errno. After an error in adding
  * or finishing, the loader can only be freed.
@@ -13,7 +14,8 @@ struct loader;
 
 /* options->directory must exist, and may hold a state of any format, open or not. */
 int loader_open(struct loader **ret, const struct state_options *options);
-/* Removes the new directory, unless `current` may name it. Takes NULL; returns NULL. */
+/* Frees the loader. Also removes the new directory, unless the file `current` may name it. Takes
+ * NULL; returns NULL. */
 struct loader *loader_free(struct loader *loader);
 /* The new directory. Owned by the loader. */
 const char *loader_path(const struct loader *loader);
@@ -48,13 +50,13 @@ struct loader_summary {
 /* Makes the new state durable. */
 int loader_finish(struct loader *loader, const struct loader_summary *summary);
 
-/* Names the finished state in `current`, while no state is open. Earlier releases refuse the
- * directory from then on. On failure, *ret_done says whether `current` may have been changed
+/* Makes the file `current` name the finished state. No state may be open. Earlier releases refuse
+ * the directory from then on. On failure, *ret_done says whether `current` may have been changed
  * anyway. */
 int loader_make_current(struct loader *loader, bool *ret_done);
 /*
- * Like loader_make_current(), for an open state, which then serves the new content; its old files
- * are removed. On the state lane, between transactions. After -ENOSPC nothing has changed, and the
- * call can be retried. After other errors the node has to stop.
+ * Like loader_make_current(), but while `state` is open. `state` then serves the new content, and
+ * its old files are removed. Call it on the state lane, between transactions. After -ENOSPC nothing
+ * has changed, and the call can be retried. After other errors the node has to stop.
  */
 int loader_switch(struct loader *loader, struct state *state, struct failure *failure);

@@ -92,7 +92,7 @@ static void freeze(struct state *state) {
 }
 
 /* Closes the retired files that no reader uses, and queues them for unlinking. A file's space is
- * freed only after both. */
+ * freed only when it is both closed and unlinked. */
 static void close_retired_files(struct state *state) {
     struct file_list *retired = &state->maintenance.retired;
 
@@ -194,7 +194,8 @@ static size_t count_avoidable_damage(const struct layout *layout) {
     return file_list_count_damaged(&layout->history) + file_list_count_damaged(&layout->values);
 }
 
-/* A merge that meets a damaged history or value file is abandoned; the next one avoids the file. */
+/* Runs the step. If a merge meets a damaged history or value file, it is abandoned, and the next
+ * merge avoids that file. */
 static int run_around_damage(struct state *state) {
     struct maintenance *maintenance = &state->maintenance;
     size_t known = count_avoidable_damage(state->layout);

@@ -10,23 +10,26 @@
 
 struct state_backlog {
     uint64_t durable_index; /* the applied index of the files */
-    uint64_t weight;        /* of commits in the active table, see state_weight(); 0: none */
-    uint64_t copied; /* the part of `weight` in small values that were overwritten or deleted */
+    uint64_t weight;        /* state_weight() of the active table; 0 if it has no commits */
+    /* The part of `weight` that is copies of small values which were overwritten or deleted. */
+    uint64_t copied;
     unsigned merge_steps; /* the steps needed between two flushes for merges to keep up */
     bool changes_header;  /* a flush would store a new floor, configuration or protocol */
 };
 struct state_backlog state_get_backlog(const struct state *state);
 
-/* On any thread. Whether scans have spent more time on the table's tombstones than a flush takes.
- */
+/* On any thread. Whether scans have spent more time skipping the table's tombstones than a flush
+ * would take. */
 bool state_wants_flush(const struct state *state);
-/* On any thread. Whether a step that does not flush may have something to do. */
+/* On any thread. Whether a merge step may have something to do. */
 bool state_wants_merge(const struct state *state);
 /* On any thread. About how many bytes the step has written. */
 uint64_t state_step_progress(const struct state *state);
 
 struct state_step_options {
-    bool flush; /* flush the frozen table, or else the active one; false: merge */
+    /* If true, the step flushes the frozen table, or the active table if none is frozen. If false,
+     * it merges. */
+    bool flush;
     enum merge_mode mode;
     uint64_t scratch; /* bytes of disk that a merge may use; a flush is not limited */
 };

@@ -1,4 +1,5 @@
-/* The state's share of the limit of open files. The daemon keeps connections from taking it. */
+/* How many of the process's file descriptors the state may use. The daemon keeps connections from
+ * using them. */
 #pragma once
 
 #include <sys/param.h>

@@ -22,7 +22,7 @@ struct scanner {
     uint64_t read_before, visited_bytes;
     uint64_t visited_rows, skipped_in_tables, skipped_in_files;
 
-    struct deleted_ranges *deleted; /* NULL: the scan neither uses nor adds any */
+    struct deleted_ranges *deleted; /* NULL: the scan neither uses nor adds deleted ranges */
     uint64_t generation;            /* the generation of `deleted` when the scan started */
     struct saved_key skip_to;
     bool in_stretch;
@@ -116,8 +116,8 @@ static int pass_tombstone(struct scanner *scanner) {
         extend_stretch(scanner, &cursor->row.key);
         scanner->stretch.tombstones += !known;
     }
-    /* Seek past a known deleted range, except in a table whose old versions are wanted: they lie
-     * between its tombstones. */
+    /* Seek past a known deleted range. Do not do that in a table if old versions are wanted,
+     * because a table keeps them between its tombstones. */
     if (known && !(scanner->with_old && cursor->from_table))
         return lsm_cursor_skip_current(cursor, &scanner->skip_to.key);
     if (cursor->from_table)
@@ -141,7 +141,8 @@ static uint64_t work_done(const struct scanner *scanner) {
     return scanner->cursor.examined + MAX(read, scanner->visited_bytes) / BYTES_PER_WORK;
 }
 
-/* If the budget is used up, records the cursor's row as the place to resume at. */
+/* Returns whether the budget is used up. If so, records the cursor's row as the place to resume
+ * at. */
 static bool pauses(const struct scanner *scanner) {
     struct state_budget *budget = scanner->scan->budget;
     const struct row_key *key = &scanner->cursor.row.key;

@@ -18,10 +18,10 @@ struct spool {
 
 typedef int (*spool_visit)(void *data, const struct row *row);
 
-/* The row's value must not be stored apart. */
+/* Adds a copy of the row. Its value must be inline, not in a value file. */
 int spool_add(struct spool *spool, const struct row *row);
 /* Passes the rows to `visit` in the order in which they were added, and then removes them and the
- * file. Stops at the first error, also of `visit`. */
+ * file. Stops at the first error, including one that `visit` returns. */
 int spool_drain(struct spool *spool, spool_visit visit, void *data);
-/* Frees only memory. */
+/* Frees the memory, but does not remove the file. */
 void spool_deinit(struct spool *spool);

@@ -206,8 +206,8 @@ struct state *state_abandon(struct state *state) {
     return NULL;
 }
 
-/* Rewrites a lost or damaged manifest. Nothing can be read without it, and closing the state is the
- * last chance to write it from memory. */
+/* Rewrites a lost or damaged manifest. Nothing can be read without the manifest, and once the state
+ * is closed, it cannot be written from memory any more. */
 static void restore_manifest(const struct state *state) {
     struct layout *stored = NULL;
     int r = manifest_read(state->path, &stored);

@@ -10,8 +10,8 @@ static struct state_savepoint savepoint(const struct state *state) {
 static void undo(struct state *state, const struct state_savepoint *to) {
     struct table *table = state->tables[STATE_ACTIVE];
 
-    /* Undoing a delete invalidates the deleted ranges. An attempt on the loop thread can keep them,
-     * because it does not scan, and only scans add ranges. */
+    /* Undoing a delete invalidates the deleted ranges. An attempt on the loop thread can keep the
+     * ranges: only scans add ranges, and an attempt does not scan. */
     if (table_savepoint(table) != to->table && !state->reader.attempt.active)
         deleted_ranges_clear(&state->deleted);
     while (table_savepoint(table) > to->table)

@@ -146,7 +146,7 @@ static int check_files(struct verification *verification) {
     return r;
 }
 
-/* The totals of the manifest, as counted from the rows. */
+/* Totals that are counted from the rows, for comparison with those in the manifest. */
 struct recount {
     struct lsm_header header;
     uint64_t value_weight;

@@ -41,7 +41,8 @@ void state_release_content(struct state *state) {
 void state_init_views(struct state *state) {
     pthread_rwlockattr_t attributes;
 
-    /* Prefer writers, or overlapping readers would keep a received state from being installed. */
+    /* Prefer writers. Otherwise overlapping readers could keep a received state from being
+     * installed. */
     pthread_rwlockattr_init(&attributes);
     pthread_rwlockattr_setkind_np(&attributes, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
     pthread_rwlock_init(&state->in_use, &attributes);

@@ -1,17 +1,18 @@
 /*
- * view: a read-only state that stays as its owner was, including the shared records and the
- * history. Every function that reads accepts one. Any lane may use a view, one lane at a time,
- * while the owner applies, flushes and merges.
+ * view: a read-only image of a state (called its owner) as of the moment when the view was opened.
+ * It includes the shared records and the history. Every function that reads a state also accepts a
+ * view. Any lane may use a view, one lane at a time, while the owner applies, flushes and merges.
  *
- * A view copies no data, but keeps up to two tables in memory and its files on disk, so limit their
- * number and their age. Reads fail with -ESTALE once the owner is replaced or closed.
+ * A view copies no data, but keeps up to two tables in memory and its files on disk, so callers
+ * should limit the number and the age of views. Reads fail with -ESTALE once the owner is replaced
+ * or closed.
  */
 #pragma once
 
 #include "store/state/state.h"
 
-/* Opens a view of a state, between its transactions. Given a view, it copies that view, on any
- * thread. Does no I/O. */
+/* Opens a view of a state; call it between the state's transactions. If `state` is itself a view,
+ * this copies it, and may be called on any thread. Does no I/O. */
 struct state *state_view_open(struct state *state);
 /* On any thread. Takes NULL; returns NULL. */
 struct state *state_view_close(struct state *view);
@@ -28,7 +29,8 @@ bool state_view_is_stale(const struct state *view);
 
 /* On any thread. Whether the view may be holding tables or files that its owner has dropped. */
 bool state_view_is_outdated(const struct state *view);
-/* On any thread. How many tables the owner has flushed; for a view, at the time of its opening. */
+/* On any thread. How many tables the state has flushed. For a view, how many its owner had flushed
+ * when the view was opened. */
 uint64_t state_flushes(const struct state *state);
 
 /* From now on, a read of the state or view fails with -EAGAIN if it would have to wait for the disk

@@ -16,14 +16,15 @@ void authority_deinit(struct authority *authority);
 int authority_check(const struct authority *authority, struct failure *failure);
 /* Whether both certificates have the same key, and so stand for the same CA. */
 bool authority_is_same(const X509 *a, const X509 *b);
-/* These return the same number for a CA and for the certificates that it has issued. The number
- * comes from the CA's key identifier, and is 0 if the certificate lacks that identifier. */
+/* authority_id() of a CA equals certificate_issuer_id() of each certificate that the CA has issued.
+ * The number comes from the CA's key identifier, and is 0 if the certificate lacks that
+ * identifier. */
 uint64_t authority_id(X509 *authority);
 uint64_t certificate_issuer_id(X509 *certificate);
 
 /*
- * Replaces the certificate of a self-signed CA with one for the same name and key that is valid
- * for this many more days. What the CA has issued keeps its dates.
+ * Replaces the certificate of a self-signed CA. The new certificate has the same name and key, and
+ * is valid for `days` days from now. Certificates that the CA has issued keep their dates.
  */
 int authority_extend(struct authority *authority, unsigned days, struct failure *failure);
 /* When authority_extend() extended the CA, in seconds since 1970; 0: never. */

@@ -67,7 +67,7 @@ void certificate_summarize(X509 *certificate, struct certificate_summary *ret);
 void certificate_summarize_request(const X509_REQ *request, struct certificate_summary *ret);
 /* Whether less than a tenth of the certificate's lifetime is left. */
 bool certificate_ends_soon(const struct certificate_summary *summary, int64_t now);
-/* When the last tenth of a lifetime starts. */
+/* Returns when the last tenth of `lifetime` starts, for a certificate that expires at `end`. */
 int64_t certificate_warn_from(int64_t end, int64_t lifetime);
 /* When a renewal is due: after half of the certificate's lifetime, or now if it is not valid
  * yet. */
@@ -112,7 +112,7 @@ int certificate_new(const struct subject *identity, EVP_PKEY *key,
 
 struct terms {
     int64_t lifetime;     /* seconds */
-    bool renewable;       /* nodes renew it at its holder's request */
+    bool renewable;       /* nodes renew the certificate at its holder's request */
     int64_t first_issued; /* when the key got its first certificate for this name; 0: now */
     /* The ID of a user's invitation, stored as the subject's serialNumber; 0: none. */
     uint64_t invitation;
@@ -122,8 +122,8 @@ struct terms {
     "The certificate for this key has been revoked. Remove tls.key and tls.crt, and create new " \
     "ones."
 
-/* Like certificate_new(), for a node or user. `crls` are those of the CA, and may be NULL.
- * InvalidArgument: the CRLs would reject the new certificate. */
+/* Like certificate_new(), for a node or user. `crls` are the CA's CRLs, and may be NULL. Fails with
+ * InvalidArgument if they would reject the new certificate. */
 int certificate_issue(const struct subject *identity, EVP_PKEY *key,
                       const struct authority *authority, STACK_OF(X509_CRL) * crls,
                       const struct terms *terms, X509 **ret, struct failure *failure);
@@ -139,13 +139,14 @@ struct crl_entry {
 /* What to add to a CRL; see serial.h. All of it is optional. */
 struct crl_change {
     STACK_OF(X509) * certificates; /* revokes these, and their renewals if they are renewable */
-    /* Revokes all certificates first issued to this holder up to now or `issued_until`, whichever
-     * is later. */
+    /* Revokes all of this holder's certificates that were first issued up to a cutoff. The cutoff
+     * is the current time or `issued_until`, whichever is later. */
     const struct subject *holder;
     int64_t issued_until;
     struct crl_entry *entries;
     size_t entry_count;
-    bool is_replicated; /* the cluster enforces all this by itself; see crl_entry_local_date() */
+    /* The cluster enforces these revocations even without a CRL; see crl_entry_local_date(). */
+    bool is_replicated;
 };
 
 /* Creates a CRL with the entries of `previous` (may be NULL) and those of the change. It is valid
@@ -156,12 +157,13 @@ int crl_new(const struct authority *authority, X509_CRL *previous, const struct 
 /* Reads to the end of the file. Returns 0 or a negative errno: -EFBIG above CERTIFICATE_FILE_MAX.
  */
 int certificate_text_read(int fd, struct buffer *text);
-/* Returns `code`. Unless that is 0, puts the path before the message of the failure. */
+/* Returns `code`. If `code` is not 0, also prefixes the failure's message with `path`. */
 int in_file(const char *path, int code, struct failure *failure);
 
 /*
- * These parse the PEM blocks of one kind and skip the others. The list may be empty and the request
- * NULL. InvalidArgument: a block is damaged, or the key is missing or encrypted.
+ * These parse the PEM blocks of one kind and skip the others. If there is no such block, the
+ * resulting list is empty, or the request is NULL. InvalidArgument: a block is damaged, or the key
+ * is missing or encrypted.
  */
 int certificates_from_pem(struct bytes text, STACK_OF(X509) * *ret, struct failure *failure);
 int certificate_request_from_pem(struct bytes text, X509_REQ **ret, struct failure *failure);

@@ -146,8 +146,8 @@ static int make_one_directory(const char *path, mode_t mode) {
     return chmod(path, mode) < 0 ? -errno : 0;
 }
 
-/* A ~/.config that root creates in a user's home must belong to that user, whose other programs
- * need it. The user can replace the path meanwhile, so no link is followed. */
+/* If root creates ~/.config in a user's home, the directory must belong to that user, whose other
+ * programs need it. The user could replace the path meanwhile, so no symbolic link is followed. */
 static int make_parent_for_user(const char *path) {
     _cleanup_close_ int fd = -1;
     struct stat above;
@@ -159,7 +159,7 @@ static int make_parent_for_user(const char *path) {
         return -errno;
     if (geteuid() != 0 || above.st_uid == 0)
         return 0;
-    /* Root may not be allowed to change the owner in a container, or on NFS. */
+    /* In a container or on NFS, even root may lack the permission to change the owner. */
     if (fchown(fd, above.st_uid, above.st_gid) < 0 && errno != EPERM && errno != EINVAL)
         return -errno;
     return 0;
@@ -277,8 +277,8 @@ int crls_add(const char *directory, enum certificate_kind kind, STACK_OF(X509_CR
     return certificate_file_write(directory, FILE_CRLS, kind, &text, true, failure);
 }
 
-/* Appends the CRLs that `authority`, which may be NULL, has not signed. Returns whether any CRL was
- * left out. */
+/* Appends all CRLs to `text`, except those that `authority` has signed. `authority` may be NULL.
+ * Returns whether any CRL was left out. */
 static bool append_other_crls(STACK_OF(X509_CRL) * crls, X509 *authority, struct buffer *text) {
     bool found = false;
 
@@ -304,7 +304,8 @@ static int crls_remove(const char *directory, enum certificate_kind kind, X509 *
     return unlink(path) < 0 ? say_errno(path, errno, failure) : 0;
 }
 
-/* Removes all certificates of this CA from ca.crt. With `keep`, the given one takes their place. */
+/* Removes all certificates of this CA from ca.crt. If `keep` is set, the certificate `authority`
+ * takes their place. */
 static int rewrite_authorities(const char *directory, enum certificate_kind kind, X509 *authority,
                                bool keep, struct failure *failure) {
     _cleanup_free_ char *path = certificate_path(directory, FILE_AUTHORITIES);
@@ -349,7 +350,8 @@ bool authority_is_shared(const char *directory) {
     return stat(path, &status) == 0 && (status.st_mode & S_IRGRP);
 }
 
-/* Without the daemon's group, the node runs as the owner, and the directory stays private. */
+/* If the daemon's group is not available, the node runs as the directory's owner, so the directory
+ * stays private. */
 int authority_share(const char *directory, struct failure *failure) {
     _cleanup_free_ char *key = certificate_path(directory, FILE_AUTHORITY_KEY);
     const struct group *group = geteuid() == 0 ? getgrnam(DAEMON_GROUP) : NULL;

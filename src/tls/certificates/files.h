@@ -21,7 +21,7 @@ enum certificate_file {
 
 char *certificate_path(const char *directory, enum certificate_file file);
 
-/* Reads a whole file, or for "-" standard input. The failure names it. */
+/* Reads a whole file, or standard input if `path` is "-". A failure's message names the file. */
 int certificate_file_read(const char *path, struct buffer *ret, struct failure *failure);
 
 /* Loads the first certificate in tls.crt. NotFound: there is none. */
@@ -65,7 +65,7 @@ int authorities_remove(const char *directory, enum certificate_kind kind, X509 *
 /* If ca.crt has a certificate of the same CA, replaces it with this one. */
 int authorities_update(const char *directory, enum certificate_kind kind, X509 *authority,
                        struct failure *failure);
-/* Adds CRLs to ca.crl, where they replace their earlier issues. */
+/* Adds CRLs to ca.crl, where they replace their older versions. */
 int crls_add(const char *directory, enum certificate_kind kind, STACK_OF(X509_CRL) * crls,
              struct failure *failure);
 
@@ -73,7 +73,7 @@ int crls_add(const char *directory, enum certificate_kind kind, STACK_OF(X509_CR
  */
 int authority_share(const char *directory, struct failure *failure);
 bool authority_is_shared(const char *directory);
-/* Writes and shares a copy of a CA, given in PEM; the CRL may be empty. It can be repeated.
- * AlreadyExists: the directory holds another CA. */
+/* Writes a copy of a CA, given in PEM, and calls authority_share(). `crl` may be empty. The call
+ * can be repeated. AlreadyExists: the directory holds another CA. */
 int authority_install(const char *directory, struct bytes certificate, struct bytes crl,
                       struct bytes key, struct failure *failure);

@@ -241,9 +241,9 @@ int authority_extend(struct authority *authority, unsigned days, struct failure 
     return authority_check(authority, failure);
 }
 
-/* Returns the time at which the CA's validity was extended, or 0. An extension keeps the start
- * date, and no CA lasts less than a day. So a CA that was signed a day or more after its start has
- * been extended. */
+/* Returns the time at which the CA's validity was extended, or 0. Extending a CA keeps its start
+ * date, and no CA lasts less than a day. So if a CA's certificate was signed a day or more after
+ * its start date, the CA has been extended. */
 int64_t authority_extended_at(const X509 *authority) {
     int64_t signed_at = certificate_terms(authority, 0).first_issued;
     int64_t start = certificate_seconds(X509_get0_notBefore(authority));
@@ -290,8 +290,8 @@ static bool add_entry(X509_CRL *crl, X509_REVOKED *entry) {
     return false;
 }
 
-/* Takes ownership of the serial number. If the CRL already has an entry for it, the entry's date
- * can only be raised. */
+/* Adds an entry for `serial`, and takes ownership of `serial`. If the CRL already has such an
+ * entry, its date is raised if necessary, but never lowered. */
 static bool set_entry(X509_CRL *crl, ASN1_INTEGER *serial, int64_t date, bool is_replicated) {
     X509_REVOKED *entry = NULL;
     int64_t local_date = 0;

@@ -5,10 +5,10 @@
  * number of a certificate holds the time at which its key was first certified, which renewals keep.
  * A CRL has two more kinds of entry, whose serial numbers belong to no certificate:
  *
- * - A name's entry rejects its certificates that were first issued up to the entry's date.
- * - A key's entry rejects the key's renewable certificates.
+ * - An entry for a name rejects that name's certificates if first issued up to the entry's date.
+ * - An entry for a key rejects that key's renewable certificates.
  *
- * Other programs see an ordinary CRL. The results are freed with ASN1_INTEGER_free().
+ * Other programs see an ordinary CRL. Free the returned serial numbers with ASN1_INTEGER_free().
  */
 #pragma once
 

@@ -22,7 +22,7 @@ struct loaded {
     STACK_OF(X509_CRL) * crls; /* of this CA */
     struct certificate_text key_id;
     struct buffer trusted;
-    struct loaded *successor; /* if not NULL, it renews users' certificates in our place */
+    struct loaded *successor; /* if not NULL, it renews users' certificates instead of this CA */
     X509 *predecessor;        /* in a successor: the old CA, whose certificates it also renews */
 };
 
@@ -164,7 +164,7 @@ int signer_reissue(const struct signer *signer, X509 *certificate, const char *h
                  certificate_terms(certificate, 0), ret, failure);
 }
 
-/* Whether the list of addresses `list` starts with all addresses of `start`. */
+/* Whether the addresses in `start` are also the first addresses in `list`. */
 static bool extends(const char *list, const char *start) {
     size_t length = strlen(start);
 

@@ -1,4 +1,5 @@
-/* signer: implements base/cluster/signer.h with the CA in a directory. It keeps no record. */
+/* signer: implements base/cluster/signer.h with the CA in a directory. It keeps no record of what
+ * it issues. */
 #pragma once
 
 #include <openssl/types.h>
@@ -29,9 +30,9 @@ static inline unsigned renewal_retry_seconds(unsigned failures) {
     return failures < 12 ? 1U << failures : 3600;
 }
 
-/* Issues a certificate of this CA again, for the same key, name and addresses, whatever its dates.
- * `host` is a further address, or NULL. Fails if it is revoked, or if nothing would change because
- * it lasts as long as the CA already. */
+/* Reissues a certificate that this CA has issued, even an expired one, with the same key, name and
+ * addresses. `host` is an address to add, or NULL. Fails if the certificate is revoked, or if
+ * nothing would change because it already lasts as long as the CA. */
 int signer_reissue(const struct signer *signer, X509 *certificate, const char *host, X509 **ret,
                    struct failure *failure);
 /* Whether `renewed` has the key, name and addresses of `own`, and lasts longer or has more

@@ -64,7 +64,8 @@ static bool is_revoked(const struct trust *trust, X509 *certificate, X509 *issue
     for (int i = 0; i < sk_X509_CRL_num(trust->crls); i++) {
         X509_CRL *crl = sk_X509_CRL_value(trust->crls, i);
 
-        /* The issuer of an intermediate trust anchor is known by name only. */
+        /* If an intermediate CA is the trust anchor, only the name of its issuer is known, so the
+         * CRL's signature cannot be checked. */
         if (crl_lists(crl, certificate) && (!issuer || crl_is_signed_by(crl, issuer)))
             return true;
     }

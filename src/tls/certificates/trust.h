@@ -15,10 +15,11 @@ void trust_deinit(struct trust *trust);
 /*
  * Verifies that a certificate leads to one of the CAs, through `intermediates` if necessary, and
  * that nothing on that path is revoked. A CA need not be self-signed. Returns X509_V_OK or another
- * X509_V_ERR_ code; all ways of not reaching a CA are TRUST_UNKNOWN_ISSUER.
+ * X509_V_ERR_ code; if the certificate leads to none of the CAs, the code is always
+ * TRUST_UNKNOWN_ISSUER.
  *
- * `parameters` and `ret_path` may be NULL. *ret_path is set even on failure, as far as it was
- * built.
+ * `parameters` and `ret_path` may be NULL. *ret_path is set even on failure, to the part of the
+ * path that was built.
  */
 int trust_verify(const struct trust *trust, X509 *certificate, STACK_OF(X509) * intermediates,
                  const X509_VERIFY_PARAM *parameters, STACK_OF(X509) * *ret_path);

@@ -36,15 +36,15 @@ int rotation_load(struct rotation *rotation, const char *directory, struct failu
 
 Raftkv__V1__RotationStage rotation_stage(const struct rotation *rotation);
 bool rotation_is_unfinished(const struct rotation *rotation);
-/* Whether users can exchange their certificates now. */
+/* Whether users can currently exchange their certificates for certificates from the new CA. */
 bool rotation_renews_users(const struct rotation *rotation);
 /* Whether both rotations exist, and differ at most in their stage. */
 bool rotation_is_same(const struct rotation *a, const struct rotation *b);
 bool rotation_has_reached(const struct rotation *reached, const struct rotation *wanted);
 
 /*
- * Decides whether a node that has reached `reached` may go on to `wanted`, or is there already.
- * `current` is the CA that the node signs with, or NULL.
+ * Checks that a node whose rotation is at `reached` may advance to `wanted`. Also succeeds if the
+ * node is there already. `current` is the CA that the node signs with, or NULL.
  */
 int rotation_authorize(const struct rotation *wanted, const struct rotation *reached,
                        const X509 *current, struct failure *failure);

@@ -15,7 +15,8 @@ bool rotation_is_obsolete(const char *node, const char *authority);
  * then updates those files. It can be repeated after a crash. */
 int rotation_install(struct bytes packed, const char *node, const char *authority,
                      struct failure *failure);
-/* If tls.crt is of the CA `from`, replaces it with one of `to`, for the same key and name. */
+/* If the CA `from` has issued tls.crt, replaces it with a certificate from the CA `to`, for the
+ * same key and name. */
 int certificate_move(const char *directory, enum certificate_kind kind, const X509 *from,
                      const struct authority *to, uint64_t lifetime_ms, struct failure *failure);
 /* Calls certificate_move(), from the old CA of a rotation to its new one. */

@@ -11,7 +11,7 @@
 /* Where a block is in a file's content, and how much memory its decoded form needs. */
 struct block_address {
     uint64_t offset, size;
-    uint64_t count, key_bytes; /* both 0: raw bytes */
+    uint64_t count, key_bytes; /* both are 0 for a block of raw bytes, without keys */
 };
 
 enum { BLOCK_ADDRESS_MAX = 4 * VARINT_SIZE_MAX };
@@ -59,7 +59,7 @@ static inline bool stored_entry_take(struct bytes *rest, struct stored_entry *re
 /* A block in memory. Lanes may share it once it is decoded. */
 struct block {
     atomic_uint references;
-    bool used; /* since the cache last considered evicting it */
+    bool used; /* it has been used since the cache last considered evicting it */
     size_t memory;
     uint64_t file_number;
     struct block_address address;
@@ -74,7 +74,8 @@ struct block {
     } entries[];
 };
 
-/* The caller fills block->data, and calls block_decode(), which returns false if it is invalid. */
+/* After block_new(), the caller fills block->data and calls block_decode(). That returns false if
+ * the data is invalid. */
 struct block *block_new(uint64_t file_number, const struct block_address *address);
 bool block_decode(struct block *block);
 

@@ -32,8 +32,8 @@ void block_cache_remove(struct block_cache *cache, struct block *block) {
     block_unref(block);
 }
 
-/* Evicts blocks, but gives a used block a second chance. Unlike with exact LRU, a cache hit then
- * touches no other block. */
+/* Evicts blocks until at most `memory` bytes are left, but gives a recently used block a second
+ * chance. With this policy, unlike exact LRU, a cache hit touches no other block. */
 static void shrink(struct block_cache *cache, size_t memory) {
     while (cache->memory > memory) {
         struct block *block = container_of(list_pop(&cache->by_use), struct block, by_use);

@@ -1,5 +1,5 @@
-/* cache: recently used blocks. Indexes and filters share it with data, so memory does not
- * grow with the state. Any lane may use it. */
+/* cache: recently used blocks. Index and filter blocks are in the same cache as data blocks, so
+ * memory does not grow with the state. Any lane may use it. */
 #pragma once
 
 #include "store/lsm/file/block.h"
@@ -10,7 +10,7 @@ struct block_cache {
     struct block **buckets;
     size_t bucket_count; /* a power of two */
     struct list by_use;  /* the next candidate for eviction first */
-    uint32_t *refused;   /* hashes of blocks, see block_cache_admits() */
+    uint32_t *refused;   /* hashes of blocks that were not admitted; see CACHE_IF_ADMITTED */
     size_t memory, memory_max;
     uint64_t hits, misses;
 };
@@ -36,13 +36,15 @@ void block_cache_count(struct block_cache *cache, uint64_t *ret_hits, uint64_t *
 
 /* ---- with the lock held ---- */
 
-/* Adds the block with a reference of the cache's own, unless it would displace too much. */
+/* Adds the block, unless it is so large that it would displace too much. The cache takes its own
+ * reference. */
 void block_cache_add(struct block_cache *cache, struct block *block);
 /* Like block_cache_find(), but takes no reference and does not count as a use. */
 struct block *block_cache_peek(struct block_cache *cache, uint64_t file_number, uint64_t offset);
 void block_cache_remove(struct block_cache *cache, struct block *block);
 
-/* A lookup follows pointers. Each pass over a batch of lookups prefetches one step further. */
+/* A lookup follows a chain of pointers. A batch of lookups is prefetched in passes, each of which
+ * goes one pointer further. */
 enum { PREFETCH_DEPTHS = 3 };
 /* Prefetches a small block's bucket (depth 0), its header (1) or its data (2). */
 void block_cache_prefetch(struct block_cache *cache, uint64_t file_number, uint64_t offset,

@@ -15,12 +15,12 @@ struct file {
     atomic_uint references;
     enum file_kind kind;
     uint64_t number;
-    uint32_t tag;  /* random; seeds the checksums, so that no other file passes for this one */
+    uint32_t tag;  /* random; seeds the checksums, so that pages of another file fail them */
     uint64_t size; /* on disk */
     struct block_address root;
     uint64_t filter_offset, filter_lines;
     uint64_t rows, weight;
-    struct saved_key first, last; /* after a restart, possibly only bounds; see bounds.h */
+    struct saved_key first, last; /* after a restart, possibly only bounds; see manifest.c */
 
     /* Of a history file: */
     uint64_t first_end, last_end; /* the range of row_end() */
@@ -31,7 +31,7 @@ struct file {
     /* Of a value file: */
     uint64_t first_id, last_id;
     bool by_key;         /* the values are ordered by key; otherwise by id alone */
-    uint8_t *dead_marks; /* see file_mark_dead(); only steps use it */
+    uint8_t *dead_marks; /* see file_mark_dead(); only flushes and merges use it */
 
     atomic_bool damaged; /* a read has failed, so merges avoid it */
 };
@@ -46,8 +46,8 @@ struct file *file_unref(struct file *file);
 void file_mark_dead(struct file *file, uint64_t id);
 bool file_is_marked_dead(const struct file *file, uint64_t id);
 
-/* What a failed read returns: -ENODATA for a history file, which a node can do without, and -EIO
- * for the others. */
+/* Returns the error for a failed read of this file: -ENODATA for a history file, because a node can
+ * run without it, and -EIO for other files. */
 int file_read_error(const struct file *file);
 
 /* Returns the file's path, which the caller frees. */
@@ -74,7 +74,8 @@ struct file_list file_list_copy(const struct file_list *list);
  * has marked are still in use. */
 void file_list_clear_marks(const struct file_list *list);
 void file_list_deinit(struct file_list *list);
-/* In a list in key order: the index of the first file that ends at or after `key`, or the count. */
+/* Returns the index of the first file that ends at or after `key`, or list->count if there is none.
+ * The list must be in key order. */
 size_t file_list_search(const struct file_list *list, const struct row_key *key);
 size_t file_list_count_damaged(const struct file_list *list);
 

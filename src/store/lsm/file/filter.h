@@ -1,5 +1,5 @@
 /* filter: a Bloom filter in which all bits of a key are in one line of 64 bytes, so a lookup needs
- * only one block of it. With 10 bits a key, about 1% of absent keys pass. */
+ * only one block of the filter. With 10 bits per key, about 1% of absent keys pass. */
 #pragma once
 
 #include <stdbool.h>

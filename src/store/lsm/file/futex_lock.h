@@ -1,6 +1,7 @@
 /*
  * futex_lock: a mutex for paths that take it several times for each request. Without contention it
- * costs a few instructions, and pthread's about fifty. From Drepper, "Futexes Are Tricky" (2011).
+ * costs a few instructions, whereas a pthread mutex costs about fifty. From Drepper, "Futexes Are
+ * Tricky" (2011).
  */
 #pragma once
 

@@ -1,17 +1,17 @@
-/* page_format: the bytes of a sorted file's pages, for the checks that do without Berkeley DB. */
+/* page_format: the layout of a sorted file's pages, for the checks that do not use Berkeley DB. */
 #pragma once
 
 #include "store/lsm/file/file.h"
 
 enum {
-    PAGE_SIZE_MIN = 512, /* also the used part of the first page, the file's header */
+    PAGE_SIZE_MIN = 512, /* also the size of the file's header, the used part of page 0 */
     PAGE_SIZE_MAX = 8192,
     PAGE_CHECKSUM_SIZE = 4, /* raftkv's own, after the content */
 };
 
 struct page_format {
     size_t page_size;
-    bool library_checksum; /* Berkeley DB's checksum as well, which state format 5 requires */
+    bool library_checksum; /* pages also have Berkeley DB's checksum, as state format 5 requires */
 };
 
 /* The content follows Berkeley DB's headers of a queue page and of a record. */
@@ -31,7 +31,7 @@ uint32_t page_checksum(const struct file *file, uint32_t number, struct bytes co
 /* Whether `content` is followed by its checksum. */
 bool page_content_is_intact(const struct file *file, uint32_t number, struct bytes content);
 
-/* Stores raftkv's checksum in the header of a file that lacks Berkeley DB's. */
+/* Stores raftkv's checksum in the header of a file that has no Berkeley DB checksum. */
 void page_seal_header(const struct file *file, uint8_t *header);
 
 /* The next two functions verify every byte, and overwrite the checksum in the header. */

@@ -22,8 +22,8 @@ enum {
     READ_POOL_SIZE = 64 * 1024,
     POOL_SIZE_PER_FILE = 512,
     WRITE_POOL_SIZE = 1024 * 1024,
-    /* Pages go to the disk in batches: the pool always has clean pages to evict, and a sync of the
-     * raft log waits behind one batch at most. */
+    /* Pages go to the disk in batches of this many. So the pool always has clean pages to evict,
+     * and a sync of the raft log waits behind one batch at most. */
     BATCH_PAGES = 64,
 };
 

@@ -21,7 +21,7 @@ struct file_error {
     _Atomic uint64_t damaged_file; /* the number of the last damaged file found; 0: none */
     /* Why damaged_file failed: a negative errno, or -EBADMSG for wrong contents. */
     atomic_int cause;
-    atomic_bool has_passed; /* see state_forget_damage() */
+    atomic_bool has_passed; /* the failed files are known to be intact; see state_forget_damage() */
 };
 
 struct pages;
@@ -30,8 +30,9 @@ struct pages *pages_new(const char *directory, size_t open_files_max, struct fil
 /* Takes NULL; returns NULL. */
 struct pages *pages_free(struct pages *pages);
 
-/* Lets several lanes call pages_read(), pages_close() and pages_damaged(). They take turns in the
- * library, but wait for the disk side by side. No file may be written. */
+/* Lets several lanes call pages_read(), pages_close() and pages_damaged(). Only one lane at a time
+ * is inside Berkeley DB, but several can wait for the disk at once. No file may be written through
+ * `pages`. */
 void pages_share(struct pages *pages);
 /* From now on reads go through `raw`, which is borrowed. */
 void pages_use_raw(struct pages *pages, struct raw_pages *raw);
@@ -39,25 +40,26 @@ void pages_use_raw(struct pages *pages, struct raw_pages *raw);
 /* Marks a file as damaged, records why, and returns file_read_error(). */
 int pages_damaged(struct pages *pages, const struct file *file, const char *reason);
 
-/* Checks that the file exists and has its size. */
+/* Checks that the file exists, and that its size is file->size. */
 int pages_check_size(struct pages *pages, const struct file *file);
-/* Shared pages return -EAGAIN if they would have to wait for the disk but may not. */
+/* Reads a part of a file's content. After pages_share(), returns -EAGAIN if the read would have to
+ * wait and `may_wait` is false. */
 int pages_read(struct pages *pages, const struct file *file, uint64_t offset, uint8_t *data,
                size_t size, bool may_wait);
 /* Closes the file if it is open for reading. */
 void pages_close(struct pages *pages, const struct file *file);
-/* Closes all files and the environment, until the next use. Required between writing a file and
- * removing it, because Berkeley DB reopens a written file by name when it evicts the file's last
- * page. */
+/* Closes all files and the environment; the next use opens them again. Must be called between
+ * writing a file and removing it, because Berkeley DB reopens a written file by name when it evicts
+ * the file's last page. */
 void pages_close_all(struct pages *pages);
 
-/* Starts to write a file, which ends with a successful pages_finish() or with pages_discard(). Only
- * one file is written at a time. If its pages are smaller than `usual_page_size`, each batch still
- * has as many bytes as with usual pages. */
+/* Starts to write a file. End with a successful pages_finish() or with pages_discard(). Only one
+ * file is written at a time. Pages go to the disk in batches, whose size in bytes depends on
+ * `usual_page_size`, even if this file has smaller pages. */
 int pages_create(struct pages *pages, struct file *file, struct page_format format,
                  size_t usual_page_size);
 int pages_append(struct pages *pages, struct bytes data);
-/* Makes the content durable, but not the name. Sets file->size. */
+/* Makes the file's content durable, but not its directory entry. Sets file->size. */
 int pages_finish(struct pages *pages);
 /* Removes the file being written, if there is one. */
 void pages_discard(struct pages *pages);

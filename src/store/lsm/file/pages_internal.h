@@ -37,9 +37,10 @@ struct pages {
     } output;
 };
 
-/* `result` is Berkeley DB's: an errno, or a negative code of its own. */
+/* Handles a failed read. `result` comes from Berkeley DB: an errno, or one of the library's
+ * negative codes. */
 int pages_read_failed(struct pages *pages, const struct file *file, int result);
-/* Creates the database if a format is given. */
+/* Opens the file's database for reading. If `format` is not NULL, creates it instead. */
 int pages_open_database(struct pages *pages, const struct file *file,
                         const struct page_format *format, DB **ret);
 void pages_close_file(struct pages *pages, struct open_file *open);

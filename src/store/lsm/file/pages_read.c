@@ -99,7 +99,8 @@ static int add_open_file(struct pages *pages, const struct file *file, struct pa
     return 0;
 }
 
-/* Releases the lock while it waits, so another lane may open the file first. */
+/* Opens read->file. The lock is released while the header is read, so another lane may open the
+ * file first. */
 static int open_file(struct page_read *read) {
     struct pages *pages = read->pages;
     struct page_format format = {0};
@@ -119,7 +120,8 @@ static int open_file(struct page_read *read) {
     return r == 0 ? 0 : pages_read_failed(pages, read->file, r);
 }
 
-/* Waits without the lock for the page that the library lacked, and for those after it. */
+/* Reads `size` bytes from the disk, starting at the page that Berkeley DB could not get without
+ * waiting. Releases the lock meanwhile. */
 static void fetch_pages(struct page_read *read, size_t size) {
     struct fetch *fetch = &read->fetch;
 
@@ -150,7 +152,8 @@ static int pin_page(struct page_read *read, db_pgno_t number, bool waits, size_t
     return r;
 }
 
-/* Copies a part of a page. `size` is what remains to be read, also from the following pages. */
+/* Copies the content of one page from `start` on. `size` is the total that remains to be read,
+ * including the bytes in the following pages. */
 static int read_page(struct page_read *read, db_pgno_t number, size_t start, uint8_t *data,
                      size_t size) {
     const struct page_format format = read->open->format;
@@ -202,7 +205,8 @@ static int read_pages(struct page_read *read, uint64_t offset, uint8_t *data, si
     return r;
 }
 
-/* On tmpfs, reads may always wait: it has no disk, and it refuses RWF_NOWAIT. */
+/* On tmpfs, reads are always ordinary blocking reads. There is no disk to wait for, and tmpfs
+ * refuses RWF_NOWAIT. */
 void pages_share(struct pages *pages) {
     struct statfs status;
 

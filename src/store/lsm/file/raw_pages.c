@@ -8,8 +8,8 @@
 
 #define MEMORY_OFFSET (UINT64_MAX / 4) /* beyond the end of every file */
 
-/* Copies data from the page that holds `offset`, and returns its size. Returns 0 if the page is
- * damaged, or if the file has another page format. */
+/* Copies data from the page that holds `offset`, and returns the number of bytes copied. Returns 0
+ * if the page is damaged, or if the file has another page format. */
 static size_t read_page(int fd, const struct file *file, struct page_format format, uint64_t offset,
                         uint8_t *data, size_t size) {
     uint8_t page[PAGE_SIZE_MAX];

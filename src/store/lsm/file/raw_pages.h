@@ -18,6 +18,7 @@ struct raw_pages {
 /* Returns how many bytes it has read; fewer than `size` if a page is damaged or missing. */
 size_t raw_pages_read(struct raw_pages *raw, const char *directory, const struct file *file,
                       uint64_t offset, uint8_t *data, size_t size);
-/* Copies bytes, and returns the offset at which they can be read as part of any file. */
+/* Keeps a copy of `data` in memory. Returns an offset at which raw_pages_read() finds the copy, for
+ * any file. */
 uint64_t raw_pages_add(struct raw_pages *raw, struct bytes data);
 void raw_pages_deinit(struct raw_pages *raw);

@@ -1,7 +1,8 @@
 /*
  * read_ahead: a window of content for each value file, for a reader that visits all keys in order.
- * Such a reader takes values from all files in turn, each in ascending order. If there are more
- * files than can be open, a reader without windows would open a file for nearly every value.
+ * Such a reader takes values from all files in turn, and reads each file in ascending order. If the
+ * files cannot all be open at once, a reader without windows would open a file for nearly every
+ * value.
  */
 #pragma once
 
@@ -13,7 +14,8 @@ struct read_ahead;
 /* Creates windows for at most `files` files. Returns NULL if that many can stay open anyway. */
 struct read_ahead *read_ahead_new(struct pages *pages, size_t files);
 struct read_ahead *read_ahead_free(struct read_ahead *ahead);
-/* Copies stored bytes, and may wait for the disk. False: the caller has to read them itself. */
+/* Reads a part of the file through its window, and may wait for the disk. Returns false if the
+ * caller has to read that part itself. */
 bool read_ahead_copy(struct read_ahead *ahead, const struct file *file, uint64_t offset,
                      uint8_t *data, size_t size);
 
@@ -23,5 +25,6 @@ struct index_position {
     size_t in_root, in_index;
 };
 
-/* NULL if there are too many files to keep a position for each. */
+/* Returns the saved position for a file, or NULL if there are too many files to keep a position for
+ * each. */
 struct index_position *read_ahead_position(struct read_ahead *ahead, uint64_t file_number);

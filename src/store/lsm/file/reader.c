@@ -16,7 +16,7 @@ int file_read_content(struct file_reader *reader, const struct file *file, uint6
     return pages_read(reader->pages, file, offset, data, size, may_wait);
 }
 
-/* Returns a new reference. After a failure it is NULL, and `*ret_error` has the reason. */
+/* Returns a new reference to the block. After a failure, returns NULL and sets *ret_error. */
 static struct block *get_block(struct file_reader *reader, const struct file *file,
                                const struct block_address *address, enum caching caching,
                                int *ret_error) {

@@ -13,7 +13,9 @@
 struct file_reader {
     struct pages *pages;
     struct block_cache *cache;
-    size_t refuses_from;  /* it does not wait for a block of this size or more; 0: no limit */
+    /* A read of this many bytes or more returns -EAGAIN instead of waiting for the disk. 0: any
+     * read may wait. */
+    size_t refuses_from;
     uint64_t bytes_read;  /* bytes that did not come from the cache */
     struct read_attempt { /* see state_begin_attempt() */
         bool active, failed;
@@ -25,7 +27,8 @@ struct file_reader {
 /* More work than any attempt may do. */
 #define WORK_UNBOUNDED UINT64_MAX
 
-/* Returns -EAGAIN if the work is too much for the current attempt. Its unit is about one row. */
+/* Charges `work` to the current attempt, if there is one. Returns -EAGAIN if the attempt has too
+ * little work left. One unit of work is about one row. */
 static inline int file_reader_spend(struct file_reader *reader, uint64_t work) {
     struct read_attempt *attempt = &reader->attempt;
 
@@ -39,7 +42,8 @@ static inline int file_reader_spend(struct file_reader *reader, uint64_t work) {
 /* Reads stored bytes, bypassing the cache. */
 int file_read_content(struct file_reader *reader, const struct file *file, uint64_t offset,
                       uint8_t *data, size_t size);
-/* Checks the filter. 0: the file may have a key with this row_key_hash(). */
+/* Checks the file's Bloom filter. Returns 0 if the file may have a key whose row_key_hash() is
+ * `hash`. */
 int file_may_have(struct file_reader *reader, const struct file *file, uint32_t hash);
 
 enum { LEVEL_ROOT, LEVEL_INDEX, LEVEL_DATA, FILE_LEVELS };
@@ -63,7 +67,7 @@ int file_cursor_step(struct file_cursor *cursor, bool backwards);
  * seeks. */
 int file_cursor_find_block(struct file_cursor *cursor, const struct row_key *key,
                            struct block_address *ret);
-/* Like a seek forwards, for a cursor that moves between value files. */
+/* Like a forward file_cursor_seek() in `file`, for a cursor that moves between value files. */
 int file_cursor_seek_value(struct file_cursor *cursor, const struct file *file,
                            const struct row_key *key);
 

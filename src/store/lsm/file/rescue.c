@@ -56,7 +56,8 @@ static struct block_address store_block(struct raw_pages *raw, const struct bloc
                                   block->count, block->key_bytes};
 }
 
-/* Returns the address of a root with this one index block. */
+/* Stores the index block in `raw`, with a root block that lists only that block. Returns the
+ * address of the root. */
 static struct block_address store_index(struct raw_pages *raw, const struct block_builder *index) {
     _cleanup_(block_builder_deinit) struct block_builder root = {0};
     const struct block_address address = store_block(raw, index);
@@ -130,7 +131,8 @@ static void parse_stretch(struct rescue *rescue, uint64_t offset, uint64_t end,
 
 /* ---- with an index ---- */
 
-/* Returns where the block ends. The blocks that it lists start at `start`. */
+/* Walks a block and the blocks below it, and returns the offset at which the block ends. `start` is
+ * the offset at which the blocks that it lists begin. */
 static uint64_t walk_block(struct rescue *rescue, size_t level, const struct block_address *address,
                            const struct row_key *last, uint64_t start) {
     struct block *block = read_block(rescue, address);

@@ -6,8 +6,8 @@
 
 #include "store/lsm/file/raw_pages.h"
 
-/* The rows after `from`, up to and including `to`, are unreadable. At the start of the file, `from`
- * is its first row, and is lost too. */
+/* Reports that the rows after `from`, up to and including `to`, are unreadable. If `at_start` is
+ * set, `from` is the file's first row, and is unreadable too. */
 typedef void (*rescue_visit_gap)(void *data, const struct row_key *from, bool at_start,
                                  const struct row_key *to);
 

@@ -45,23 +45,27 @@ struct saved_key {
 };
 
 void saved_key_set(struct saved_key *saved, const struct row_key *key);
-/* Sets `saved` to the lowest key above all that have the space and bytes of `key`. */
+/* Sets `saved` to the lowest key that sorts after every key with the same space and bytes as
+ * `key`. */
 void saved_key_set_after(struct saved_key *saved, const struct row_key *key);
 void saved_key_deinit(struct saved_key *saved);
 
 struct row {
     struct row_key key;
     struct state_record record; /* outside SPACE_KEYS, only the value is used */
-    uint64_t value_id;          /* not 0: the value is stored apart, and record.value may be NULL */
+    /* If not 0, the value is stored separately under this id, and record.value may be NULL. */
+    uint64_t value_id;
     bool deleted;               /* a tombstone */
-    bool fresh;                 /* it hides no record of an older table or run */
+    bool fresh;                 /* no older table or run has a record that this row hides */
 };
 
 enum { ROW_HEADER_MAX = 64 };
 
-/* A row's payload is this header, followed by row_inline_value(). Returns the header's size. */
+/* Encodes the row's header, and returns its size. A row's payload is this header, followed by
+ * row_inline_value(). */
 size_t row_encode_header(const struct row *row, uint8_t ret[static ROW_HEADER_MAX]);
-/* The row points into the key's bytes and the payload. False: the payload is invalid. */
+/* Decodes a row, which then points into `key` and `payload`. Returns false if the payload is
+ * invalid. */
 bool row_decode(const struct row_key *key, struct bytes payload, struct row *ret);
 
 static inline struct bytes row_inline_value(const struct row *row) {
@@ -69,7 +73,7 @@ static inline struct bytes row_inline_value(const struct row *row) {
 }
 
 /* A weight approximates bytes on disk, but does not depend on a row's neighbours. Sums of weights
- * therefore give the exact share of garbage. */
+ * therefore give the exact fraction of garbage. */
 static inline uint64_t weight_of(size_t key_size, size_t value_size) {
     return key_size + value_size + 16;
 }
@@ -83,7 +87,7 @@ static inline uint64_t value_weight(const struct row *row) {
     return weight_of(row->key.bytes.size, row->record.value_size);
 }
 
-/* What an old version adds to the size of the history, with the change that ended it. */
+/* The bytes that an old version adds to the history, including the change that ended it. */
 static inline uint64_t version_bytes(size_t key_size, size_t value_size) {
     return 2 * key_size + value_size + 48;
 }
@@ -93,7 +97,8 @@ struct ended_version {
     uint64_t end, bytes;
 };
 
-/* An old version or a piece of changes expires when the floor reaches this revision. */
+/* Returns the revision at which an old version, or a piece of changes, expires: it is dropped once
+ * the floor reaches that revision. */
 uint64_t row_end(const struct row_key *key);
-/* The key of a piece of changes, which points into *memory. */
+/* Returns the key of a piece of changes (see state_add_changes()). The key points into *memory. */
 struct row_key row_key_of_changes(uint64_t revision, uint32_t number, uint64_t *memory);

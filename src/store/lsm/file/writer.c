@@ -54,7 +54,8 @@ static bool outweighs_key(const struct block_builder *block, size_t more) {
     return block->data.size + block->key_bytes + more >= 16 * block->last.key.bytes.size;
 }
 
-/* `tail` is the end of the last payload, which saves copying a large value into the builder. */
+/* Writes the block, followed by `tail`, the end of its last payload. Passing `tail` separately
+ * saves copying a large value into the builder. */
 static int write_block(struct file_writer *writer, struct block_builder *block, struct bytes tail,
                        struct block_address *ret) {
     int r = pages_append(writer->pages, buffer_bytes(&block->data));
@@ -66,7 +67,7 @@ static int write_block(struct file_writer *writer, struct block_builder *block, 
     return r != 0 ? r : pages_append(writer->pages, tail);
 }
 
-/* The parent lists each block under its last key. */
+/* Writes the block, and adds it to `parent` under the block's last key. */
 static int write_child(struct file_writer *writer, struct block_builder *block, struct bytes tail,
                        struct block_builder *parent) {
     uint8_t encoded[BLOCK_ADDRESS_MAX];

@@ -15,8 +15,8 @@ struct file_writer {
 
 void file_writer_init(struct file_writer *writer, struct pages *pages, enum file_kind kind,
                       uint64_t number, struct page_format format);
-/* Before the first row: makes pages smaller if payloads have this average size, so that reading
- * one payload reads little else. */
+/* Shrinks the file's pages to suit payloads of about `payload_size` bytes, so that reading one
+ * payload reads little else. Call it before adding the first row. */
 void file_writer_fit_pages(struct file_writer *writer, size_t payload_size);
 /* Removes the file unless it was finished. Does nothing for a zero-initialized writer. */
 void file_writer_deinit(struct file_writer *writer);

@@ -1,5 +1,5 @@
 /* History files usually expire as a whole. They are rewritten only to combine small neighbours, or
- * when the floor rests inside files and leaves much garbage there. */
+ * when the floor stays within their range of revisions, and much of their content has expired. */
 #include "base/journal.h"
 #include "store/lsm/cursor.h"
 #include "store/lsm/lookup.h"
@@ -39,8 +39,9 @@ static int rewrite(struct merge_step *step, size_t first, size_t count) {
     return step_finish_file(step, history, first);
 }
 
-/* Gives up a damaged history file, and marks the value files as uncounted. Only this file listed
- * the large values of its versions, so merge_values() must look them up. */
+/* Prepares to drop a damaged history file, by marking the value files as uncounted. Only the
+ * damaged file recorded which large values its versions used, so merge_values() must look up which
+ * values are still in use. */
 static void abandon(struct merge_step *step, const struct file *file) {
     _cleanup_free_ char *path = file_path(file, step->directory);
     struct journal_event event = JOURNAL_EVENT(MESSAGE_DAMAGED_HISTORY_DROPPED);
@@ -77,7 +78,8 @@ int drop_expired_history(struct merge_step *step) {
     return 0;
 }
 
-/* The expired bytes of a file and of its large values. Changes are assumed to be spread evenly. */
+/* Estimates the expired bytes of a file, including its large values. Changes are assumed to be
+ * spread evenly over the file's revisions. */
 static int measure_expired(struct merge_step *step, const struct file *file, uint64_t *ret) {
     uint64_t retained;
     int r = history_bytes_after(step->reader, file, step->floor, &retained);

@@ -1,7 +1,7 @@
-/* Merges runs. The newest runs are merged when they fill a tier, and all runs when they hold too
- * much garbage. A merge proceeds in key order, in steps, and drops each input file that it has
- * passed. So it needs little space, survives a restart, and lets flushes and merges of newer runs
- * go first. */
+/* Merges runs. The newest runs are merged when they fill a tier, and all runs are merged when they
+ * hold too much garbage. A merge proceeds in key order, in steps, and drops each input file that it
+ * has passed. So it needs little space, survives a restart, and lets flushes and merges of newer
+ * runs go first. */
 #include <sys/param.h>
 
 #include "store/lsm/cursor.h"
@@ -14,7 +14,8 @@ enum {
     FILE_PAGES_MIN = 16,  /* each file has two pages of overhead */
 };
 
-/* A merge needs space for part of one file of each run, so a small state gets small files. */
+/* Returns the weight of each output file. A merge needs extra disk space for a part of one file
+ * from each run, so a small state gets small files. */
 static uint64_t output_file_weight(const struct merge_step *step) {
     uint64_t share = step->layout->header.live_weight / FILES_WANTED;
     uint64_t least = MAX(step->sizes.file / 8, FILE_PAGES_MIN * step->sizes.page);
@@ -84,7 +85,8 @@ static int reuse_file(struct merge_step *step, struct lsm_cursor *cursor, struct
     return lsm_cursor_seek(cursor, &next.key);
 }
 
-/* Stops at the first row of the next step. Returns ERROR_NOT_FOUND if the merge is complete. */
+/* Copies one step's worth of rows, and leaves the cursor at the first row of the next step. Returns
+ * ERROR_NOT_FOUND if the merge is complete. */
 static int copy_rows(struct merge_step *step, struct lsm_cursor *cursor, struct file_list *output) {
     int r = lsm_cursor_seek(cursor, &cursor->low);
     uint64_t read_max = step->reader->bytes_read + READ_FILES_MAX * step->sizes.file;

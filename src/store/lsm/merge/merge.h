@@ -12,9 +12,10 @@ int flush_table(struct merge_step *step, struct table *table);
 int merge_keys(struct merge_step *step);
 int merge_history(struct merge_step *step);
 int merge_values(struct merge_step *step);
-/* How large a further value file should be, so that merge_values() need not combine it later. */
+/* Returns how large a new value file should be, so that merge_values() need not combine it with
+ * others later. */
 size_t lasting_value_file_size(const struct layout *layout, const struct lsm_sizes *sizes);
 
-/* These remove files that hold nothing but garbage, which needs no space. */
+/* These remove the files that hold only garbage. They need no free disk space. */
 int drop_expired_history(struct merge_step *step);
 void drop_dead_values(struct merge_step *step);

@@ -91,7 +91,8 @@ int step_add_history(struct merge_step *step, const struct row *row) {
     return file_writer_add_row(&step->writer, row);
 }
 
-/* A radix sort by the distance from the file's first end, which usually has two bytes. */
+/* Radix-sorts the versions by their end revision. The sort key is the distance from
+ * file->first_end, which usually fits in two bytes. */
 static void sort_by_end(struct ended_version *ended, size_t count, const struct file *file) {
     _cleanup_free_ struct ended_version *sorted = xcalloc(count, sizeof *ended);
     uint64_t first = file->first_end, span = file->last_end - first;

@@ -13,7 +13,7 @@
 /* All sizes are derived from the file size, so that tests reach all code with little data. */
 struct lsm_sizes {
     size_t file, page;
-    size_t large_value;         /* a value of this size is stored apart from its key */
+    size_t large_value;         /* values of at least this size are stored apart from their keys */
     size_t tombstones_per_seek; /* stepping over this many costs more than seeking past them */
 };
 
@@ -26,7 +26,7 @@ struct merge_step {
     struct file_reader *reader;
     struct lsm_sizes sizes;
     struct layout *layout; /* the private copy */
-    uint64_t floor;        /* what ends at or before it is dropped */
+    uint64_t floor; /* versions and changes that end at or before this revision are dropped */
     enum merge_mode mode;
     uint64_t scratch;           /* bytes of disk that a merge may use */
     bool merges_all;            /* merge all runs to drop tombstones; merge_keys() clears it */
@@ -39,7 +39,8 @@ struct merge_step {
     struct buffer buffer; /* belongs to the file being written */
 };
 
-/* Removes the created files from the disk, unless `keep` is set. Does not free the layout. */
+/* Ends the step. Unless `keep` is set, removes the created files from the disk. Does not free the
+ * layout. */
 void step_end(struct merge_step *step, bool keep);
 /* Removes files from the disk and empties the list. A file that cannot be removed is left for the
  * next start. */
@@ -49,24 +50,27 @@ void step_unlink(const char *directory, struct file_list *files);
 void step_begin_file(struct merge_step *step, enum file_kind kind);
 int step_add_current(struct merge_step *step, const struct row *row);
 int step_add_history(struct merge_step *step, const struct row *row);
-/* Inserts the file into a list of the layout, unless it is empty. */
+/* Finishes the file that is being written. Unless the file is empty, inserts it at `index` into
+ * `list`, which belongs to the layout. */
 int step_finish_file(struct merge_step *step, struct file_list *list, size_t index);
 
-/* Writes a whole value file, unless `rows` is empty, and inserts it at `index`. The buffer holds
- * struct row, and is reordered. Values that the rows lack are read from the layout. */
+/* Writes a whole value file, and inserts it into the layout's value files at `index`. Does nothing
+ * if `rows` is empty. `rows` is an array of struct row, and is reordered. If a row lacks its value,
+ * the value is read from the layout. */
 int step_write_values(struct merge_step *step, struct buffer *rows, size_t index);
 
 /* Adds to the step's progress, for work other than adding a row. */
 void step_count_progress(struct merge_step *step, uint64_t weight);
 
-/* Counts the large value of a row that is dropped, if it has one, as garbage. */
+/* Call this for a row that is dropped. If the row has a large value, it is counted as garbage. */
 void step_release_value(struct merge_step *step, const struct row *row);
 
-/* Whether `garbage` of `total` bytes is worth rewriting files for. */
+/* Whether it is worth rewriting files when `garbage` out of `total` bytes are garbage. */
 bool step_wants_to_collect(const struct merge_step *step, uint64_t garbage, uint64_t total);
 /* Whether there is space for a file of that weight. Sets lacks_scratch if not. */
 bool step_has_scratch(struct merge_step *step, uint64_t weight);
 /* Whether to merge `count` runs or files, given the weights of the oldest and of the others. */
 bool is_full_tier(size_t count, uint64_t oldest, uint64_t others);
-/* How many files at the end of a list are small enough to become one; 0: too few. */
+/* Returns how many small files at the end of the list to merge into one, or 0 if there are too few
+ * of them. */
 size_t step_count_small_files(struct merge_step *step, const struct file_list *list);

@@ -143,8 +143,8 @@ struct selection {
     double dead_share; /* the share of garbage in the first selected file */
 };
 
-/* Adds a neighbouring file if it has nearly as much garbage, or is not much larger, so that files
- * do not keep getting smaller. */
+/* Adds a neighbouring file to the selection if it has nearly as much garbage. A small file that is
+ * not much larger than the selection is also added, so that files do not keep getting smaller. */
 static bool extend(const struct merge_step *step, struct selection *selection, size_t index) {
     const struct file_entry *entry = &step->layout->values.items[index];
     uint64_t live = selection->live + live_weight(entry);
@@ -206,8 +206,8 @@ static int combine(struct merge_step *step) {
     return best.count > 1 ? rewrite(step, best.first, best.count) : 0;
 }
 
-/* Files are combined only on a quiet node, because writes matter more than lists. Files that hold
- * mostly old versions are left to expire. */
+/* Files are combined only on a quiet node, because the speed of writes matters more than that of
+ * list requests. Files that hold mostly old versions are left to expire. */
 static bool wants_fewer_files(const struct merge_step *step, uint64_t weight) {
     const struct layout *layout = step->layout;
 
@@ -230,8 +230,8 @@ int merge_values(struct merge_step *step) {
     uint64_t dead = 0, weight = 0;
     size_t small;
 
-    /* Collect nothing while a history file is damaged. Until it expires, it is unknown which values
-     * are in use. */
+    /* Collect nothing while a history file is damaged. Until that file expires, it is unknown which
+     * values are in use. */
     if (file_list_count_damaged(&step->layout->history) > 0)
         return 0;
     for (size_t i = 0; i < values->count; i++) {
