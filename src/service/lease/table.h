@@ -67,7 +67,7 @@ struct leases {
 
     bool known;               /* all leases have been read from the state */
     uint64_t read_from;       /* the first id of the next page */
-    /* The total size of the keys that are attached to the leases in the pages read so far. */
+    /* The total size of the keys and values attached to the leases in the pages read so far. */
     uint64_t read_bytes;
     struct leases_page *page; /* the page of leases that is being read, or NULL */
     bool outdated;            /* users or roles have changed since the first page was read */
