@@ -23,7 +23,7 @@ struct loading {
     struct client_options options;
     struct config_parser parser;
     bool in_machine_file;
-    bool has_password_file; /* the current file has set it */
+    bool has_password_file; /* the file being read has set PasswordFile= */
 };
 
 /* ---- keys ---- */
@@ -200,9 +200,10 @@ void client_options_deinit(struct client_options *options) {
 
 /* ---- which settings apply ---- */
 
-/* Whether the unit's credentials override TLS=. A client.conf among the credentials names the
- * original files, which the unit may be unable to read. `file` is the configuration file that was
- * asked for, or NULL. */
+/* Whether the TLS files in the systemd unit's credentials override the setting TLS=, whose value is
+ * `tls`. That includes a TLS= from a client.conf among the credentials, because it names the
+ * original files, which the unit may be unable to read. `file` is the configuration file that the
+ * user has named, or NULL. */
 static bool credentials_override(char *const *environment, const char *tls, const char *file) {
     const char *directory = tls_directory_of_unit(environment);
 

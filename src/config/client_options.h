@@ -12,20 +12,22 @@ struct client_options {
     char *user;
     char *password_file;
     char *password_user;    /* the only user that password_file is for */
-    char *tls;              /* as $RAFTKV_TLS */
+    char *tls;              /* the value of TLS=, in the format of $RAFTKV_TLS */
     bool tls_is_of_machine; /* `tls` is from the machine's file, not from the user's */
 };
 
 /*
- * Reads `file` with its drop-ins. If `file` is NULL, reads the files of the machine, the user and
- * the unit, as far as they exist. Returns 0, or ERROR_INVALID_ARGUMENT after reporting all errors.
- * If one error was a lack of descriptors or memory, returns ERROR_UNAVAILABLE instead.
+ * Reads `file` with its drop-ins. If `file` is NULL, reads the client.conf files of the machine,
+ * the user and the systemd unit, skipping those that do not exist. Returns 0, or
+ * ERROR_INVALID_ARGUMENT after reporting all errors. If any of the errors was a lack of descriptors
+ * or memory, returns ERROR_UNAVAILABLE instead.
  */
 int client_options_load(struct client_options *ret, char *const *environment, const char *file,
                         option_report report, void *data);
 void client_options_deinit(struct client_options *options);
 
-/* Returns TLS=, or NULL if the unit's or the user's own files override it. `file` is as for
+/* Returns the value of TLS=. Returns NULL if it is not set, or if it is overridden by the TLS files
+ * in the unit's credentials or in the user's home directory. `file` is as for
  * client_options_load(). */
 const char *client_options_tls(const struct client_options *options, char *const *environment,
                                const char *file);
@@ -34,5 +36,6 @@ const char *client_options_tls(const struct client_options *options, char *const
 int client_options_password_file(const struct client_options *options, const char *user,
                                  const char **ret, struct failure *failure);
 
-/* The path (malloc'd), as in the XDG Base Directory Specification. NULL if the user has no home. */
+/* Returns the path (malloc'd) of the user's own client.conf, following the XDG Base Directory
+ * Specification. Returns NULL if the user has no home directory. */
 char *client_options_file_of_user(char *const *environment);

@@ -108,7 +108,7 @@ static bool is_stray(const struct local_node *node, const struct local_node *nod
     return false;
 }
 
-/* Returns the new count. */
+/* Removes the nodes for which is_stray() is true from the array, and returns the new count. */
 static size_t drop_strays(struct local_node *nodes, size_t count) {
     for (size_t i = count; count > 1 && i-- > 0;)
         if (is_stray(&nodes[i], nodes, count))
@@ -178,9 +178,9 @@ uint64_t local_node_cluster_id(const struct local_node *node) {
     return cluster_id;
 }
 
-/* Whether the default directory for this name has a member's data, while NAME.conf is missing. A
- * directory that was moved aside does not count: its identity has another name. A caller that may
- * not read the identity cannot tell, and gets true. */
+/* Whether NAME.conf is missing although the default data directory for `name` holds a member's
+ * data. A renamed data directory does not count, because its identity file has another name in it.
+ * Returns true if the caller may not read the identity file, and so cannot tell. */
 static bool is_member_without_file(const char *name) {
     _cleanup_free_ char *file = xasprintf(CONFIG_DIRECTORY "/%s.conf", name);
     _cleanup_free_ char *path = xasprintf(CONFIG_DATA_DIRECTORY "/%s/" DIRECTORY_IDENTITY, name);

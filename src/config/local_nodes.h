@@ -9,10 +9,10 @@
 #include "base/error.h"
 #include "base/limits.h"
 
-/* In the directory of a node that was restored only as a test. */
+/* This name exists in /etc/raftkv/NAME if that node was restored only as a test. */
 #define LOCAL_REHEARSAL_DIRECTORY "rehearsal"
-/* This file in a user's state directory notes that the default endpoint does not belong to the
- * machine's only node. */
+/* If this file exists in a user's state directory, the default endpoint is known to lead to
+ * something other than the machine's only node. */
 #define LOCAL_NOTE_FILE "default-endpoint"
 
 struct local_node {
@@ -29,16 +29,20 @@ struct local_node {
     char data_directory[PATH_MAX];
 };
 
-/* Returns the number of configured nodes, running or not, and a malloc'd array sorted by name. If
- * the machine has a node that is in use, a file is skipped if its node has no data, no certificate
- * and no client port of its own. Such a file is a copy, a misplaced drop-in or unrelated. */
+/* Lists the configured nodes, running or not. Returns their number, and sets *ret to a malloc'd
+ * array sorted by name.
+ *
+ * A configuration file is skipped if its node has no data, no certificate and no client port of its
+ * own, while another node of the machine is in use. Such a file is a copy, a misplaced drop-in or
+ * unrelated. */
 size_t local_nodes_list(struct local_node **ret);
-/* As local_nodes_list(), but every file counts. */
+/* Like local_nodes_list(), but skips no configuration file. */
 size_t local_nodes_list_all(struct local_node **ret);
-/* As local_nodes_list(), followed by a node from local_node_without_file(). That node has the
- * settings of its drop-ins, and an error that names the missing file. */
+/* Like local_nodes_list(), but appends the node named `without_file`, a name that
+ * local_node_without_file() has returned. That node gets the settings of its drop-ins, and an error
+ * that names the missing file. */
 size_t local_nodes_list_with(const char *without_file, struct local_node **ret);
-/* Where a client on this machine connects to the node (malloc'd). */
+/* Returns the address (malloc'd) at which a client on this machine connects to the node. */
 char *local_node_endpoint(const struct local_node *node);
 /* Whether the node listens for clients at the port of one of these addresses. */
 bool local_node_has_port_of(const struct local_node *node, const char *addresses);
@@ -54,5 +58,5 @@ bool local_node_is_removed(const struct local_node *node);
 /* The name (malloc'd) of a member that has data in the default place but no NAME.conf, or NULL. */
 char *local_node_without_file(void);
 
-/* Whether /etc/raftkv/client.conf is the file of a node, and not of raftkvctl. */
+/* Whether /etc/raftkv/client.conf configures a node named "client", instead of raftkvctl. */
 bool local_node_is_named_client(void);

@@ -327,8 +327,8 @@ static void list_choices(const char *const *choices, char *buffer, size_t size) 
                                    choices[i + 1] ? ", " : " or ", choices[i]);
 }
 
-/* Returns an example value for a message: the key's default, unless that is 0, which would not show
- * how to write a unit. */
+/* Returns an example value for a message, normally the key's default. If the default is 0, returns
+ * `instead_of_zero`, because 0 would not show how to write a unit. */
 static const char *example_of(const struct option_key *key, const char *instead_of_zero) {
     return strcmp(key->preset, "0") == 0 ? instead_of_zero : key->preset;
 }

@@ -11,7 +11,8 @@ static char *skip_blanks(char *text) {
     return text;
 }
 
-/* Returns the blank before a comment, or the end of the text. */
+/* Finds a trailing comment, which starts with a blank and one of the characters in `marks`. Returns
+ * a pointer to that blank, or to the end of the text if there is no comment. */
 static char *find_comment(char *text, const char *marks) {
     for (char *c = text; *c; c++)
         if (isspace((unsigned char)*c) && c[1] && strchr(marks, c[1]))
@@ -73,7 +74,8 @@ const char *option_text_read(char *text, bool is_path, char **ret_value, const c
         return "a value cannot continue on the next line";
     if (!is_path || !(*ret_doubt = doubt_path(value)))
         return NULL;
-    /* Keep a path that this user cannot check: the node may have its data there. */
+    /* Accept a path that exists. Also accept one that this user cannot check, because the node may
+     * have its data there. */
     if (stat(value, &status) == 0 || (errno != ENOENT && errno != ENOTDIR && errno != ENAMETOOLONG))
         return NULL;
     return *ret_doubt;

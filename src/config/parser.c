@@ -43,7 +43,7 @@ void config_report(struct config_parser *parser, int priority, const char *file,
     va_start(arguments, format);
     vsnprintf(message, sizeof message, format, arguments);
     va_end(arguments);
-    for (char *c = message; *c; c++) /* values can hold anything */
+    for (char *c = message; *c; c++) /* the message may quote a value with any bytes */
         if (iscntrl((unsigned char)*c))
             *c = '?';
     parser->failed |= priority <= LOG_ERR;
@@ -83,7 +83,8 @@ static bool has_section(const struct config_schema *schema, const char *section)
     return false;
 }
 
-/* 0: equal; below NOT_ALIKE: one may be a misspelling of the other. */
+/* Returns how much two names differ. 0 means that they are equal. Any other result below NOT_ALIKE
+ * means that `written` may be a misspelling of `known`. */
 static size_t likeness(const char *written, const char *known) {
     struct spelling_match match;
 
@@ -96,8 +97,8 @@ static size_t likeness(const char *written, const char *known) {
     return match.shorter >= 5 && match.is_prefix ? 4 + match.distance : NOT_ALIKE;
 }
 
-/* The key that is most similar to `name`, preferably in this section. Its name is NULL if no key is
- * similar. */
+/* Returns the key that is most similar to `name`, preferring a key in `section`. The result's name
+ * is NULL if no key is similar. */
 static struct config_key similar_key(const struct config_schema *schema, const char *section,
                                      const char *name) {
     struct config_key similar = {0};
@@ -144,8 +145,8 @@ static void take_section(struct config_parser *parser, const char *file, unsigne
                       section);
 }
 
-/* Reports an unknown key. A misspelled or misplaced key is an error. Any other key may be from a
- * newer version. */
+/* Reports an unknown key. A misspelled or misplaced key is an error. Any other KEY=VALUE line is
+ * ignored, because its key may be from a newer version. */
 static void refuse_key(struct config_parser *parser, const char *file, unsigned line,
                        const char *section, const char *name, bool is_equals) {
     struct config_key similar = similar_key(parser->schema, section, name);
@@ -203,7 +204,9 @@ static void set_key(struct config_parser *parser, const char *file, unsigned lin
     *place = (struct config_place){*value ? xstrdup(file) : NULL, line};
 }
 
-/* `section` is "" before the first one. Unless `is_equals`, the line is KEY:VALUE. */
+/* Stores the value of the key `name`, or reports that the key is unknown. `section` is "" before
+ * the file's first section. `is_equals` is true if the line is KEY=VALUE, and false if it is
+ * KEY:VALUE. */
 static void take_key(struct config_parser *parser, const char *file, unsigned line,
                      const char *section, const char *name, char *text, bool is_equals) {
     const struct config_schema *schema = parser->schema;
@@ -231,7 +234,7 @@ struct reader {
     unsigned line;
     size_t size; /* bytes read so far */
     char text[LINE_SIZE_MAX];
-    char section[LINE_SIZE_MAX]; /* "" before the first one */
+    char section[LINE_SIZE_MAX]; /* the current section; "" before the first section */
 };
 
 /* Whether the byte ends a line: "\n", "\r\n", or "\r" alone. */
@@ -248,8 +251,8 @@ static bool ends_line(struct reader *reader, int c) {
     return true;
 }
 
-/* Reads up to the end of the line, keeping what fits. Returns the bytes of the line without its
- * end; -1 at the end of the file. */
+/* Reads one line, and stores as much of it as fits in reader->text. Returns the full length of the
+ * line without its line ending, or -1 at the end of the file. */
 static ssize_t read_line(struct reader *reader) {
     size_t length = 0, kept = 0;
     bool ended = false;
@@ -268,7 +271,8 @@ static ssize_t read_line(struct reader *reader) {
     return length || ended ? (ssize_t)length : -1;
 }
 
-/* A byte order mark, or an ASCII character and a NUL in either order. */
+/* Whether the text looks like UTF-16: it starts with a byte order mark, or exactly one of its first
+ * two bytes is NUL. */
 static bool is_utf16(const char *text, size_t length) {
     return length >= 2 && (memcmp(text, "\xFF\xFE", 2) == 0 || memcmp(text, "\xFE\xFF", 2) == 0 ||
                            !text[0] != !text[1]);
@@ -308,7 +312,7 @@ static void parse_key(struct reader *reader, char *text) {
              is_equals);
 }
 
-/* Returns false if the rest of the file cannot be parsed. */
+/* Parses the line in reader->text. Returns false if the rest of the file cannot be parsed. */
 static bool take_line(struct reader *reader, size_t length) {
     static const char byte_order_mark[] = "\xEF\xBB\xBF";
     char *text = reader->text;
@@ -384,7 +388,7 @@ static int is_configuration(const struct dirent *entry) {
            strcmp(entry->d_name + length - 5, ".conf") == 0;
 }
 
-/* By bytes, whatever the locale. */
+/* Compares file names byte by byte, so that their order does not depend on the locale. */
 static int by_name(const struct dirent **a, const struct dirent **b) {
     return strcmp((*a)->d_name, (*b)->d_name);
 }

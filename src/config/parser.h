@@ -2,8 +2,8 @@
  * config: parses and validates the configuration files of nodes and clients. It never acts on a
  * setting. May use base, and the constants of tls.
  *
- * The parser is what both kinds of file share: syntax, drop-ins and error messages. A schema
- * supplies the keys and stores their values.
+ * The parser handles what is common to the files of nodes and of clients: syntax, drop-ins and
+ * error messages. A schema supplies the keys and stores their values.
  */
 #pragma once
 
@@ -18,7 +18,7 @@
 #define CONFIG_COMMON_DIRECTORY CONFIG_COMMON_STEM ".d"
 /* The parent of the default data directories. */
 #define CONFIG_DATA_DIRECTORY "/var/lib/raftkv"
-/* The file in a data directory that says whether the node had a configuration. */
+/* The file in a data directory that records whether the node last ran with a configuration. */
 #define CONFIG_SOURCE_RECORD "configured"
 #define CONFIG_CLIENT_FILE "client.conf"
 /* The section that marks a client's file, and that a node's file must not have. */
@@ -46,11 +46,12 @@ struct config_key {
 struct config_schema {
     size_t keys_count;
     struct config_key (*key)(size_t index);
-    /* Stores a value; "" selects the default. If the value is invalid, returns false and describes
-     * the valid ones, as in "yes or no". */
+    /* Stores the value of the key at `index`; "" selects the default. If the value is invalid,
+     * returns false and describes the valid values in `ret_allowed`, for example "yes or no". */
     bool (*set)(void *values, size_t index, const char *value,
                 char ret_allowed[static CONFIG_ALLOWED_SIZE]);
-    /* A section that belongs to another kind of file, and the error for it. May be NULL. */
+    /* The name of a section that belongs to another kind of file, and the error to report if a file
+     * has that section. Both may be NULL. */
     const char *foreign_section, *foreign_error;
 };
 
@@ -74,7 +75,8 @@ void config_parser_init(struct config_parser *parser, const struct config_schema
                         void *values, option_report report, void *report_data);
 void config_parser_deinit(struct config_parser *parser);
 
-/* Reads a file, which must exist, and reports all of its errors. Later values override earlier. */
+/* Reads a file, which must exist, and reports all of its errors. If a key is set more than once,
+ * the last value applies. */
 void config_parse_file(struct config_parser *parser, const char *file);
 /* Reads the configuration files in FILE.d, if that exists. Returns whether there are any. */
 bool config_parse_drop_ins(struct config_parser *parser, const char *file);
@@ -82,6 +84,7 @@ bool config_parse_drop_ins(struct config_parser *parser, const char *file);
  * errno. */
 int config_list_files(const char *directory, struct dirent ***ret);
 
-/* For the checks that involve several keys. Line 0 is the whole file. */
+/* Reports an error (LOG_ERR) or a warning (LOG_WARNING). Callers use it for checks that involve
+ * several keys. Line 0 stands for the whole file. */
 void config_report(struct config_parser *parser, int priority, const char *file, unsigned line,
                    const char *format, ...) __attribute__((format(printf, 5, 6)));

@@ -11,8 +11,8 @@
 
 /* ---- reporting ---- */
 
-/* Whether this limit of the history is not in force. Such a key is not the same as its default,
- * because any value would shorten the history. */
+/* Whether the key at `index` is a limit on the history that is not in force. Such a key must not be
+ * treated as having its default value, because any value would shorten the history. */
 static bool is_unset(const struct options *options, size_t index) {
     return (index == KEY_HISTORY && options->history_changes > 0) ||
            (index == KEY_HISTORY_BYTES && !options->history_bytes_is_set);

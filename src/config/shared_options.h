@@ -1,6 +1,7 @@
 /*
- * The keys that option_keys[] marks as shared. A node reports their values, so that members can be
- * compared, and so that a new node's file can get the same. Files remain their only source.
+ * Handles the keys that option_keys[] marks as shared. A node reports their values for two
+ * purposes: to compare the settings of members, and to copy the values into a new node's file. A
+ * node still takes its own settings only from its files.
  */
 #pragma once
 
@@ -14,16 +15,16 @@ void shared_options_format(const struct options *options, char ret[static SETTIN
 
 /* What a cluster passes on to a new node. */
 struct inheritance {
-    const char *settings; /* from shared_options_format(), but untrusted; may be NULL */
-    uint64_t lifetime_ms; /* of certificates; unless 0, it overrides `settings` */
+    const char *settings; /* untrusted text from shared_options_format(); may be NULL */
+    uint64_t lifetime_ms; /* the lifetime of certificates; overrides `settings` unless 0 */
     bool omits_tls;       /* `settings` must not change the section [TLS] */
-    bool only_compares;   /* nothing is copied */
+    bool only_compares;   /* only report the differences, and copy nothing */
 };
 
 /* The strings are malloc'd, or NULL if they would be empty. */
 struct inherited_options {
-    char *lines;     /* to append to the node's file, with their sections */
-    char *copied;    /* the same settings, for a message */
+    char *lines;     /* the lines to append to the node's file, with section headers */
+    char *copied;    /* for a message: the settings in `lines` */
     char *differing; /* for a message: the cluster's settings that the node will not have */
 };
 

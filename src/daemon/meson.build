@@ -1,4 +1,4 @@
-# The parts that need no node. Unit tests and fuzzers link these alone.
+# The parts that work without a node. Unit tests and fuzzers can link them without the rest.
 lib_daemon = static_library(
   'daemon',
   [

@@ -41,7 +41,7 @@ static int add_open_file(void *data, const char *name) {
     struct stat status;
 
     if (stat(path, &status) < 0)
-        return errno == EACCES ? -EACCES : 0; /* or it has been closed meanwhile */
+        return errno == EACCES ? -EACCES : 0; /* ignore a descriptor that was closed meanwhile */
     buffer_append(&survey->files, &status, sizeof status);
     return 0;
 }
@@ -66,7 +66,8 @@ static bool node_has_open(const struct survey *survey, dev_t device, ino_t inode
     return false;
 }
 
-/* Parses a line of /proc/net/tcp or tcp6; see proc(5). Returns false unless it is a listener's. */
+/* Parses a line of /proc/net/tcp or tcp6; see proc(5). Returns false unless the line describes a
+ * listening socket. */
 static bool parse_listener(const char *line, struct sockaddr_storage *ret, ino_t *ret_inode) {
     enum { STATE_LISTEN = 10, WORD_DIGITS = 8 };
     struct sockaddr_storage address = {0};
@@ -99,8 +100,8 @@ static bool overlap(struct sockaddr_storage *a, struct sockaddr_storage *b) {
     return covers(a, b) || covers(b, a);
 }
 
-/* Whether an address that is in use becomes free when the node stops. `sockets` is the device that
- * all sockets have. */
+/* Whether an address that is in use becomes free when the node stops. `sockets` is the device
+ * number (st_dev) that all sockets have in common. */
 static bool only_node_holds(const struct survey *survey, struct sockaddr_storage *address,
                             dev_t sockets) {
     static const char *const tables[] = {"/proc/self/net/tcp", "/proc/self/net/tcp6"};
@@ -128,8 +129,9 @@ static bool only_node_holds(const struct survey *survey, struct sockaddr_storage
 
 /* ---- listen addresses ---- */
 
-/* Does not listen, so that no client connects to the check. The kernel reports a missing address
- * and a privileged port before a port that is in use. */
+/* Tests whether the restarted node could bind the address, and returns 0 or a negative errno. The
+ * socket never listens, so that no client connects to it. EADDRINUSE hides no other error, because
+ * the kernel checks for a missing address and a privileged port first. */
 static int try_bind(const struct survey *survey, struct sockaddr_storage *address) {
     _cleanup_close_ int fd = socket(address->ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     struct stat status;
@@ -143,7 +145,8 @@ static int try_bind(const struct survey *survey, struct sockaddr_storage *addres
     return only_node_holds(survey, address, status.st_dev) ? 0 : -EADDRINUSE;
 }
 
-/* Records the claim. Returns another key that claims the same address, or NULL. */
+/* Records that the setting claim->key listens at claim->address. Returns the name of another
+ * setting whose address conflicts with that one, or NULL. */
 static const char *add_claim(struct survey *survey, struct claim *claim) {
     struct claim *claims = (void *)survey->claims.data;
 
@@ -162,7 +165,8 @@ static int refuse_address(const char *key, const char *address, const char *reas
                        reason);
 }
 
-/* As at a start, it is enough that this machine has one of the addresses of a name. */
+/* Checks that the restarted node could listen at `address`. If a host name resolves to several IP
+ * addresses, this machine needs to have only one of them, as at a real start. */
 static int check_address(struct survey *survey, const char *key, const char *address,
                          struct failure *failure) {
     struct host_addresses found;
@@ -217,8 +221,9 @@ static int check_addresses(struct survey *survey, const struct options *options,
 
 /* ---- files ---- */
 
-/* Any other directory is refused, even one with data: that is a copy, which lacks the writes that
- * the node has acknowledged since. */
+/* Checks that `directory` is the data directory that the running node uses. Any other directory is
+ * refused, even one with data. Such data is a copy, which lacks the writes that the node has
+ * acknowledged since the copy was made. */
 static int check_same_directory(const struct survey *survey, const char *directory,
                                 struct failure *failure) {
     _cleanup_free_ char *lock = xasprintf("%s/lock", directory);

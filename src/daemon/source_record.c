@@ -77,9 +77,9 @@ static int write_record(const char *directory, enum option_source source) {
     return store_replace_file(directory, CONFIG_SOURCE_RECORD, texts[source]);
 }
 
-/* Writes the record to the data directory, and also to the default one: a start looks there if the
- * file that sets DataDirectory= is gone. An error in the default directory is ignored, because the
- * node may have no right to write there. */
+/* Writes the record to the node's data directory, and also to the default data directory. A start
+ * looks in the default directory if the file that sets DataDirectory= is gone. An error in the
+ * default directory is ignored, because the node may have no right to write there. */
 static int write_records(const struct options *options, const char *file,
                          enum option_source source) {
     _cleanup_free_ char *usual_file = xasprintf(CONFIG_DIRECTORY "/%s.conf", options->name);

@@ -28,8 +28,9 @@ static bool may_be_member(const char *directory) {
     return store_text_get_cluster_id(identity, &cluster_id) < 0 || cluster_id != 0;
 }
 
-/* Returns the name of a configured node (malloc'd), or NULL. A node that is in no cluster and uses
- * another port does not count, because the machine's first node may be started after it. */
+/* Returns the name (malloc'd) of a node that is configured on this machine, or NULL. A node is
+ * skipped if it is in no cluster and does not use the default client port. Such a node may have
+ * been set up before the machine's first node is started. */
 static char *find_configured(void) {
     _cleanup_free_ struct local_node *nodes = NULL;
     size_t count = local_nodes_list(&nodes);

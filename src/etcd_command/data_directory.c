@@ -20,9 +20,9 @@
 
 /* The file that marks an unfinished restore. It is empty, so that it fits on a full disk. */
 #define RESTORE_MARKER "restore-unfinished"
-/* A file that keeps etcd from starting in this directory. etcd takes an entry `proxy` for the
- * directory of a v2 proxy, and fails because it is a file. A file named `member` would work too,
- * but backup jobs take that name as a sign of etcd's data. */
+/* A file that keeps etcd from starting in this directory. etcd expects an entry named `proxy` to be
+ * the directory of a v2 proxy, and fails because it is a regular file. A file named `member` would
+ * work too, but backup jobs take that name as a sign of etcd's data. */
 #define ETCD_GUARD "proxy"
 
 static int find_wal(void *data, const char *name) {

@@ -1,4 +1,5 @@
-/* The directory of --data-dir. It holds the node's data directory. */
+/* Checks and prepares the directory that --data-dir names. The node's own data directory
+ * (DataDirectory=) is a subdirectory of it. */
 #pragma once
 
 #include "etcd_command/translation.h"
@@ -13,10 +14,12 @@ bool data_directory_read(const struct settings *settings, struct stored_member *
  * from starting on --data-dir. */
 int data_directory_create(const struct translation *translation, struct failure *failure);
 
-/* Durably records that a restore has begun, until it is unmarked. */
+/* Creates and syncs a marker file that says that a restore has begun. The marker remains until
+ * data_directory_unmark_restore() removes it. */
 int data_directory_mark_restore(const struct settings *settings, struct failure *failure);
 void data_directory_unmark_restore(const struct settings *settings);
-/* Refuses to start after a restore that has not finished, and to create an empty cluster next to
- * data that was renamed for a restore. */
+/* Refuses to start the node if a restore has not finished. If the start may create an empty
+ * cluster, also refuses it if --data-dir holds old data that was renamed in preparation for a
+ * restore. */
 int data_directory_check_start(const struct settings *settings, bool may_create_cluster,
                                struct failure *failure);

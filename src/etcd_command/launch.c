@@ -11,7 +11,8 @@
 
 #include "base/cleanup.h"
 
-/* The descriptor stays open for the life of the node, which reads the file again at a reload. */
+/* The configuration is stored in a memfd. Its descriptor stays open for the life of the node, which
+ * reads the file again at a reload. */
 int launch_prepare(struct launch *ret, const struct translation *translation,
                    struct failure *failure) {
     _cleanup_free_ char *text = translation_format(translation);
@@ -26,7 +27,7 @@ int launch_prepare(struct launch *ret, const struct translation *translation,
         return failure_set(failure, ERROR_INTERNAL, "Cannot access %s: %s. Is /proc mounted?",
                            ret->file, strerror(errno));
     r = options_load(&ret->options, NULL, ret->file, config_keep_first_error, &first);
-    if (first.code != ERROR_OK) /* without the file and line, which the user has never seen */
+    if (first.code != ERROR_OK) /* omit the file and line: the user has never seen that file */
         failure_set(failure, first.code, "The settings give an invalid raftkv.conf(5)%s.",
                     strstr(first.message, ": "));
     return r;

@@ -119,7 +119,8 @@ static int run_node(struct settings *settings, const struct translation *transla
     return fail(&failure, EXIT_FAILURE);
 }
 
-/* Returns only if the log cannot be opened, or if raftkvd cannot be run. */
+/* Replaces this process with raftkvd --check-restart. Returns only if the log cannot be opened, or
+ * if raftkvd cannot be run. */
 static int check_restart(struct settings *settings, const struct launch *launch) {
     _cleanup_close_ int errors = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0);
     struct failure failure;

@@ -1,4 +1,4 @@
-# The translation alone. Unit tests and fuzzers link it.
+# The translation of etcd's settings, as a separate library for unit tests and fuzzers.
 lib_etcd_settings = static_library(
   'etcd_settings',
   [

@@ -45,7 +45,8 @@ static bool is_choice(const char *choices, const char *text) {
     return false;
 }
 
-/* Returns NULL, or what is expected instead. */
+/* Parses `text` as a value of the setting. Returns NULL if it is valid, and otherwise a description
+ * of the valid values. */
 static const char *parse(const struct setting *setting, const char *text, int64_t *ret) {
     *ret = 0;
     switch (setting->type) {

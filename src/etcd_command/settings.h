@@ -17,12 +17,13 @@
 
 struct setting_value {
     char *text;     /* NULL: not given */
-    int64_t number; /* of a boolean, an integer, or a duration in nanoseconds */
+    int64_t number; /* the parsed boolean, integer, or duration in nanoseconds */
     char *origin;   /* for messages: "--name", "ETCD_NAME" or "FILE:LINE: name" */
     bool is_twin;
 };
 
-/* A message for the log, which can be written only when the settings for logging are known. */
+/* A log message. It is kept for later, because nothing can be logged until the settings for logging
+ * are known. */
 struct note {
     int priority;
     char *text;
@@ -41,15 +42,16 @@ int settings_set(struct settings *settings, const char *name, const char *text, 
                  struct failure *failure);
 
 /* In the following functions, `name` must be a setting in the table (table.h). */
-/* Changes a text or a list, and keeps its origin. */
+/* Replaces the value of a text or list setting, but keeps its origin. */
 void settings_replace(struct settings *settings, const char *name, const char *text);
 bool settings_has(const struct settings *settings, const char *name);
 /* Whether the setting is given, with a value other than its default. */
 bool settings_differs(const struct settings *settings, const char *name);
-/* The value or the default. Never NULL. */
+/* Returns the setting's value, or its default if it is not given. Never returns NULL. */
 const char *settings_text(const struct settings *settings, const char *name);
 int64_t settings_number(const struct settings *settings, const char *name);
-/* Sets the message "ORIGIN: ...". */
+/* Sets `failure` to the message "ORIGIN: ...", where ORIGIN says where the setting was given.
+ * Returns ERROR_INVALID_ARGUMENT. */
 int settings_refuse(const struct settings *settings, const char *name, struct failure *failure,
                     const char *format, ...) __attribute__((format(printf, 4, 5)));
 /* If the setting is given, adds the log message "ORIGIN has no effect: REASON." */
@@ -61,6 +63,6 @@ void settings_remark(struct settings *settings, const char *name, const char *fo
 void settings_note(struct settings *settings, int priority, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Cuts the next entry off a list, in place, without the blanks around it. Skips empty entries, and
- * returns NULL at the end. */
+/* Returns the next entry of a comma-separated list, without the blanks around it, and advances
+ * *list. This modifies the string. Skips empty entries, and returns NULL at the end. */
 char *list_next(char **list);

@@ -28,7 +28,8 @@ enum {
     MEMORY_MAP_SIZE,
     /* export */
     ROOT_PASSWORD_FILE,
-    /* etcdctl's connection options, which its own snapshot status and restore ignore too */
+    /* From here on: etcdctl's connection options. They are ignored, as in etcdctl's own snapshot
+     * status and restore. */
     FIRST_UNUSED,
 };
 

@@ -6,9 +6,11 @@
 
 #include "backup/backup_source.h"
 
-/* Whether the command line has the subcommand. As with etcdutl, options may precede it. */
+/* Whether the command line asks for a snapshot subcommand. As with etcdutl, options may precede the
+ * subcommand. */
 bool snapshot_is_requested(int argc, char **argv);
-/* Takes the whole command line, and may reorder it. Returns the exit status. */
+/* Runs the snapshot subcommand, and returns the exit status. `argv` is the whole command line, and
+ * may be reordered. */
 int snapshot_command(int argc, char **argv);
 
 /* ---- the subcommands ---- */
@@ -28,7 +30,7 @@ struct restore_request {
     uint64_t bump;
 };
 
-/* snapshot_restore.c */
+/* snapshot_restore.c: writes the initial state of a new cluster from a backup. */
 int snapshot_restore(const struct restore_request *request, const struct backup_context *context,
                      struct failure *failure);
 
@@ -37,6 +39,7 @@ struct export_request {
     const char *password_file; /* NULL: prompt if a password is needed */
 };
 
-/* snapshot_export.c. A negative result is an error of the backup's file. */
+/* snapshot_export.c: converts a backup to a snapshot for etcd. A negative result is an error in
+ * accessing the backup's file. */
 int snapshot_export(const struct export_request *request, const struct backup_context *context,
                     struct failure *failure);

@@ -1,4 +1,5 @@
-/* The files, the password and the output of an export. offline/export converts the data. */
+/* snapshot export: handles the files, the password and the messages. The data itself is converted
+ * by offline/export. */
 #include <inttypes.h>
 #include <libgen.h>
 #include <stdio.h>

@@ -82,7 +82,7 @@ int snapshot_restore(const struct restore_request *request, const struct backup_
     int r =
         data_directory_check(settings, failure) ?: directory_check_restorable(directory, failure);
 
-    /* Whatever fails from here on, the node must not start empty. */
+    /* Mark the restore as unfinished, so that the node cannot start empty if a later step fails. */
     if (r == 0)
         r = data_directory_mark_restore(settings, failure);
     if (r == 0)

@@ -1,4 +1,5 @@
-/* Prints what etcdutl prints, because scripts read it. A version is shown since etcd 3.6. */
+/* snapshot status: prints the same output as etcdutl, because scripts parse it. The output includes
+ * a version only if the snapshot has one, as those of etcd 3.6 and later do. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/param.h>
@@ -95,7 +96,7 @@ static void print_status(const struct etcd_status *status, const char *version,
     }
 }
 
-/* The hash covers the keys and their values. */
+/* Verifies a backup, and computes its status. The hash covers the keys and their values. */
 static int read_backup(struct backup_keys *keys, struct etcd_status *status,
                        struct failure *failure) {
     const struct snapshot_record *item;

@@ -42,7 +42,8 @@ static bool find_action(const char *name, enum action *ret) {
     return true;
 }
 
-/* Takes one flag, and the argument after it if that is its value. */
+/* Parses one flag, and advances *arguments past it. If the flag's value is a separate argument,
+ * that argument is consumed too. */
 static int take_flag(struct settings *settings, char *const **arguments, enum action *action,
                      struct failure *failure) {
     const char *argument = *(*arguments)++;
@@ -161,7 +162,8 @@ static int read_file(struct settings *settings, const char *path, struct failure
     return yaml_settings_parse(settings, path, buffer_bytes(&text), failure);
 }
 
-/* Notes each setting of `others`, which the file overrides. */
+/* Adds a warning for each setting in `others`, because the configuration file overrides them
+ * all. */
 static void override(struct settings *file, const struct settings *others) {
     for (size_t i = 0; i < setting_count; i++)
         if (others->values[i].text && strcmp(setting_table[i].name, "config-file") != 0)

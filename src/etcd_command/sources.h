@@ -7,12 +7,14 @@ enum action { ACTION_RUN, ACTION_CHECK_RESTART, ACTION_PRINT_CONFIG, ACTION_VERS
 
 enum { YAML_FILE_MAX = 256 * 1024 }; /* bytes */
 
-/* Parses the arguments after the program's name, up to a NULL, with the rules of Go's flags. */
+/* Parses the command line by the rules of Go's flag package. `arguments` starts after the program's
+ * name, and ends with NULL. */
 int flags_parse(struct settings *settings, char *const *arguments, enum action *ret,
                 struct failure *failure);
 /*
- * Completes the flags as etcd does. If they or ETCD_CONFIG_FILE name a file, its settings replace
- * all others. Otherwise the variables are added, and none may repeat a flag.
+ * Adds the other sources of settings to the parsed flags, as etcd does. If --config-file or
+ * ETCD_CONFIG_FILE names a file, the file's settings replace all others. Otherwise the environment
+ * variables are added. It is an error if a variable and a flag give the same setting.
  */
 int sources_complete(struct settings *settings, char *const *environment, struct failure *failure);
 /* Parses the text of a configuration file. `file` is only for messages. */

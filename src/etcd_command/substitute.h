@@ -7,6 +7,6 @@
 /* Replaces member names and a cluster token that raftkv does not accept. Every member derives the
  * same replacements. */
 void substitute_names(struct settings *settings);
-/* Port 0 becomes a free port, which stays reserved for the life of the process. Unix sockets are
- * left out where a TCP address remains. */
+/* Replaces port 0 in URLs with a free port, which stays reserved for the life of the process. Also
+ * drops Unix sockets, unless that would leave a required list of URLs empty. */
 void substitute_urls(struct settings *settings);

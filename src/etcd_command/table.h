@@ -1,4 +1,4 @@
-/* The settings of etcd 3.5 to 3.7, and what becomes of each. */
+/* The settings of etcd 3.5 to 3.7, and how raftkv-etcd treats each of them. */
 #pragma once
 
 #include <stdbool.h>
@@ -12,7 +12,7 @@ enum setting_type {
     SETTING_COUNT, /* not negative */
     SETTING_INTEGER,
     SETTING_DURATION,
-    SETTING_OBSOLETE, /* like a boolean, but with any value */
+    SETTING_OBSOLETE, /* needs no value, like a boolean, but accepts any value */
 };
 
 enum treatment {
@@ -38,7 +38,7 @@ struct setting {
 
 enum { SETTINGS_MAX = 160 };
 
-/* Ordered by treatment. */
+/* All settings, ordered by their `treatment`. */
 extern const struct setting setting_table[];
 extern const size_t setting_count;
 

@@ -5,7 +5,8 @@ static bool has_plain_url(const struct settings *settings, const char *name) {
     return strstr(settings_text(settings, name), "http://") != NULL;
 }
 
-/* Whether etcd would serve the same clients without this unsupported setting. */
+/* Whether the unsupported setting `name` can safely be ignored, because etcd would serve the same
+ * clients without it. */
 static bool is_dispensable(const struct settings *settings, const char *name, bool is_member) {
     /* etcd checks the Host header only without TLS. */
     if (strcmp(name, "host-whitelist") == 0)
@@ -18,7 +19,8 @@ static bool is_dispensable(const struct settings *settings, const char *name, bo
     return is_member; /* discovery and the proxy matter only to a node without data */
 }
 
-/* Refuses or notes the given settings that are not honoured. */
+/* Checks the settings that the user has given but raftkv does not implement. Each one is either
+ * refused, or logged as having no effect. */
 static int review(struct settings *settings, bool is_member, struct failure *failure) {
     for (const struct setting *s = setting_table; s < setting_table + setting_count; s++) {
         bool is_unsupported = s->treatment == REFUSED && settings_differs(settings, s->name);

@@ -35,7 +35,8 @@ static uint64_t nearest_allowed(const struct option_key *key, uint64_t wanted) {
     return wanted < key->minimum ? key->minimum : wanted > key->maximum ? key->maximum : wanted;
 }
 
-/* Uses the nearest value that the key allows, and remarks on a difference. */
+/* Sets the key at `index` to the allowed value that is nearest to `wanted`. Adds a log message if
+ * the two values differ. */
 static void set_number(struct settings *settings, const char *name, int index, uint64_t wanted,
                        struct translation *translation) {
     const struct option_key *key = &option_keys[index];
@@ -120,7 +121,7 @@ static int translate_retention(struct settings *settings, struct translation *tr
         return settings_refuse(settings, name, failure, "\"%.100s\" is invalid; expected %s.", text,
                                by_revision ? "a number of revisions"
                                            : "a number of hours, or a duration such as 30m");
-    /* Ignore a duration in revision mode, where etcd would take its nanoseconds for a number of
+    /* Ignore a duration in revision mode, where etcd would read its nanoseconds as a number of
      * revisions. */
     if (ns < 0 || (ns > 0 && by_revision)) {
         settings_ignore(settings, name,
@@ -139,7 +140,8 @@ static int translate_retention(struct settings *settings, struct translation *tr
     return 0;
 }
 
-/* Clients do not look into a token, so raftkv's own can stand in for a JWT. */
+/* Translates --auth-token. Clients treat a login token as opaque, so raftkv can issue its own
+ * tokens in place of JWTs. */
 static int translate_token(struct settings *settings, struct translation *translation,
                            struct failure *failure) {
     const char *name = "auth-token";

@@ -1,5 +1,5 @@
 /*
- * Who the node is, and how it finds its cluster.
+ * Translates the settings that identify the node and say how it finds its cluster.
  *
  * etcd reads the settings that start with "initial-" only while its data directory is empty, so on
  * an existing member they are often out of date. For such a member, they cause no error, and serve
@@ -65,7 +65,8 @@ static bool is_numeric(const char *host) {
 }
 
 /* Whether two addresses may be names for the same node. etcd resolves host names to compare two
- * URLs. raftkv need not, because the initial members verify which node is at an address. */
+ * URLs. raftkv does not need to resolve them, because the initial members verify which node is at
+ * an address. */
 static bool may_be_alias(const char *a, const char *b) {
     char host_a[ADDRESS_MAX + 1], host_b[ADDRESS_MAX + 1];
     unsigned port_a, port_b;
@@ -101,8 +102,8 @@ static int add_entry(struct settings *settings, struct entries *entries, char *t
     memcpy(entry.name, text, strnlen(text, sizeof entry.name - 1));
     same = entry.name[0] ? find_entry(entries, entry.name) : NULL;
     if (same) {
-        /* The member has several URLs. Keep the lowest, so that all nodes choose the same one
-         * whatever the order. */
+        /* The member has several URLs. Keep the one that sorts first, so that all nodes choose the
+         * same URL however their lists are ordered. */
         if (strcmp(entry.url.address, same->url.address) < 0)
             *same = entry;
         settings_remark(settings, CLUSTER, "a member has one peer URL; for %s, %s is used.",
@@ -140,7 +141,8 @@ static bool matches_any(const struct urls *urls, const char *address) {
     return false;
 }
 
-/* `own` is this node's entry in the list, or NULL. */
+/* Chooses the peer URL that this node advertises. `own` is the node's entry in --initial-cluster,
+ * or NULL. */
 static int choose_address(struct settings *settings, const struct stored_member *stored,
                           const struct entry *own, struct url *ret, struct failure *failure) {
     bool is_given = settings_has(settings, ADVERTISE);
@@ -226,7 +228,8 @@ static int set_initial_members(const struct settings *settings, const struct ent
     return 0;
 }
 
-/* Returns whether the list has another member. */
+/* Sets Join= to the addresses of the other members in `entries`. Returns false if there are
+ * none. */
 static bool set_join(const struct entries *entries, struct translation *translation) {
     char text[JOIN_ADDRESSES_MAX * (ADDRESS_MAX + 1)], *end = text;
     size_t count = 0;

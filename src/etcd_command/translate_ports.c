@@ -76,8 +76,8 @@ static void ignore_flag(struct settings *settings, const char *name, const char 
         settings_ignore(settings, name, reason);
 }
 
-/* Reports that a setting that requires client certificates has no effect. This is a warning,
- * because the administrator may believe that the port is protected. */
+/* Warns that the side's requirement for client certificates has no effect, if one is set. It is a
+ * warning because the administrator may believe that the port is protected. */
 static void ignore_demand(struct settings *settings, const struct side *side, const char *reason) {
     const char *demand = find_demand(settings, side);
 
@@ -225,9 +225,10 @@ static void set_listened(struct translation *translation, int key, const struct 
 }
 
 /*
- * etcd's members may share a client URL, such as localhost or that of a load balancer. In raftkv's
- * own protocol each needs a different address. So unless `advertised` is known to be this node's
- * alone, that protocol gets an address on the host of the peer URL.
+ * Chooses the address that the node advertises for raftkv's own protocol. Several members of etcd
+ * may advertise the same client URL, such as localhost or a load balancer, but in raftkv's protocol
+ * each member needs a different address. So unless `advertised` is known to belong to this node
+ * alone, the address uses the host of the peer URL.
  */
 static void set_native_address(const char *advertised, const struct urls *listened,
                                struct translation *translation) {

@@ -9,7 +9,7 @@ struct translation {
     bool recovers;           /* raftkvd --recover has to run first */
 };
 
-/* What the data directory of a cluster's member says. */
+/* What is known from the data directory of a node that already belongs to a cluster. */
 struct stored_member {
     char peer_address[ADDRESS_MAX + 1]; /* as of the last start or the restore; may be empty */
     /* The node was restored, and has yet to form its cluster with the members named in the
@@ -23,10 +23,11 @@ void translation_deinit(struct translation *translation);
  * belongs to a cluster. */
 int translate(struct settings *settings, const struct stored_member *stored,
               struct translation *translation, struct failure *failure);
-/* The text of raftkv.conf. Malloc'd. */
+/* Returns the translation as the text of a raftkv.conf (malloc'd). */
 char *translation_format(const struct translation *translation);
 
-/* The absolute path of --data-dir, and of DataDirectory= in it. Malloc'd. */
+/* These return absolute paths (malloc'd). The first returns --data-dir, and the second returns
+ * DataDirectory=, which is a subdirectory of it. */
 char *translate_data_dir(const struct settings *settings);
 char *translate_data_directory(const struct settings *settings);
 

@@ -17,14 +17,15 @@ struct urls {
 /* Parses one URL from the value of the setting `name`. */
 int url_parse(const struct settings *settings, const char *name, const char *text, struct url *ret,
               struct failure *failure);
-/* Appends the URLs of a setting that are not in the list yet. */
+/* Appends the URLs of the setting `name` to `urls`, skipping those that are already there. */
 int urls_add(struct urls *urls, const struct settings *settings, const char *name,
              struct failure *failure);
 size_t urls_count_https(const struct urls *urls);
 /* Returns the URLs separated by spaces, in a malloc'd string. */
 char *urls_format(const struct urls *urls);
 const char *url_scheme(const struct url *url);
-/* The first URL that other machines can connect to, or else the first. NULL if there is none. */
+/* Returns the first URL that other machines can connect to. If there is no such URL, returns the
+ * first of the list, or NULL if the list is empty. */
 const struct url *urls_choose(const struct urls *urls);
-/* NULL if no URL has this HOST:PORT. */
+/* Returns the URL with this HOST:PORT, or NULL if there is none. */
 const struct url *urls_find(const struct urls *urls, const char *address);

@@ -16,7 +16,7 @@ bool go_boolean_parse(const char *text, int64_t *ret) {
     return false;
 }
 
-/* Returns whether the number is negative. */
+/* Consumes an optional sign, and returns whether it is a minus. */
 static bool take_sign(const char **text) {
     bool is_negative = **text == '-';
 
@@ -62,7 +62,7 @@ bool go_integer_parse(const char *text, int64_t *ret) {
     return true;
 }
 
-/* Returns nanoseconds, or 0 if there is no unit. */
+/* Consumes a unit of time. Returns its length in nanoseconds, or 0 if there is no unit. */
 static int64_t take_unit(const char **text) {
     static const struct {
         const char *name;
@@ -81,7 +81,7 @@ static int64_t take_unit(const char **text) {
     return 0;
 }
 
-/* One number with its unit. */
+/* Consumes one number and its unit, such as the "30m" of "1h30m". */
 static bool take_part(const char **text, int64_t *ret_ns) {
     const char *whole = *text, *fraction;
     size_t whole_digits = strspn(whole, "0123456789"), fraction_digits;

@@ -57,7 +57,8 @@ static unsigned families_of_address(const char *address) {
     return families ?: families_of_machine();
 }
 
-/* A loopback address counts only if the list has no other. */
+/* Returns the address families of the URLs in `list`. Loopback addresses count only if the list has
+ * no other addresses. */
 static unsigned families_of_urls(const char *list) {
     char url[ADDRESS_MAX + 1];
     unsigned local = 0, remote = 0;
@@ -90,7 +91,8 @@ static bool can_extend(const char *list) {
     return has_wildcard;
 }
 
-/* An empty host stands for both families. Unlike [::], it also works on a kernel without IPv6. */
+/* Replaces each wildcard host in the list with an empty host, which accepts both IPv4 and IPv6.
+ * Unlike [::], an empty host also works on a kernel without IPv6. */
 static void remove_wildcard_hosts(char **list) {
     struct buffer result = BUFFER_NULL;
     char url[ADDRESS_MAX + 1];
@@ -108,8 +110,9 @@ static void remove_wildcard_hosts(char **list) {
     *list = (char *)result.data;
 }
 
-/* Returns the families at which the port is advertised, or `otherwise` if they are unknown or the
- * port has no wildcard to extend. */
+/* Makes a port's IPv4 wildcard accept IPv6 too, if the port is advertised only at IPv6 addresses.
+ * Returns the address families at which the port is advertised. Returns `otherwise` if they are
+ * unknown, or if the port has no wildcard to extend. */
 static unsigned extend_port(struct settings *settings, const char *flag, char **listened,
                             const char *advertised, unsigned otherwise) {
     unsigned families;

@@ -7,6 +7,6 @@
 
 #include "etcd_command/translation.h"
 
-/* Changes the listen addresses of a finished translation, and notes what it has decided. May block
- * while it resolves the advertised host names. */
+/* Applies the rule above to the listen addresses of a finished translation, and adds a log message
+ * about the decision. May block while it resolves the advertised host names. */
 void wildcards_extend(struct settings *settings, struct translation *translation);

@@ -25,7 +25,7 @@ static const struct section sections[] = {
     {"discovery-config", "discovery-"},
 };
 
-/* The keys whose flags have other names. */
+/* The keys of the file that are named differently from their flags. */
 static const struct {
     const char *section, *key, *flag;
 } renamed[] = {
@@ -58,7 +58,7 @@ static const yaml_node_t *node_at(struct reader *reader, int index) {
     return node;
 }
 
-/* NULL unless the node is a scalar without NUL bytes. */
+/* Returns the text of a scalar. Returns NULL if the node is no scalar, or contains a NUL byte. */
 static const char *text_of(const yaml_node_t *node) {
     const char *text = node->type == YAML_SCALAR_NODE ? (char *)node->data.scalar.value : NULL;
 
@@ -103,8 +103,9 @@ static char *join_sequence(struct reader *reader, const yaml_node_t *node) {
     return (char *)TAKE(list.data);
 }
 
-/* Programs that write YAML through JSON turn large numbers into this form: 8.589934592e+09. Returns
- * NULL unless the node is such a whole number. */
+/* Converts a whole number in floating-point notation, such as 8.589934592e+09, to an integer
+ * string. Programs that write YAML through JSON produce that form for large numbers. Returns NULL
+ * if the node is not such a number. */
 static char *integer_of_float(const yaml_node_t *node) {
     const char *text = text_of(node);
     char *end;
@@ -122,7 +123,8 @@ static bool takes_number(const struct setting *setting) {
            strcmp(setting->name, "auto-compaction-retention") == 0;
 }
 
-/* The value as its flag would have it, or NULL if it has the wrong shape. */
+/* Converts a YAML value to the text (malloc'd) that the setting's flag would take. Returns NULL if
+ * the node is of the wrong kind, such as a list where a scalar is needed. */
 static char *flag_value(struct reader *reader, const struct setting *setting,
                         const yaml_node_t *node) {
     const char *text = text_of(node);
@@ -183,8 +185,8 @@ static int take_setting(struct reader *reader, const struct section *section,
                         setting->type == SETTING_LIST ? "a list of texts" : "a single value");
     if (r == 0 || setting->treatment != NO_EFFECT)
         return r;
-    /* An invalid value of a setting that has no effect is no error. Not every flag is a key in
-     * etcd's file, so etcd may never have looked at this value. */
+    /* If a setting has no effect, an invalid value is not an error. etcd may never have looked at
+     * the value, because it reads only some of its flags from the file. */
     settings_note(reader->settings, LOG_NOTICE, "%s has no effect: %s.", origin, setting->note);
     return 0;
 }
@@ -197,8 +199,9 @@ static const struct section *find_section(const char *key) {
 }
 
 /*
- * A later value replaces an earlier one. So merged mappings ("<<") come first, and the sections
- * last: etcd reads TLS settings only from them.
+ * The order in which the entries of a mapping are read. A later value replaces an earlier one, so
+ * merged mappings ("<<") come first. The sections come last, because etcd reads TLS settings only
+ * from them.
  */
 enum pass { PASS_MERGES, PASS_SETTINGS, PASS_SECTIONS, PASSES };
 
@@ -252,8 +255,9 @@ static int take_mapping(struct reader *reader, const struct section *section,
     return 0;
 }
 
-/* libyaml's time grows with the square of the nesting and of the number of anchors, so these are
- * limited before it builds the document. Syntax errors are left to that step. */
+/* Limits the nesting depth and the number of anchors before libyaml builds the document, because
+ * its running time is quadratic in both. Syntax errors are reported later, when the document is
+ * built. */
 static int check_size(const char *file, struct bytes text, struct failure *failure) {
     _cleanup_(yaml_parser_delete) yaml_parser_t parser = {0};
     unsigned nesting = 0;

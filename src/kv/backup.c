@@ -9,7 +9,8 @@ bool kv_backup_omits(struct bytes name) {
            name.data[0] == SHARED_TIME || name.data[0] == SHARED_INVITATION;
 }
 
-/* Returns a protocol version that is sure to understand a shared record with this name. */
+/* Returns a protocol version that is high enough for a node to understand the shared record with
+ * this name. */
 static uint32_t protocol_of(struct bytes name) {
     switch (name.data[0]) {
     case SHARED_COUNT:

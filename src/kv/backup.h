@@ -1,13 +1,13 @@
-/* What a backup contains of the state, and how a cluster starts from it. */
+/* Which parts of the state go into a backup, and how a new cluster starts from a backup. */
 #pragma once
 
 #include "store/state/snapshot.h"
 
 /*
- * Opens a snapshot for a backup, with the errors of snapshot_open(). It omits the history and the
- * records about this cluster's members, which a restored cluster cannot use. A cluster writes those
- * records without any action by the user, so their format must not keep older clients from taking
- * and checking backups.
+ * Opens a snapshot for a backup, and returns the errors of snapshot_open(). The snapshot omits the
+ * history and the records about this cluster's members, which a restored cluster cannot use.
+ * Omitting those records also keeps older clients able to take and check backups: a cluster may
+ * write the records in a newer format without any action by the user.
  */
 int kv_open_backup(struct snapshot **ret, struct state *state);
 /* Whether a backup omits the shared record of this name. */

@@ -91,7 +91,9 @@ static bool is_superseded(const Raftkv__V1__Invitation *old, const Raftkv__V1__I
     return old->state == INVITATION_STATE(OPEN) || old->state == INVITATION_STATE(USED);
 }
 
-/* Revokes the invitations that the new one supersedes, and drops those that nobody needs. */
+/* Revokes the invitations that `newer` supersedes, and deletes those that are from another cluster
+ * or expired long ago. If the list is still full, deletes the oldest invitation that is not open,
+ * or returns ERROR_BUSY if all are open. */
 static int make_room(const struct change *change, const Raftkv__V1__Invitation *newer) {
     const Raftkv__V1__StoredInvitation *oldest_closed = NULL;
     size_t kept = 0;
@@ -118,8 +120,9 @@ static int make_room(const struct change *change, const Raftkv__V1__Invitation *
     return oldest_closed ? forget(change, oldest_closed) : ERROR_BUSY;
 }
 
-/* Creates the invited user, or replaces the roles of an existing one. The password and the account
- * stay, but the certificates do not; see service/auth/user_record.h. */
+/* Creates the invited user. If the user exists and the invitation names roles, replaces the user's
+ * roles instead. The user then keeps the password and the account, but not the certificates; see
+ * service/auth/user_record.h. */
 static int prepare_user(const struct change *change, const Raftkv__V1__Invitation *invitation,
                         uint64_t *ret_id, struct kv_result *result) {
     const struct kv_user *old = kv_find_user(change->access, invitation->name);

@@ -4,8 +4,8 @@
 #include "base/memory.h"
 #include "kv/access/access.h"
 
-/* An invitation that was created more than this far in the future counts as expired. Otherwise a
- * leader whose clock was far ahead could leave a token that lasts for years. */
+/* An invitation counts as expired if its creation time is more than this far in the future.
+ * Otherwise a leader whose clock was far ahead could leave a token that lasts for years. */
 enum { CLOCKS_DIFFER_SEC = 3600 };
 
 void kv_invitations_deinit(struct kv_invitations *list) {

@@ -8,14 +8,16 @@
 struct log_entry;
 struct state;
 
-/* On the state lane. *ret is NULL if nothing is stored; the caller frees it. */
+/* Reads the stored records of the members. Call it on the state lane. The caller frees *ret, which
+ * is NULL if nothing is stored. */
 int kv_read_members(struct state *state, Raftkv__V1__StoredMembers **ret);
 /* The protocol version that all members must speak for this command. */
 uint32_t kv_protocol_of_updates(const Raftkv__V1__UpdateMembersCommand *command);
 /* Applies the command, and returns the new records. */
 int kv_update_members(struct state *state, const Raftkv__V1__UpdateMembersCommand *command,
                       Raftkv__V1__StoredMembers **ret);
-/* Returns whether the member's data differs once the entry is applied, without applying it. */
+/* Returns the value that StoredMember.differs will have for the member `id` after the entry is
+ * applied. `differs` is the value before the entry. This function does not apply the entry. */
 bool kv_member_differs_after(const struct log_entry *entry, uint64_t id, bool differs);
 
 /* Returns the member's record, or an empty one. `all` may be NULL. */

@@ -7,16 +7,18 @@
 #include "backup/format/snapshot.h"
 #include "base/cluster/entry.h"
 
-enum { SALVAGED_LEASE_TTL_MS = 60 * 1000 }; /* of a lease whose record is lost */
+enum { SALVAGED_LEASE_TTL_MS = 60 * 1000 }; /* the TTL for a lease whose record is lost */
 
 struct salvaged_records {
     struct snapshot_shared *items; /* name and data are one allocation, at the name */
     size_t count;
 };
 
-/* Zero-initialize it. Add all shared records, then all keys, and finish it. */
+/* Start with a zeroed struct. Add all shared records, then all keys, and then call
+ * kv_salvage_finish(). */
 struct kv_salvage {
-    struct salvaged_records records; /* after kv_salvage_finish(): the backup's, in order */
+    /* After kv_salvage_finish(), these are the shared records for the backup, in order. */
+    struct salvaged_records records;
     uint64_t recreated_leases;
 
     struct salvaged_records leases, lease_keys;
@@ -26,8 +28,9 @@ struct kv_salvage {
 /* Whether an entry may change users or roles. */
 bool kv_salvage_changes_access(const struct log_entry *entry);
 
-/* Adds a shared record. `current` is false if a later version or a deletion may be lost. Returns
- * false if the record is a user or role that is left out for that reason. */
+/* Adds a shared record. Pass false for `current` if the record may be outdated, because a later
+ * version or its deletion may be lost. Returns false if the record is a user or role that is left
+ * out for that reason. */
 bool kv_salvage_add_shared(struct kv_salvage *salvage, struct bytes name, struct bytes data,
                            bool current);
 /* Whether a range delete had deleted this version, but not yet removed it. */
@@ -37,7 +40,7 @@ bool kv_salvage_is_deleted(const struct kv_salvage *salvage, struct bytes key,
 void kv_salvage_add_key(struct kv_salvage *salvage, struct bytes key,
                         const struct state_record *record);
 
-/* Adds a role that administers and that no user has. It keeps access control on. */
+/* Adds an administrator role that no user has. Its existence keeps access control on. */
 void kv_salvage_add_role(struct kv_salvage *salvage, const char *name, uint64_t revision);
 /* Completes the records. Set `ends_sessions` if stored answers may be lost, because a repeated
  * write could then take effect twice. */

@@ -17,7 +17,7 @@ struct raftkv_answer {
     struct raftkv_item *items;
     struct raftkv_event *events;
     struct raftkv_lease *leases;
-    struct raftkv_bytes *keys; /* of the first lease */
+    struct raftkv_bytes *keys; /* the keys of the first lease */
     struct raftkv_member *members;
     struct raftkv_answer *results;
     size_t items_count, events_count, leases_count, members_count, results_count;
@@ -178,7 +178,8 @@ static void fill_member(struct raftkv_member *ret, const Raftkv__V1__MemberStatu
     };
 }
 
-/* All members, or only the responding node if the request was not for the cluster. */
+/* Fills in all members or, if the request was not for the whole cluster, only the responding
+ * node. */
 static void fill_status(struct raftkv_answer *answer, const Raftkv__V1__StatusResponse *status) {
     size_t count = status->n_members > 0 ? status->n_members : status->self != NULL;
 
@@ -257,7 +258,8 @@ static void explain(struct raftkv_answer *answer, const struct failure *failure)
     answer->failure.message = answer->message = xstrdup(failure->message);
 }
 
-/* A lease that could not be renewed is a failure if it was the only one in the request. */
+/* Whether the response is for the renewal of a single lease that could not be renewed. That counts
+ * as a failure of the request, which is stored in *ret. */
 static bool has_ended(const Raftkv__V1__Response *response, struct failure *ret) {
     return response->body_case == RAFTKV__V1__RESPONSE__BODY_RENEW_LEASES &&
            renewal_has_failed(response->renew_leases, ret);

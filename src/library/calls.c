@@ -1,4 +1,5 @@
-/* The life of a call: it waits, is sent, perhaps again, and ends with its callback. */
+/* The life of a call: it waits for a connection, is sent, may be retried, and ends with its
+ * callback. */
 #include <string.h>
 
 #include "base/check.h"
@@ -31,7 +32,7 @@ void failure_of(struct failure *ret, const Raftkv__V1__Error *error) {
 /* ---- lists ---- */
 
 /* Leaves a copy of a partly sent call in the queue, to send the rest of its frame. Otherwise the
- * node would read the next frame as that rest. */
+ * node would mistake the next frame for the missing bytes. */
 static void leave_rest(struct raftkv_pending *call) {
     struct raftkv_pending *rest = xmemdup(call, sizeof *call);
 
@@ -279,7 +280,8 @@ bool call_may_retry(const struct raftkv_pending *call, bool is_safe) {
     return call->retry == RETRY_ALWAYS || (call->retry == RETRY_IF_SAFE && is_safe);
 }
 
-/* Returns false if there is no time for another try. */
+/* Queues the call for another try. Returns false if there is not enough time before its
+ * deadline. */
 static bool try_again(struct raftkv_pending *call, const struct failure *failure) {
     struct raftkv_client *client = call->client;
     uint64_t now = loop_now(), delay = 0;
@@ -330,9 +332,10 @@ static bool nothing_happened(const struct failure *failure) {
             failure->code == ERROR_BUSY || failure->code == ERROR_UNAVAILABLE);
 }
 
-/* Whether an error is final although nothing was executed: no endpoint is in a cluster or worth
- * waiting for, an operation has ended (a cancelled one must not start again), or a limit of leases
- * is reached, which can last for days. */
+/* Whether to stop retrying although the request was not executed. The cases are: no endpoint is in
+ * a cluster or worth waiting for; the call gives up at a Busy error; a long-running operation has
+ * ended, and must not start again if it was cancelled; or a limit on leases is reached, which can
+ * last for days. */
 static bool is_final(struct raftkv_pending *call, const Raftkv__V1__Error *error) {
     bool unavailable = (int)error->code == ERROR_UNAVAILABLE && !call->outcome_unknown;
 
@@ -363,15 +366,15 @@ static bool retry_after_login(struct raftkv_pending *call, const struct failure 
     return call->retry != RETRY_NEVER && call->logins++ < LOGINS_MAX && try_again(call, failure);
 }
 
-/* Whether this error also settles the outcome of the call's earlier tries. That needs RETRY_ALWAYS:
- * either a session makes all tries one write, or the call's creator checks `was_in_doubt`. Any
- * other write may fail just because its own first try took effect. */
+/* Whether this error also settles the outcome of the call's earlier tries. That is possible only
+ * with RETRY_ALWAYS, where either a session makes all tries one write, or the call's creator checks
+ * `was_in_doubt`. Any other write may fail just because its own first try took effect. */
 static bool ends_doubt(const struct raftkv_pending *call, enum error_code code) {
     return call->retry == RETRY_ALWAYS && error_ends_doubt(code);
 }
 
-/* Returns true if it has ended the call and consumed the response, or false if the call is
- * retried. */
+/* Handles an error response. Returns true if the call has ended and the response is consumed, or
+ * false if the call is retried. */
 static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *response) {
     struct connection *connection = call->connection;
     const char *leader = response->error->leader_address;
@@ -379,8 +382,8 @@ static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *resp
     bool is_worth_retrying;
 
     failure_of(&failure, response->error);
-    /* A write of a session is safe to repeat, whatever its outcome. */
     call->reached_node = true;
+    /* A write of a session is safe to repeat, whatever its outcome. */
     if (call->retry == RETRY_ALWAYS)
         call->outcome_unknown |= failure.outcome_unknown;
     if (retry_after_login(call, &failure))
@@ -431,8 +434,8 @@ static void explain_unknown_request(const struct raftkv_pending *call, Raftkv__V
 bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) {
     if (!fits(call, response))
         return false;
-    /* The answer to the library's own request for the members does not show that the node works,
-     * because even a node that can do nothing else lists its members. */
+    /* Count the response as a sign that the node works, unless it answers the library's own request
+     * for the members. Even a node that can do nothing else lists its members. */
     if (call->retry != RETRY_NEVER || call->kind != RAFTKV__V1__REQUEST__BODY_MEMBERS) {
         call->client->answered_at = call->connection->heard;
         call->connection->has_answered = true;
@@ -465,7 +468,7 @@ static const struct connection *silent_trial(const struct raftkv_client *client)
     return NULL;
 }
 
-/* An endpoint that has no address because its lookup has not ended, or NULL. */
+/* Returns an endpoint that has no address yet because its name lookup is still running, or NULL. */
 static const struct endpoint *silent_lookup(const struct raftkv_client *client) {
     CANDIDATES_EACH(candidate, client) {
         if (candidate->endpoint->lookup && !candidate_is_resolved(candidate))

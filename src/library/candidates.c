@@ -1,6 +1,7 @@
 /*
- * The socket addresses of the endpoints, and the order in which they are tried: the least recently
- * tried one is next. Named endpoints start in their order, and learned ones follow at random.
+ * The socket addresses of the endpoints (candidates), and the order in which they are tried: the
+ * least recently tried one is next. At first, the endpoints that were given are tried in their
+ * given order, and then the learned ones in random order.
  */
 #include "base/saved_endpoints.h"
 #include "library/client.h"

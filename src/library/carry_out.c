@@ -62,9 +62,9 @@ static bool is_answered(const void *data) {
     return waiter->done;
 }
 
-/* Makes a blocking call first poll whether the node has closed the connection, because a write sent
- * on a closed connection has an unknown outcome. The poll is skipped if data has only just arrived
- * on that connection. */
+/* Decides whether a blocking call polls before it sends, to notice a connection that the node has
+ * closed. A write sent on a closed connection would have an unknown outcome. The poll is skipped if
+ * data has only just arrived on that connection. */
 static enum loop_turn_start first_turn(const struct raftkv_client *client) {
     if (client->current && client->current->heard == loop_now())
         return TURN_TAKES_NO_EVENT;

@@ -66,9 +66,9 @@ static void free_closed(struct raftkv_client *client) {
     }
 }
 
-/* Keeps sessions and locks current between the program's callbacks. With a backlog, one turn of the
- * loop can outlast a lease. So neither the renewal of a lease nor the report that it may have
- * expired can wait for the end of the turn. */
+/* Keeps sessions and locks up to date between the program's callbacks. If many responses are
+ * waiting, one turn of the loop can last longer than a lease. So renewing a lease, and reporting
+ * that it may have expired, cannot wait for the end of the turn. */
 static void after_callback(struct raftkv_client *client, uint64_t started) {
     if (!spare_is_due(client))
         return;

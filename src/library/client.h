@@ -8,9 +8,9 @@
  *     call_answered          calls.c        runs the callback, or retries
  *     client_lost            failover.c     retries or fails all calls of a connection
  *
- * watch.c, session.c, lock.c and mirror.c implement what lasts longer than one response. health.c
- * and leader.c decide when to change nodes, search.c finds the next one, and members.c learns of
- * further ones.
+ * watch.c, session.c, lock.c and mirror.c implement the objects that outlive a single response.
+ * health.c and leader.c decide when to change nodes, search.c finds the next node, and members.c
+ * learns the addresses of further nodes.
  *
  * Calls and connections never call watches, sessions, locks or mirrors, except through a call's
  * receiver and hooks.
@@ -32,7 +32,7 @@
 #include "proto/versions.h"
 
 enum {
-    /* The bytes reserved in front of a request's encoded body. They take the frame's length, the
+    /* The bytes reserved in front of a request's encoded body. They hold the frame's length, the
      * fields that change with each try (id, timeout_ms, session, number, answered), and the body's
      * tag and length. */
     FRAME_HEAD_MAX = 64,
@@ -80,7 +80,8 @@ struct raftkv_pending {
     size_t size;    /* the size of the encoded body */
     unsigned field; /* the body's protobuf field number; 0: `frame` holds a whole Request */
     size_t begin;   /* the offset in `frame` of the first byte to send */
-    /* For a write in a session: the values of these fields of Request (raftkv.proto); else 0. */
+    /* For a write in a session, the values of the Request fields with these names (raftkv.proto).
+     * They are 0 for other calls. */
     uint64_t session, number, answered;
     /* A partly sent frame must be completed, even if its call ends or moves to another connection.
      * A copy of the call, with this flag set, then sends the remaining bytes and is freed. */
@@ -158,7 +159,8 @@ struct endpoint {
 };
 
 /* A socket address at which the client may find a node. An endpoint has one candidate for each IP
- * address of its host. Until its host name is resolved, it has one with an all-zero address. */
+ * address of its host. Until its host name is resolved, the endpoint has a single placeholder
+ * candidate with an all-zero address. */
 struct candidate {
     struct list entry;
     struct endpoint *endpoint;
@@ -226,7 +228,8 @@ struct connection {
     int unacknowledged;
     bool has_answered; /* a response has arrived */
     bool check_due;    /* a leader check is due at once */
-    bool abandoned;    /* gets no new calls; stays open for those that cannot be repeated */
+    /* The connection gets no new calls, but stays open for the calls that cannot be repeated. */
+    bool abandoned;
     enum stage stage;  /* how far the connection got, for ranking its error if it fails */
 
     bool on_trial;
@@ -300,7 +303,7 @@ struct raftkv_client {
     size_t calls;
     size_t calls_bytes;
     uint64_t deadline; /* when to look for timed-out calls; no call expires earlier */
-    uint64_t sent_at;  /* when the call that ended last was sent; read by its callback */
+    uint64_t sent_at;  /* the send time of the call that ended last; read by its callback */
     bool reached_node; /* whether the call that ended last has reached a node */
     bool was_in_doubt; /* the value of `outcome_unknown` in the call that ended last */
     /* If the call that ended last was a watch: the revision up to which it has delivered
@@ -371,9 +374,9 @@ static inline bool connection_in_handshake(const struct connection *connection) 
     return connection->tls && !tls_is_open(connection->tls);
 }
 
-/* Whether this is a new connection that is still being tested (struct trial). An old connection
- * that is tested again because its node fell silent does not count, so it delays no new
- * attempts. */
+/* Whether this is a new connection that is still being tested (struct trial). An old connection may
+ * be tested again because its node fell silent. It does not count here, so that it delays no new
+ * connection attempts. */
 static inline bool connection_is_attempt(const struct connection *connection) {
     return connection->on_trial && !connection->abandoned;
 }
@@ -471,7 +474,8 @@ uint64_t pace_next_attempt_at(const struct candidate *candidate, enum pace pace)
 void trial_begin(struct connection *connection);
 /* Starts and advances the tests of connections. Call it in each loop iteration, before sending. */
 void trials_turn(struct raftkv_client *client, uint64_t now);
-/* A node under test may have failed to confirm a leader. This asks it again, every 500 ms. */
+/* Asks each node under test again to confirm its leader, if it has failed to do so. A node is asked
+ * every 500 ms. */
 void trials_ask_again(struct raftkv_client *client, uint64_t now);
 /* Cancels all connection attempts. Their connections close at the end of the loop iteration. */
 void trials_stop(struct raftkv_client *client);

@@ -22,7 +22,7 @@ enum {
 
 /* ---- bytes ---- */
 
-/* Returns the number of bytes accepted, or a negative errno. */
+/* Writes to the connection. Returns the number of bytes accepted, or a negative errno. */
 static ssize_t write_bytes(const struct connection *connection, struct iovec *pieces,
                            size_t count) {
     const struct msghdr message = {.msg_iov = pieces, .msg_iovlen = count};
@@ -69,7 +69,7 @@ static bool has_output(const struct connection *connection) {
 
 /* ---- sending ---- */
 
-/* These write backwards from `end`, and return the new start. */
+/* put_varint() and put_field() write their bytes just before `end`, and return the new start. */
 static uint8_t *put_varint(uint8_t *end, uint64_t value) {
     uint8_t bytes[VARINT_SIZE_MAX];
     size_t size = (size_t)(varint_put(bytes, value) - bytes);
@@ -193,7 +193,8 @@ static void refuse_answer(struct connection *connection, const char *reason) {
     fail(connection, "sent an invalid response", reason);
 }
 
-/* Returns how many frames, or parts of them, can be written now. */
+/* Fills `pieces` with the unsent parts of the frames that can be written now. Returns their
+ * number. */
 static size_t gather(const struct connection *connection,
                      struct iovec pieces[static FRAMES_AT_ONCE]) {
     const struct raftkv_pending *call;
@@ -331,7 +332,8 @@ void connection_refresh(struct connection *connection) {
 }
 
 void connection_prepare_close(struct connection *connection) {
-    struct buffer unread = BUFFER_NULL; /* a callback may get here while the input is in use */
+    /* not connection->input, which is in use during a callback */
+    struct buffer unread = BUFFER_NULL;
 
     connection_flush(connection);
     while (read_bytes(connection, &unread) > 0)

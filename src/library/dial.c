@@ -66,7 +66,7 @@ void dial_woken(struct dial *dial) {
         return;
     if (dial->error)
         finish(dial, dial->error);
-    else if (poll(&entry, 1, 0) > 0) /* look before timing out: the loop may have been idle */
+    else if (poll(&entry, 1, 0) > 0) /* check before timing out: the loop may not have run */
         on_ready(&dial->source, 0);
     else if (dial->started + DIAL_TIME_MS <= loop_now())
         finish(dial, -ETIMEDOUT);

@@ -44,7 +44,8 @@ static struct endpoint *endpoint_new(struct raftkv_client *client, const char *a
     return endpoint;
 }
 
-/* An address with several origins is listed once, with the most trusted one. */
+/* Adds an endpoint, or returns the existing one for this address. An address with several origins
+ * is listed once, with the most trusted origin. */
 static struct endpoint *add(struct raftkv_client *client, const char *address,
                             enum endpoint_origin origin) {
     struct endpoint *endpoint =
@@ -148,9 +149,10 @@ static void add_list(struct raftkv_client *client, const char *list, enum endpoi
             add(client, address, origin);
 }
 
-/* Adds the saved and the inherited endpoints. They may lead to another cluster with the same CA, so
- * once the client knows its members, they count only as learned. The exception is a saved list that
- * includes a member, in a client that has the default endpoint. */
+/* Adds the endpoints that raftkvctl has saved, and those inherited from a parent process. They may
+ * lead to another cluster with the same CA. So once the client knows its cluster's members, they
+ * get only ORIGIN_LEARNED. The saved list keeps ORIGIN_SAVED if it includes a member and the client
+ * has the default endpoint. */
 static void add_saved(struct raftkv_client *client) {
     _cleanup_free_ char *saved = read_saved(client);
     _cleanup_free_ char *inherited = client->inherits_endpoints ? inherited_members_read() : NULL;

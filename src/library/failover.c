@@ -9,15 +9,16 @@ enum {
      * handshake. */
     BUSY_DELAY_MAX_MS = 4000,
     LAST_CHANCE_MS = 750,
-    /* How long refusals must last before calls fail; that is enough time to replace a certificate
-     * and its key. */
+    /* How long the nodes must keep refusing the client's certificate before calls fail. This is
+     * enough time to replace a certificate and its key. */
     REFUSED_MS = 5000,
 };
 
 /* ---- candidates that fail ---- */
 
-/* Returns the most informative failure of all candidates. A TLS error says more than a refused
- * connection, and an address that the user has chosen says more than a learned one. */
+/* Returns the most informative failure of all candidates. A TLS error ranks above a refused
+ * connection, and the failure of an address that the user has chosen ranks above that of a learned
+ * one. */
 static const struct failure *most_telling(const struct candidate *best) {
     const struct raftkv_client *client = best->endpoint->client;
 
@@ -153,15 +154,16 @@ void client_attempt_is_overdue(const struct connection *connection, bool is_hope
     note_failure(candidate, STAGE_ANSWER, &failure, false);
 }
 
-/* The connection has ended before it answered a call. */
+/* Records a failure of the connection's candidate. Call it if the connection has ended before its
+ * node answered any call. */
 static void note_unanswered(const struct connection *connection, const struct failure *failure) {
     struct candidate *candidate = candidate_of(connection);
 
     if (!candidate)
         return;
-    /* The first failure does not exhaust a candidate, because a node that has stopped may be back
-     * at once. A busy or slow node is worth waiting for too, and so is another cluster that trial.c
-     * may accept as a last resort. */
+    /* Decide whether waiting for this address is pointless. It is not after the first failure,
+     * because a node that has stopped may be back at once. A busy or slow node is worth waiting for
+     * too. So is a node of another cluster, which trial.c may accept as a last resort. */
     candidate->is_exhausted =
         candidate->failures > 0 && failure->code != ERROR_BUSY && failure->code != ERROR_TIMEOUT &&
         !candidate->endpoint->lookup &&

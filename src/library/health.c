@@ -11,8 +11,8 @@
 #include "library/client.h"
 
 enum {
-    ANSWER_MS = 500,   /* an unanswered request triggers a check after this */
-    SILENCE_MS = 1500, /* the same for a connection with only watches */
+    ANSWER_MS = 500,   /* a request triggers a leader check if unanswered for this long */
+    SILENCE_MS = 1500, /* so does this much silence on a connection with only watches */
     RECEIPT_MS = 2000, /* an upload counts as moving for this long after a receipt */
 };
 

@@ -57,8 +57,9 @@ void call_set_policy(struct raftkv_pending *call, enum call_retry retry, enum ca
 void call_set_harmless(struct raftkv_pending *call);
 /* Frees a call without running its callback. */
 void call_free(struct raftkv_pending *call);
-/* Returns by how many milliseconds a node's timeout for a request is shorter than the client's.
- * This margin lets the node's error arrive in time, which says more than a local timeout. */
+/* Returns how much shorter, in milliseconds, the node's timeout for a request is than the client's
+ * timeout `milliseconds`. This margin lets the node's own error arrive in time, which is more
+ * informative than a local timeout. */
 uint64_t answer_margin(uint64_t milliseconds);
 /* Turns a newly created call into a watch. */
 void watch_begin(struct raftkv_pending *call);
@@ -138,10 +139,10 @@ uint64_t session_confirmed_at(const struct raftkv_session *session);
  * it is retried. The write is not sent until the session has its lease. */
 void session_take(struct raftkv_session *session, struct raftkv_pending *call);
 
-/* Lock names can be nested, so the prefix "locks/db/" also covers "locks/db/users/LEASE", a key of
- * the lock "locks/db/users". Returns whether the item is a key of such a nested lock. `folder_size`
- * is the length of the prefix. Every other key with the prefix is a contender for the outer lock,
- * because clients may name their keys freely. */
+/* Returns whether the item belongs to a nested lock, and not to the lock whose prefix was listed.
+ * `folder_size` is the length of that prefix. For example, the prefix "locks/db/" also covers
+ * "locks/db/users/LEASE", which is a key of the nested lock "locks/db/users". Every other key with
+ * the prefix is a contender for the outer lock, because clients may name their keys freely. */
 bool lock_key_is_nested(const struct raftkv_item *item, size_t folder_size);
 
 struct mirror_options {

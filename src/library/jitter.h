@@ -8,7 +8,7 @@
 uint32_t random_below(uint32_t limit);
 /* Returns a random number between 75% and 125% of the value. */
 uint32_t jitter(uint32_t value);
-/* Returns the milliseconds to wait before a retry, where `earlier` is the number of earlier
- * failures: 50 for none, then 100, 200 and so on, up to `max_ms`. The result is shortened at random
- * by up to a quarter. */
+/* Returns the milliseconds to wait before a retry. `earlier` is the number of earlier failures. The
+ * delay is 50 ms if that number is 0, and doubles with each failure, up to `max_ms`. The result is
+ * then shortened at random by up to a quarter. */
 uint32_t backoff(unsigned earlier, uint32_t max_ms);

@@ -70,9 +70,9 @@ static int was_pushed(struct invocation *invocation, const char *folder, bool *r
     return 0;
 }
 
-/* Sets *ret to whether this push or revert has to write marker keys, or delete those of an
- * interrupted command. `folder` is the selected prefix, or NULL if the keys are selected in another
- * way. */
+/* Sets *ret to whether this push or revert has to write marker keys, or has to delete the markers
+ * that an interrupted command has left. `folder` is the selected prefix, or NULL if the keys are
+ * selected in another way. */
 static int needs_markers(const struct write_plan *plan, const char *folder, bool *ret) {
     bool is_large = !batch_holds(plan->writes, plan->writes_size);
 

@@ -115,7 +115,7 @@ static int write_batch(struct plan_writer *writer) {
     if (is_first && status == 0 && has_outcome(batch, BATCH_WRITTEN))
         result->undo_revision = batch->revision - 1;
     /* Check whether the conflicting keys already have the wanted values. If the batch was sent
-     * twice without a session, it may only have conflicted with its own first attempt. */
+     * twice without a session, the conflict may come from the writes of its own first attempt. */
     if (status == 0 && has_outcome(batch, BATCH_CONFLICT)) {
         status = batch_compare(batch);
         batch->outcome_unknown = status != 0;

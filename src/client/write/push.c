@@ -1,5 +1,5 @@
-/* push: makes the keys below a prefix equal to the files of a directory. It shares write_plan.h
- * with revert: only the source of the wanted values differs. */
+/* push: makes the keys below a prefix equal to the files of a directory. Both push and revert plan
+ * their writes with write_plan.h. They differ only in where the wanted values come from. */
 #include <inttypes.h>
 
 #include "client/compare/selection.h"

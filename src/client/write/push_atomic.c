@@ -96,8 +96,9 @@ static void add_span(struct spans *spans, const struct batch *batch, const KeyVa
     buffer_set(&spans->list[spans->count++].first, bytes_in(item->key));
 }
 
-/* Sets `successor` to the key that directly follows `key` in sort order. There always is one: the
- * highest possible key has only 0xff bytes, whereas `key` contains a slash. */
+/* Sets `successor` to the key that directly follows `key` in sort order. Only the highest possible
+ * key, which consists of 0xff bytes, has no successor. `key` cannot be that key, because it
+ * contains a slash. */
 static void set_successor(struct buffer *successor, struct bytes key) {
     buffer_set(successor, key);
     if (key.size < KEY_SIZE_MAX) {

@@ -5,7 +5,8 @@
 #include "client/compare/selection.h"
 #include "client/output/text.h"
 
-/* Returns the key's first part if that is "locks" or "elections", and otherwise an empty result. */
+/* Returns the part of the key before its first slash, if that part is "locks" or "elections".
+ * Otherwise returns empty bytes. */
 static struct bytes own_folder(struct bytes key) {
     const uint8_t *slash = key.size > 0 ? memchr(key.data, '/', key.size) : NULL;
     const struct bytes folder = {key.data, slash ? (size_t)(slash - key.data) : 0};

@@ -1,7 +1,7 @@
 /*
  * write: the commands that write many keys in batches (import, push and revert), and the sessions
- * that keep a retried write from taking effect twice. It never changes the user's files. May use
- * rollout, compare, core and the folders below it, and backup_source.
+ * that keep a retried write from taking effect twice. It never changes the user's files. It may use
+ * rollout, compare, backup_source, core, and the folders below core.
  */
 #pragma once
 

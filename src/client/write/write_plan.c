@@ -42,8 +42,8 @@ static int find_out_if_foreign(struct write_plan *plan, const struct key_stream 
     return status;
 }
 
-/* Lease IDs can be reused. Returns whether `lease`, which exists in the cluster now, is really the
- * lease that the key `old` was attached to. */
+/* Returns whether `lease`, which exists in the cluster now, is the same lease that the key `old`
+ * was attached to. An equal ID does not prove that, because lease IDs can be reused. */
 static bool is_same_lease(const struct planner *planner, const Raftkv__V1__KeyValue *old,
                           const struct lease_identity *lease) {
     const struct write_plan *plan = planner->plan;

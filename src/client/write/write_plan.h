@@ -25,8 +25,8 @@ struct write_plan {
     /* For a revert: the revision whose keys are restored. For a push, once it has finished: a
      * revision at which the keys were equal to the files. */
     uint64_t to_revision;
-    /* Whether the revert's source has several revisions that --to= can select. The cluster's
-     * history and an archive do, and a backup does not. */
+    /* Whether the revert's source has several revisions that --to= can select. This is true for the
+     * cluster's history and for an archive, and false for a backup. */
     bool has_points;
     bool foreign; /* the keys to restore come from another cluster */
     /* The plan is for a push: the wanted keys come from files, and current keys with a lease are
@@ -52,10 +52,11 @@ struct write_plan {
     } * markers;
     size_t marker_count;
 
-    /* After writing, push and revert print a "revert --to=REVISION" command that undoes their
-     * changes. This is that revision. Normally plan_run() sets it to a revision just before its
-     * first write. If the keys are half written by an interrupted command, or hold a version that
-     * has stopped a rollout, it is set in advance to an older, good revision. */
+    /* The revision for the "revert --to=REVISION" command that push and revert print, with which
+     * the user can undo their changes. Normally plan_run() sets it to a revision just before its
+     * first write. It is set in advance to an older, good revision in two cases: if an interrupted
+     * command has left the keys half written, or if they hold a version that has stopped a
+     * rollout. */
     uint64_t undo_revision;
 
     struct sorter *store, *postponed;

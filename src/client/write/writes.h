@@ -15,7 +15,7 @@ struct writes {
     bool repeatable;              /* the writes are safe to send twice without a session */
     struct raftkv_session *lease; /* the session; NULL until it is started */
     bool plain;                   /* the writes are sent without a session */
-    bool is_single;               /* the session is for one write */
+    bool is_single;               /* only one write is sent, so an early session is used */
     /* The last write was sent more than once without a session. If its conditions have failed, the
      * cause may be that its first attempt took effect. */
     bool was_repeated;

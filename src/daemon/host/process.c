@@ -23,7 +23,7 @@ static void add_memory(struct statistics *statistics) {
                    strtoull(rest, NULL, 10) * page_size);
 }
 
-/* Returns 0 if the number is unknown. */
+/* Counts the open descriptors by listing /proc/self/fd. Returns 0 if that fails. */
 static uint64_t list_descriptors(void) {
     DIR *directory = opendir("/proc/self/fd");
     uint64_t count = 0;

@@ -3,5 +3,6 @@
 
 #include "metrics/statistics.h"
 
-/* Leaves out the values that need /proc if that cannot be read. */
+/* Adds the process's use of CPU time, descriptors and memory to `statistics`. If /proc cannot be
+ * read, the values that come from there are left out. */
 void process_add_statistics(struct statistics *statistics);

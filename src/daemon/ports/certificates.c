@@ -18,13 +18,13 @@
 
 enum {
     DAY = 24 * 3600,
-    /* The alarm starts at most this long before a certificate expires. The last tenth of a CA's
-     * lifetime can be a year. An alarm that lasted so long would hide one about a missed
-     * renewal. */
+    /* The alarm starts at most this long before a certificate expires. Without this limit, it could
+     * last for the last tenth of a CA's lifetime, which can be a year. During that time it would
+     * hide any alarm about a missed renewal. */
     ALARM_MAX = 90 * DAY,
 };
 
-/* `host` is added to the certificate, and may be NULL. */
+/* Renews the node's certificate, and adds `host` to it unless `host` is NULL. */
 static int renew(struct certificates *certificates, const char *host, struct failure *failure) {
     int r;
 
@@ -82,8 +82,8 @@ static bool lacks_host(const struct tls_credentials *credentials, const char *ad
            tls_validate_host(credentials, ret_host, failure) != 0;
 }
 
-/* Renews the certificate if it lacks the advertised host. If that fails, review_addresses()
- * warns. */
+/* Renews the certificate if it lacks the advertised host. An error is ignored here, because
+ * review_addresses() then warns about the missing host. */
 static void certify_address(struct certificates *loaded, const char *advertised) {
     char host[ADDRESS_MAX + 1];
     struct failure ignored;
@@ -121,15 +121,18 @@ static void log_warning(const char *message) {
     journal(LOG_WARNING, "%s", message);
 }
 
-/* `name` is that of the node, or NULL for the etcd port. */
+/* Validates credentials. `name` is the node's name, which the certificate must have. It is NULL for
+ * the etcd port and with EtcdRules=yes, where the name and the issuer of the certificate do not
+ * matter. */
 static enum tls_verdict judge(const struct tls_credentials *credentials, const char *name,
                               struct failure *failure) {
     return name ? tls_validate(credentials, name, failure)
                 : tls_validate_server(credentials, failure);
 }
 
-/* Refuses credentials whose verdict is worse than that of `current`, or than `tolerated` if
- * `current` is NULL. Unusable credentials are always refused. Other faults cause a warning. */
+/* Refuses new credentials if they are unusable, or if their verdict is worse than that of
+ * `current`, the credentials in use. If `current` is NULL, `tolerated` is the worst verdict that is
+ * accepted. An accepted fault causes a warning. */
 static int validate(const struct tls_credentials *credentials,
                     const struct tls_credentials *current, const char *name,
                     enum tls_verdict tolerated, struct failure *failure) {
@@ -148,7 +151,7 @@ static int validate(const struct tls_credentials *credentials,
     return 0;
 }
 
-/* A reload can neither enable nor disable TLS. */
+/* Validates the loaded credentials of one side. A reload can neither enable nor disable TLS. */
 static int validate_side(struct certificates *loaded, const struct certificates *current,
                          enum tls_side side, const char *name, enum tls_verdict tolerated,
                          struct failure *failure) {
@@ -165,7 +168,8 @@ static int validate_side(struct certificates *loaded, const struct certificates 
                                : 0;
 }
 
-/* `advertised` is the value of the setting `key`: HOST:PORT or a URL. */
+/* Warns if the certificate lacks the host of `advertised`, which is HOST:PORT or a URL. `key` is
+ * the name of the setting that has this value. */
 static void review_address(const struct tls_credentials *credentials, const char *key,
                            const char *advertised) {
     char host[ADDRESS_MAX + 1];
@@ -219,7 +223,8 @@ int certificates_read(const struct options *options, const char *file, struct ce
     return 0;
 }
 
-/* `current` is NULL unless this is a reload. */
+/* Prepares the credentials in `loaded` for use: renews the node's certificate if necessary, and
+ * validates them. `current` holds the credentials in use, and is NULL unless this is a reload. */
 static int prepare(const struct options *options, const struct certificates *current,
                    enum tls_verdict tolerated, struct certificates *loaded,
                    struct failure *failure) {
@@ -278,7 +283,7 @@ int certificates_prepare(const struct certificates *certificates, const struct o
 struct survey {
     int64_t now;
     int64_t next;    /* when to check again */
-    bool can_rotate; /* the CA of the current side */
+    bool can_rotate; /* the CA of the side being checked can be rotated */
     const char *alarm;
     int64_t expiries[TLS_CRL + 1];
 };
@@ -294,7 +299,7 @@ static bool has_passed(struct survey *survey, int64_t time) {
 static void check_expiry(void *data, const struct tls_expiry *expiry) {
     static const struct {
         const char *subject, *advice;
-        bool vital; /* the node cannot be reached without it */
+        bool vital; /* the node is unreachable once this certificate has expired */
     } kinds[] = {
         [TLS_OWN_CERTIFICATE] = {"certificate of node", "Renew it", true},
         [TLS_ISSUING_CA] = {"certificate of the issuing CA", "Replace it", true},

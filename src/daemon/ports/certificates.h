@@ -14,17 +14,19 @@
 
 struct certificates {
     struct tls_credentials *sides[SIDES]; /* NULL: the side has no certificate of its own */
-    uint32_t stamps[SIDES];               /* of the files that are in use */
+    uint32_t stamps[SIDES];               /* tls_side_stamp() of the files in use */
     struct signer *signer;                /* NULL: no usable SigningDirectory= */
     bool can_rotate;                      /* SigningDirectory= is the default directory */
     struct rotation rotation;             /* the latest replacement of the signing CA */
-    struct buffer renewed;                /* the node's own certificate, if that is a renewed one */
+    /* the node's renewed certificate; empty if it uses none */
+    struct buffer renewed;
     bool unsaved;                         /* `renewed` is not in the data directory yet */
-    struct crl_summary revocations;       /* of the CRLs in use */
+    struct crl_summary revocations;       /* a summary of the CRLs in use */
     uint64_t reloads;                     /* counts the calls of certificates_replace() */
     struct service *service;
-    uv_timer_t timer;              /* of the next expiry check */
-    int64_t expiries[TLS_CRL + 1]; /* the earliest of each kind, as Unix time; 0: none */
+    uv_timer_t timer;              /* triggers the next expiry check */
+    /* The earliest expiry of each kind of certificate or CRL, as Unix time; 0 if there is none. */
+    int64_t expiries[TLS_CRL + 1];
 };
 
 /*
@@ -38,17 +40,18 @@ int certificates_check(const struct options *options, const char *file, struct f
 /* Loads the files at the start, after certificates_init(). */
 int certificates_open(struct certificates *certificates, const struct options *options,
                       const char *file, struct failure *failure);
-/* The first half of a reload, on any thread. Call certificates_release() on `loaded`, even after an
- * error. */
+/* The first half of a reload: reads the files into `loaded`. It may run on any thread. Call
+ * certificates_release() on `loaded`, even after an error. */
 int certificates_read(const struct options *options, const char *file, struct certificates *loaded,
                       struct failure *failure);
-/* The second half of a reload, which reads no file. Refuses files that are worse than those in
- * use. */
+/* The second half of a reload: validates `loaded`, without reading any file. Refuses credentials
+ * that have a worse fault than those in use. */
 int certificates_prepare(const struct certificates *certificates, const struct options *options,
                          struct certificates *loaded, struct failure *failure);
 
 void certificates_init(struct certificates *certificates, uv_loop_t *loop);
-/* Gives the service the signer, and starts the daily expiry warnings and the alarm. */
+/* Passes the signer to the service, and starts checking for expiry. A certificate that expires soon
+ * causes daily warnings and an alarm. */
 void certificates_watch(struct certificates *certificates, struct service *service);
 /* Renews the node's certificate for new connections. Returns 0 or a positive error code. */
 int certificates_renew(struct certificates *certificates, struct failure *failure);

@@ -16,13 +16,13 @@ enum {
     /* The descriptors for the log, snapshots, backups, outgoing links, name lookups, listeners, the
      * bus and the loop. */
     OWN_DESCRIPTORS = 224,
-    KEPT_MIN = 512, /* always withheld from admitted connections */
+    KEPT_MIN = 512, /* the minimum number of descriptors that admitted connections may not use */
     REFUSING_PORTS = 3,
     METRICS_CONNECTIONS_MIN = 2,
     METRICS_CONNECTIONS_MAX = 1024,
 };
 
-/* Fractions of the limit. */
+/* Each of these shares is the limit of open files divided by its divisor, up to a maximum. */
 enum { METRICS_DIVISOR = 16, PEERS_DIVISOR = 16, TURNED_AWAY_DIVISOR = 32 };
 
 static uint64_t raise_limit(void) {
@@ -36,7 +36,7 @@ static uint64_t raise_limit(void) {
     return limit.rlim_cur;
 }
 
-/* The shares that do not depend on MaxConnections=. */
+/* Returns the shares of the descriptors that do not depend on MaxConnections=. */
 static struct descriptor_shares fixed_shares(const struct options *options, uint64_t limit) {
     /* With so low a limit, the node may need all descriptors itself. So each port gets only the few
      * connections that it needs to work. */
@@ -72,8 +72,8 @@ struct descriptor_shares descriptors_divide(const struct options *options) {
         wanted + kept_from_clients(fixed_shares(options, UINT64_MAX), STATE_OPEN_FILES_MAX);
 
     shares.clients = MAX(MIN(limit, kept + wanted), kept + 2) - kept;
-    /* Keep an eighth of the connections from each port, so that the clients of one port cannot lock
-     * out those of the other. */
+    /* With two ports for clients, each may use only seven eighths of the connections, so that the
+     * clients of one port cannot lock out those of the other. */
     shares.clients_per_port =
         MIN(max_connections, has_etcd_port ? shares.clients * 7 / 8 : shares.clients);
     if (shares.clients_per_port < max_connections)

@@ -4,7 +4,7 @@
 #include "daemon/ports/certificates.h"
 #include "service/condition.h"
 
-/* Closed when zeroed. */
+/* A zeroed struct is a closed port. */
 struct etcd_port {
     struct http_server *http; /* NULL: not open, or closed */
     struct rpc_server *rpc;
@@ -18,19 +18,19 @@ struct etcd_port_options {
     const struct options *options;
     unsigned max_connections;
     struct secure_rules rules;
-    struct client_door *clients; /* for ClientsOnEtcdPort= */
+    struct client_door *clients; /* serves native clients with ClientsOnEtcdPort=yes */
 };
 
 /* Returns 0, or an error code with a failure. */
 int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
                    struct failure *failure);
-/* Answers or refuses clients as condition_port_mode() says. */
+/* Makes the port serve or refuse clients, according to condition_port_mode() for `condition`. */
 void etcd_port_follow(struct etcd_port *port, struct node_condition condition);
 void etcd_port_reload(struct etcd_port *port, const struct options *options,
                       unsigned max_connections);
 void etcd_port_add_statistics(const struct etcd_port *port, struct statistics *statistics);
 void etcd_port_drain(struct etcd_port *port);
-/* After etcd_port_drain(): whether a response is incomplete. */
+/* Whether the port has yet to finish a response. Call it after etcd_port_drain(). */
 bool etcd_port_is_responding(const struct etcd_port *port);
-/* port->http becomes NULL once all connections have closed. */
+/* Starts closing the port. port->http becomes NULL once all connections have closed. */
 void etcd_port_close(struct etcd_port *port);

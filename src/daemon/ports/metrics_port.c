@@ -13,14 +13,14 @@
 
 /* ---- /livez and /readyz, with the checks, subpages and parameters that etcd has ---- */
 
-enum { TEXT_MAX = 512 }; /* of a response with a line for each check */
+enum { TEXT_MAX = 512 }; /* the size limit of a response that has a line for each check */
 
-/* In the order in which /readyz looks for the reason to report. */
+/* The health checks. If several fail, /readyz reports the reason of the first one in this list. */
 static const struct check {
     const char *path; /* /PROBE/NAME */
     enum use use;
-    /* An advisory check fails only its own page, not the whole probe. A non-voter serves all
-     * requests, unlike a learner of etcd. */
+    /* If an advisory check fails, only its own page (`path`) reports an error, and the whole probe
+     * still passes. That suits a non-voter, which serves all requests, unlike a learner of etcd. */
     bool advisory;
 } checks[] = {
     {"/livez/serializable_read", USE_PROBE_LIVE, false},
@@ -45,7 +45,8 @@ static bool asks_for(const struct http_stream *stream, const struct check *check
            (asks_for_one_check(stream) || !http_query_has(stream, "exclude", name_of(check)));
 }
 
-/* `unconfirmed` is NULL, or the reason why the leader could not be confirmed. */
+/* Runs the checks that a request for /livez or /readyz asks for, and sends the response.
+ * `unconfirmed` is the reason why the leader could not be confirmed, or NULL. */
 static void respond(const struct service *service, struct http_stream *stream,
                     const char *unconfirmed) {
     const char *first_reason = NULL;
@@ -184,7 +185,7 @@ static char *with_default_scheme(const char *addresses) {
     return urls;
 }
 
-/* The first port that other machines can reach without TLS, or 0. */
+/* Returns the first port in `urls` that other machines can reach without TLS, or 0 if none is. */
 static unsigned public_port(const char *urls) {
     char url[ADDRESS_MAX + 1], host[ADDRESS_MAX + 1];
 

@@ -148,8 +148,10 @@ int ports_open(struct ports *ports, struct node *node, struct descriptor_shares 
                              failure);
 }
 
-/* `only_local` reflects where the sockets are bound, because a name may stand for loopback: Debian
- * maps the machine's own name to 127.0.1.1. */
+/* Warns if a port is open to other machines without TLS, or if it listens only on loopback but
+ * advertises another address. `plain` is the result of why_plain(). `only_local` must come from the
+ * addresses that the sockets are bound to, because a host name may resolve to loopback: Debian maps
+ * the machine's own name to 127.0.1.1. */
 static void warn_of_listener(const char *key, const char *listen, const char *advertise_key,
                              const char *advertised, bool only_local, const char *plain) {
     if (!only_local && plain)

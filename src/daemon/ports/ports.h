@@ -25,7 +25,8 @@ struct ports {
     struct bus_loop bus; /* opened by the caller */
 };
 
-/* Returns 0, or an error with a failure. Some ports may be open even then. */
+/* Opens the ports. Returns 0, or an error code with a failure. Some ports may be open even after an
+ * error. */
 int ports_open(struct ports *ports, struct node *node, struct descriptor_shares descriptors,
                struct failure *failure);
 /* Logs a warning if the client or peer port is unprotected or unreachable. */
@@ -37,6 +38,6 @@ void ports_reload(struct ports *ports, const struct certificates *newer);
 void ports_add_statistics(struct ports *ports, struct statistics *statistics);
 /* Starts draining the connections of clients. */
 void ports_drain(struct ports *ports);
-/* Closing takes further turns of the loop; see ports_are_closed(). */
+/* Starts closing the ports. That takes further turns of the loop; see ports_are_closed(). */
 void ports_close(struct ports *ports);
 bool ports_are_closed(const struct ports *ports);

@@ -1,6 +1,7 @@
 /*
- * preview: finds out on the background lane what a reload of the TLS files would load. Any client
- * can ask for that, so the files are parsed again only after a change or a reload.
+ * preview: finds out what a reload of the TLS files would load, without putting the files into use.
+ * The work runs on the background lane. Any client can request a preview, so the result is cached
+ * until the files change or the node reloads.
  */
 #pragma once
 
@@ -10,8 +11,8 @@
 /* A preview needs no cleanup. While its job runs, only the background lane may use the fields. */
 struct preview {
     struct job job;
-    struct options options; /* a copy, since a reload changes them */
-    const char *file;       /* of the configuration */
+    struct options options; /* a copy, because a reload changes the node's options */
+    const char *file;       /* the path of the configuration file */
 
     bool is_cached; /* the results are valid for `stamps` and `reloads` */
     uint32_t stamps[SIDES];

@@ -1,6 +1,7 @@
 /*
- * refresh: with EtcdRules=yes, uses certificates, keys and CRLs as soon as their files change. The
- * CAs stay as they are until a reload: a new CA file on one node must not cut its links.
+ * refresh: with EtcdRules=yes, loads certificates, keys and CRLs again as soon as their files
+ * change. The CAs are loaded again only at a reload, because a new CA file on one node must not
+ * break that node's links to its peers.
  */
 #pragma once
 
@@ -13,7 +14,7 @@ struct refresh {
     struct host *host; /* NULL: stopped */
     uv_timer_t timer;
     struct job job;
-    uint32_t found[SIDES];  /* the stamps that the job has read */
+    uint32_t found[SIDES];  /* the results of tls_side_stamp() that the job has found */
     uint32_t failed[SIDES]; /* the stamps of files that were logged as unusable */
 };
 

@@ -6,8 +6,8 @@
 #include "base/journal.h"
 
 enum {
-    WAIT_MAX_MS = 60 * 1000, /* the wall clock may jump */
-    MARGIN_MS = 20,          /* time() lags behind the precise clock */
+    WAIT_MAX_MS = 60 * 1000, /* wake up this often, because the wall clock may jump */
+    MARGIN_MS = 20,          /* an extra wait, because time() lags behind the precise clock */
 };
 
 static void advance(uv_timer_t *timer);
@@ -50,8 +50,8 @@ static void finish_save(struct job *job) {
         advance(&renewal->timer);
 }
 
-/* Returns the milliseconds until there is more to do, as renew_if_due() does. */
-
+/* Starts a job that saves the renewed certificate, if it is not saved yet. Returns the milliseconds
+ * until a failed save may be retried, or UINT64_MAX if no timer is needed. */
 static uint64_t save_if_needed(struct renewal *renewal) {
     const struct certificates *certificates = renewal->certificates;
     uint64_t now = uv_now(renewal->timer.loop);
@@ -67,7 +67,8 @@ static uint64_t save_if_needed(struct renewal *renewal) {
     return UINT64_MAX;
 }
 
-/* Renewing never waits for the file to be saved, so a full or hanging disk cannot make the
+/* Renews the certificate if that is due, and returns the milliseconds until the next check.
+ * Renewing never waits for the file to be saved, so a full or hanging disk cannot make the
  * certificate expire. */
 static uint64_t renew_if_due(struct renewal *renewal) {
     uint64_t now = uv_now(renewal->timer.loop), wall = renewal->host->wall_clock(renewal->host);

@@ -7,8 +7,8 @@
 #include "daemon/ports/certificates.h"
 
 struct backoff {
-    unsigned failures; /* in a row */
-    uint64_t until;    /* loop time */
+    unsigned failures; /* the number of failures in a row */
+    uint64_t until;    /* the earliest time for the next attempt, on the clock of uv_now() */
 };
 
 struct renewal {
@@ -27,9 +27,10 @@ struct renewal {
 
 void renewal_init(struct renewal *renewal, uv_loop_t *loop, struct certificates *certificates,
                   const struct options *options);
-/* Call it once the data directory is open, and after each reload. */
+/* Starts renewing the certificate whenever it is due. Call it once the data directory is open, and
+ * after each reload. */
 void renewal_start(struct renewal *renewal, struct host *host);
 /* Submits no more jobs. A running job continues to its end. */
 void renewal_stop(struct renewal *renewal);
-/* The lanes must be idle. */
+/* Call it only once the lanes are idle. */
 void renewal_close(struct renewal *renewal);

@@ -77,7 +77,8 @@ static int use_files(struct rotating *rotating) {
     return 0;
 }
 
-/* Ends a job of a stage. Returns whether the next one may follow. */
+/* Ends one of the jobs that install a stage of the rotation, and logs its error, if any. Returns
+ * whether the next job may start. */
 static bool end_job(struct rotating *rotating) {
     rotating->job_runs = false;
     if (rotating->result != 0)

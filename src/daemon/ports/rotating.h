@@ -13,19 +13,19 @@ struct rotating {
     struct ports *ports;
     struct renewal *renewal;
     struct host *host;
-    const char *file;     /* of the configuration */
-    const char *obstacle; /* why this node cannot take part; NULL: it can */
+    const char *file;     /* the path of the configuration file */
+    const char *obstacle; /* why this node cannot take part, or NULL if it can */
     bool needs_socket;
     struct preview preview;
 
     bool job_runs;
     struct job job;
-    struct buffer packed; /* the rotation to install; empty: the job deletes an obsolete one */
-    int result;           /* of the last job, until it has been reported */
+    struct buffer packed; /* the rotation to install; if empty, the job deletes an obsolete one */
+    int result;           /* the last job's result, kept until it has been reported */
     struct failure failure;
 
     /* For the job that reads the installed files. */
-    struct options options; /* a copy, since a reload changes them */
+    struct options options; /* a copy, because a reload changes the node's options */
     uint64_t reloads;       /* certificates->reloads when the job was submitted */
     struct certificates newer;
 };

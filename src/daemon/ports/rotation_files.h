@@ -1,7 +1,7 @@
 /*
- * rotation_files: changes a node's files in /etc/raftkv for a stage of a rotation. A node that may
- * not write there asks raftkv-rotate@.service. The node sends its name, a NUL and the packed
- * rotation. The service answers "OK" or an error message.
+ * rotation_files: changes a node's files in /etc/raftkv for a stage of a CA rotation. If the node
+ * may not write there, it asks raftkv-rotate@.service to make the change. That request consists of
+ * the node's name, a NUL and the packed rotation. The service answers "OK" or an error message.
  */
 #pragma once
 
@@ -14,10 +14,10 @@
  * exists. Only the first of these two checks accesses the disk. */
 bool rotation_files_are_writable(const char *node);
 bool rotation_socket_exists(void);
-/* As rotation_is_obsolete(). */
+/* Whether the node has a leftover `rotation` file to delete; see rotation_is_obsolete(). */
 bool rotation_files_are_obsolete(const char *node);
-/* Installs a stage. If `packed` is empty, deletes an obsolete rotation. Blocks. Returns 0, or
- * anything else with a failure. */
+/* Installs a stage of a rotation or, if `packed` is empty, deletes an obsolete rotation. This
+ * function blocks. Returns 0 on success. Otherwise it returns nonzero and sets `failure`. */
 int rotation_files_change(const char *node, struct bytes packed, struct failure *failure);
 /* Answers one request on a connected socket, for raftkv-rotate@.service. Returns 0 or a negative
  * errno. */

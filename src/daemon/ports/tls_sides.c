@@ -73,7 +73,7 @@ static int check_named_files(const struct options *options, enum tls_side side,
 struct search {
     struct arena *paths;
     const char *credentials; /* the directory of systemd's credentials, or NULL */
-    const char *directory;   /* the node's own */
+    const char *directory;   /* the node's own directory, next to its configuration file */
     const char *missing;     /* the first file that was not found */
 };
 
@@ -102,7 +102,8 @@ static enum presence find(struct search *search, const char *name, const char **
     return ABSENT;
 }
 
-/* A dangling symbolic link is an error, not the absence of a CRL. */
+/* Returns the path of ca.crl in `directory`, or NULL if there is none. A dangling symbolic link
+ * counts as present, so that it causes an error instead of silently disabling the CRL. */
 static const char *find_crl(struct search *search, const char *directory) {
     const char *path = directory ? join(search->paths, directory, "ca.crl") : NULL;
     struct stat ignored;
@@ -110,8 +111,8 @@ static const char *find_crl(struct search *search, const char *directory) {
     return path && lstat(path, &ignored) == 0 ? path : NULL;
 }
 
-/* All CRLs that exist apply. A CRL in systemd's credentials must not hide one in a file, because
- * only a file can change at a reload. */
+/* Collects all CRLs that exist, not just the first. A CRL in systemd's credentials must not hide
+ * one in a file, because only a file can change at a reload. */
 static void find_crls(struct search *search, const struct options *options,
                       struct tls_files *files) {
     _cleanup_free_ char *authority = xstrdup(options->tls_authority);
@@ -127,7 +128,7 @@ static void find_crls(struct search *search, const struct options *options,
 }
 
 /* Fills in the default paths in `files`. If the side has no TLS, files->certificate is NULL
- * afterwards, and so is files->key, unless an unused key exists. */
+ * afterwards. files->key is then NULL too, unless an unused key file exists. */
 static int find_files(const struct options *options, const char *file, bool of_node,
                       struct arena *paths, struct tls_files *files, struct failure *failure) {
     _cleanup_free_ char *copy = xstrdup(file);
@@ -164,7 +165,7 @@ static int find_files(const struct options *options, const char *file, bool of_n
 
 /* ---- loading ---- */
 
-/* Sets *files even after an error. */
+/* Chooses the TLS files of one side. Sets *files even after an error. */
 static int select_files(const struct options *options, const char *file, enum tls_side side,
                         const struct tls_policy *policy, struct arena *paths,
                         struct tls_files *files, struct failure *failure) {

@@ -1,4 +1,5 @@
-/* tls_sides: turns the configuration into the TLS files and the policy of each side of a node. */
+/* tls_sides: finds the TLS files and the TLS policy for each side of a node in its configuration. A
+ * side is a group of connections that use the same certificate. */
 #pragma once
 
 #include "config/options.h"
@@ -21,6 +22,7 @@ enum tls_side {
 int tls_side_load(const struct options *options, const char *file, enum tls_side side,
                   const struct tls_credentials *previous, struct tls_credentials **ret,
                   struct failure *failure);
-/* A number that changes with the files that tls_side_load() would read. With EtcdRules=yes, the CAs
- * are left out (refresh.h). Like tls_side_load(), it may run on any thread. */
+/* Returns a number that changes whenever the files that tls_side_load() would read change. With
+ * EtcdRules=yes, the CA files are left out (refresh.h). Like tls_side_load(), it may run on any
+ * thread. */
 uint32_t tls_side_stamp(const struct options *options, const char *file, enum tls_side side);

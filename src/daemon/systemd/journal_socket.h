@@ -8,7 +8,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Returns a descriptor to be closed, or a negative errno. */
+/* Opens a socket to journald at `path`. Returns a descriptor that the caller closes, or a negative
+ * errno. */
 int journal_socket_open(const char *path);
 /* Sends one message of "NAME=value" lines. Returns false and sets errno if the
  * socket is full (EAGAIN) or journald has closed it. */

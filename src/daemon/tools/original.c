@@ -15,8 +15,9 @@
 
 enum { CONNECT_MS = 1000, ANSWER_MS = 3000, STEP_MS = 50 };
 
-/* Sends a request, because a proxy accepts connections even without a node behind it. A node that
- * requires TLS answers too, with an error. */
+/* Whether a node answers a status request on `fd`. Connecting alone proves nothing, because a proxy
+ * accepts connections even without a node behind it. A node that requires TLS answers too, with an
+ * error. */
 static bool answers_request(int fd) {
     Raftkv__V1__StatusRequest body = RAFTKV__V1__STATUS_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;

@@ -1,5 +1,6 @@
 /*
- * original: decides which clusters --restore and --recover replace, unless --replaces= says so.
+ * original: decides which old clusters are replaced by the cluster that --restore or --recover
+ * creates. It is used only if --replaces= is not given.
  *
  * If most of the old members answer, the new cluster is probably a copy. It then replaces nothing,
  * so that clients do not refuse the original. That choice is reported on standard error. Waiting

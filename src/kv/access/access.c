@@ -18,30 +18,30 @@ struct kv_role {
     atomic_uint references;
     Raftkv__V1__AccessRole *stored;
     struct kv_span *spans; /* the key ranges of its permissions */
-    uint8_t **memory;      /* the ends that range_end() allocated for them */
+    uint8_t **memory;      /* the memory that range_end() allocated for the ends of `spans` */
 };
 
-/* A role that a user names, whether it exists or not. */
+/* Records that a user has been given a role. The role need not exist. */
 struct kv_grant {
     atomic_uint references;
     char *role, *user;
 };
 
-/* The indexes ROLES and USERS hold the references to the roles and users. */
+/* Only the indexes ROLES and USERS own references to the roles and users. */
 enum index {
     ROLES,
     USERS,
     USERS_BY_ID,
     USERS_WITH_ACCOUNT,
     USERS_WITH_REVOCATIONS,
-    ADMINISTRATORS, /* only those who can log in */
+    ADMINISTRATORS, /* only the administrators who can log in */
     GRANTS,
     INDEXES,
 };
 
 struct kv_access {
     atomic_uint references;
-    uint64_t version;          /* the last revision that changed it */
+    uint64_t version;          /* the last revision that changed users or roles */
     size_t bytes;              /* the encoded size of all users and roles */
     size_t duplicate_accounts; /* users whose Unix account already belonged to another user */
     bool disabled;
@@ -238,7 +238,8 @@ static bool can_enter(const struct kv_user *user) {
     return user->stored->password || account_of(user) > 0;
 }
 
-/* Updates the index USERS last, because that may free the user that is removed or replaced. */
+/* Calls update() for each index that the user belongs in. USERS comes last, because updating it may
+ * free the user that is removed or replaced. */
 static void update_indexes(struct kv_access *access, struct kv_user *user,
                            void (*update)(struct kv_access *access, enum index index, void *item)) {
     if (account_of(user) > 0)
@@ -302,9 +303,9 @@ static struct kv_role *new_role(Raftkv__V1__AccessRole *stored) {
     return role;
 }
 
-/* Users point to their roles, so the users of a changed role must be copied. Their records stay the
- * same, so each copy replaces its original in every index, unless the user is no longer an
- * administrator. */
+/* Replaces each user that has `role` with a new copy. This is needed after the role has changed,
+ * because users point to their roles. The users' records stay the same, so each copy replaces its
+ * original in every index. The exception is a user who is no longer an administrator. */
 static void rebuild_users_of(struct kv_access *access, const char *role) {
     const Raftkv__V1__StoredUser *stored;
 
@@ -419,9 +420,9 @@ const struct kv_user *kv_find_account(const struct kv_access *access, uint32_t a
     return persistent_tree_find(tree_of(access, USERS_WITH_ACCOUNT), &account, compare_account);
 }
 
-/* A user that was imported from etcd can have the same ID as a user created later. All members must
- * then find the same user, whatever shape their trees have, so this bisects by position, as earlier
- * releases do. */
+/* Two users can have the same ID: one that was imported from etcd, and one that was created later.
+ * All members must then find the same user, whatever shape their trees have. So this function does
+ * a binary search by position in the index, as earlier releases do. */
 const struct kv_user *kv_find_user_id(const struct kv_access *access, uint64_t id) {
     size_t low = 0, high = count_of(access, USERS_BY_ID);
 
@@ -468,7 +469,8 @@ static bool ends_before(struct bytes a, struct bytes b) {
     return a.size > 0 && (b.size == 0 || bytes_compare(a, b) < 0);
 }
 
-/* Finds the highest end among the user's permissions that cover the key. False if none does. */
+/* Among the user's permissions that cover `key`, finds the one that reaches furthest, and sets
+ * *ret_end to its end. Returns false if no permission covers the key. */
 static bool reach(const struct kv_user *user, enum kv_right right, struct bytes key,
                   struct bytes *ret_end) {
     bool found = false;
@@ -503,7 +505,7 @@ static struct bytes reach_on(const struct kv_user *user, enum kv_right right, st
     return end;
 }
 
-/* The first key after `key` at which a permission starts. */
+/* Finds the first key after `key` at which a permission starts. Returns false if there is none. */
 static bool next_beginning(const struct kv_user *user, enum kv_right right, struct bytes key,
                            struct bytes *ret) {
     bool found = false;

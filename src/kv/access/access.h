@@ -1,6 +1,6 @@
 /*
- * kv/access: users and roles. It never decides what a request needs; the service does. May use
- * kv/core.
+ * kv/access: users and roles. It never decides which permissions a request needs; the service does
+ * that. May use kv/core.
  *
  * A kv_access has the users, roles and permissions of one revision. It is created on the state lane
  * and is immutable, so any thread may read it. It is reference-counted. NULL means that there are
@@ -18,9 +18,9 @@
 struct state;
 struct kv_access;
 
-/* Takes NULL; returns its argument. */
+/* Adds a reference, and returns `access`, which may be NULL. */
 struct kv_access *kv_access_ref(struct kv_access *access);
-/* Takes NULL; returns NULL. */
+/* Drops a reference, and returns NULL. `access` may be NULL. */
 struct kv_access *kv_access_unref(struct kv_access *access);
 
 /* Returns a new reference to the state's users and roles. Also works on a view. */
@@ -33,7 +33,7 @@ bool kv_access_is_open(const struct kv_access *access);
 /* Whether roles exist, but are not enforced. */
 bool kv_access_is_disabled(const struct kv_access *access);
 
-/* Return the role or user at this index, in the order of their names; NULL after the last. */
+/* These return the role or user at `index`, in the order of their names, or NULL after the last. */
 const Raftkv__V1__AccessRole *kv_role_at(const struct kv_access *access, size_t index);
 const Raftkv__V1__StoredUser *kv_user_at(const struct kv_access *access, size_t index);
 /* Like kv_user_at(), among the users with this role. The role need not exist. */
@@ -45,7 +45,7 @@ const Raftkv__V1__StoredUser *kv_user_with_revocations_at(const struct kv_access
 struct kv_role;
 struct kv_user {
     Raftkv__V1__StoredUser *stored;
-    struct kv_role **roles; /* without roles that no longer exist */
+    struct kv_role **roles; /* omits the roles that no longer exist */
     size_t role_count;
     bool administers;
     _Atomic unsigned references; /* private */
@@ -60,26 +60,28 @@ const char *kv_role_name(const struct kv_role *role);
 /* Whether the certificate is revoked. A revocation also holds while access control is off. */
 bool kv_certificate_is_revoked(const struct kv_access *access, const struct certificate_id *id);
 
-/* The limits that depend on the protocol which all members speak. */
+/* The limits on the number of roles, and on the total size of users and roles. They depend on the
+ * protocol version that all members speak. */
 struct kv_access_limits {
     size_t roles, bytes;
 };
 struct kv_access_limits kv_access_limits(bool has_protocol_8);
-/* Whether setting the role or user of this name would exceed `limit` or USERS_MAX. */
+/* Whether setting the role `name` would create more than `limit` roles, and whether setting the
+ * user `name` would create more than USERS_MAX users. */
 bool kv_exceeds_role_count(const struct kv_access *access, const char *name, size_t limit);
 bool kv_exceeds_user_count(const struct kv_access *access, const char *name);
 
 enum kv_right { KV_READ, KV_WRITE };
 
-/* first <= key < end; an empty `end` is no bound. */
+/* The keys with first <= key < end. An empty `end` means that there is no upper bound. */
 struct kv_span {
     struct bytes first, end;
 };
 
 /*
- * Whether the user has the right for all wanted keys. If the right covers only some, sets
- * *ret_partly, and sets *ret_allowed to the first permitted part, which points into `wanted` or the
- * user's roles.
+ * Returns whether the user has `right` for all keys in `wanted`. If the user has it for only some
+ * of them, sets *ret_partly, and sets *ret_allowed to the first permitted part. That span points
+ * into `wanted` or into the user's roles.
  */
 bool kv_user_may(const struct kv_user *user, enum kv_right right, const struct kv_span *wanted,
                  bool *ret_partly, struct kv_span *ret_allowed);

@@ -147,6 +147,6 @@ int access_edit(const struct writer *writer, const Raftkv__V1__EditAccessRequest
     if (r != 0)
         return r;
     result->existed = edit.existed;
-    /* Fail if access control was to be on but is not, because no role exists. */
+    /* Fail if access control should now be on, but stays off because no role exists. */
     return kv_access_is_open(result->access) == open ? 0 : ERROR_COMPARE_FAILED;
 }

@@ -3,7 +3,8 @@
 
 #include "kv/core/writer.h"
 
-/* Sets result->access, and result->existed if it revoked something. Returns the errors of
- * access_write() and of EditAccessRequest; the caller then undoes the command. */
+/* Applies the request, and sets result->access. Sets result->existed if the request has revoked
+ * something. Returns the errors of access_write() and those described at EditAccessRequest. After
+ * an error, the caller undoes the command. */
 int access_edit(const struct writer *writer, const Raftkv__V1__EditAccessRequest *request,
                 struct kv_result *result);

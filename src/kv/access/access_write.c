@@ -87,7 +87,8 @@ static void unref(void *access) {
     kv_access_unref(access);
 }
 
-/* Each command that changes users or roles stores its revision in this record. */
+/* Reads the revision of the last change to users or roles, or 0 if there was none. Each command
+ * that changes them stores its revision in the record SHARED_ACCESS. */
 static int get_version(struct state *state, uint64_t *ret) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     int r = shared_get_number(state, name_of(SHARED_ACCESS, "", &memory), ret);
@@ -137,8 +138,8 @@ int access_check_unchanged(struct state *state, uint64_t version) {
 
 /* ---- writing ---- */
 
-/* The service validates the name and the size too. A command that bypassed that check fails alike
- * on all members. */
+/* Whether a record's name and size are within the limits. The service checks both too. If a command
+ * has bypassed the service's check, this one makes it fail in the same way on all members. */
 static bool fits(const char *name, size_t size) {
     return name && name[0] && strlen(name) <= USER_NAME_MAX && size <= ACCESS_RECORD_MAX;
 }
@@ -265,7 +266,8 @@ static int reload_record(struct state *state, struct bytes record, struct kv_acc
     return 0;
 }
 
-/* If the users and roles from before the command are cached, only its own records need reading. */
+/* Updates the cached users and roles by reading only the records that this command has changed.
+ * Does nothing unless the cache has the version from just before the command. */
 static int reload_changed(const struct writer *writer) {
     struct state_memory *known = state_lasting_memory(writer->state);
     struct bytes records = buffer_bytes(writer->records), record;

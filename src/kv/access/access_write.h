@@ -24,7 +24,8 @@ int access_put(const struct writer *writer, enum shared_kind kind, const char *n
                const ProtobufCMessage *message);
 int access_remove(const struct writer *writer, enum shared_kind kind, const char *name);
 int access_put_disabled(const struct writer *writer, bool disabled);
-/* Reloads and checks users and roles. Returns what access_write() does. */
+/* Reloads users and roles after the changes, and checks them. The result and *ret are as for
+ * access_write(). */
 int access_finish(const struct writer *writer, struct kv_access **ret);
 
 /* ---- building a kv_access from the stored records ---- */
@@ -36,12 +37,13 @@ void access_add_role(struct kv_access *access, Raftkv__V1__AccessRole *role);
 void access_add_user(struct kv_access *access, Raftkv__V1__StoredUser *user);
 /* Copies all users and roles in constant time. The effect of access_disable() is not copied. */
 struct kv_access *access_copy(const struct kv_access *access, uint64_t version);
-/* Replace a role or user in a copy that is not shared yet. They take ownership of the message; NULL
- * removes the entry. */
+/* These replace a role or user in a copy that is not shared yet. They take ownership of `stored`.
+ * If `stored` is NULL, they remove the role or user. */
 void access_replace_role(struct kv_access *access, const char *name,
                          Raftkv__V1__AccessRole *stored);
 void access_replace_user(struct kv_access *access, const char *name,
                          Raftkv__V1__StoredUser *stored);
-/* Returns ERROR_TOO_LARGE, ERROR_ALREADY_EXISTS or ERROR_COMPARE_FAILED; see access_write(). */
+/* Checks the users and roles as a whole. Returns 0, or ERROR_TOO_LARGE, ERROR_ALREADY_EXISTS or
+ * ERROR_COMPARE_FAILED, as described at access_write(). */
 int access_check(const struct kv_access *access, struct kv_access_limits limits);
 bool access_is_within(const struct kv_access *access, struct kv_access_limits limits);

@@ -5,7 +5,7 @@
 #include "proto/etcd/messages.h"
 #include "proto/unpack.h"
 
-/* Returns permissions for exactly the same keys, sorted by key, in the arena's memory. Those that
- * allow nothing are left out. */
+/* Converts the role's permissions to etcd's form, covering exactly the same keys. The result is
+ * sorted by key, and allocated in `arena`. Permissions that allow nothing are left out. */
 Etcd__Permission **kv_role_to_etcd(const Raftkv__V1__AccessRole *role, struct arena *arena,
                                    size_t *ret_count);

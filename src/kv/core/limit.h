@@ -19,13 +19,14 @@ enum kv_limit {
     KV_LIMIT_KEPT_BYTES,                     /* VALUE_SIZE_MAX, for all puts with ignore_value */
     KV_LIMIT_RESPONSE,                       /* Command.response_limit */
     KV_LIMIT_SESSION_ANSWER,                 /* SESSION_ANSWER_MAX */
-    KV_LIMIT_SESSION_WRITES, /* SESSION_WRITES_MAX; the only one that goes with ERROR_BUSY */
+    /* SESSION_WRITES_MAX. This is the only limit that is reported with ERROR_BUSY. */
+    KV_LIMIT_SESSION_WRITES,
 };
 
 /* Other results that are returned in place of an error code. */
 enum {
     KV_AGAIN = 100, /* the slice is used up; call again with the next one */
-    KV_NO_SUCH_KEY, /* for a put with ignore_value or ignore_lease */
+    KV_NO_SUCH_KEY, /* a put with ignore_value or ignore_lease found no existing key */
     KV_FUTURE_REVISION,
     KV_FOREIGN_LEASE, /* the lease belongs to another user */
 };

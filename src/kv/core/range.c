@@ -23,7 +23,8 @@ struct bytes range_first(const struct kv_range *range) {
     return bytes_compare(range->from, range->prefix) < 0 ? range->prefix : range->from;
 }
 
-/* Drops trailing 0xff bytes from the prefix, and increments the last remaining byte. */
+/* Returns the first key after all keys with the prefix, or empty bytes if there is none. To get it,
+ * this drops trailing 0xff bytes from the prefix, and increments the last remaining byte. */
 static struct bytes behind_prefix(struct bytes prefix, uint8_t **ret_memory) {
     while (prefix.size > 0 && prefix.data[prefix.size - 1] == 0xff)
         prefix.size--;

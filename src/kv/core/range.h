@@ -9,12 +9,13 @@
 #include "proto/bytes.h"
 #include "proto/unpack.h"
 
-/* The keys with the prefix that are >= from and < to; an empty field is no bound. */
+/* The keys that start with `prefix` and satisfy from <= key < to. An empty field does not restrict
+ * the keys. */
 struct kv_range {
     struct bytes prefix, from, to;
 };
 
-/* The range points into the message. */
+/* Converts a KeyRange message. The result points into the message. */
 struct kv_range kv_range_of(const Raftkv__V1__KeyRange *range);
 
 bool bytes_begin_with(struct bytes whole, struct bytes beginning);
@@ -24,7 +25,7 @@ static inline bool key_is_below(struct bytes key, struct bytes end) {
     return end.size == 0 || bytes_compare(key, end) < 0;
 }
 
-/* Whether the key is not below the range. */
+/* Whether the key is within the range or above it. */
 bool range_has_begun(const struct kv_range *range, struct bytes key);
 /* Whether the key is above the range. */
 bool range_has_ended(const struct kv_range *range, struct bytes key);

@@ -31,14 +31,14 @@ struct kv_result {
     enum error_code code;
     enum kv_limit limit; /* the limit that was exceeded; unknown for a session's repeated write */
     Raftkv__V1__ErrorReason reason; /* KEY_NOT_FOUND, FUTURE_REVISION or NONE */
-    /* The lease belongs to another user. The code is ERROR_NOT_FOUND, because sessions have always
-     * stored that for this case. */
+    /* The lease belongs to another user. `code` is then ERROR_NOT_FOUND, to match the answers that
+     * sessions have stored for this case in all releases. */
     bool foreign_lease;
     bool roles_changed; /* the roles have changed since the command was authorized */
     /* The entry's index. For a session's repeated write, this and the rest of the answer are those
      * of the first write. */
     uint64_t revision;
-    uint64_t lease; /* of a grant: the ID, or 0 if that is the revision */
+    uint64_t lease; /* for a grant: the new lease's ID, or 0 if the ID equals `revision` */
     bool existed;   /* put and delete: the key was there before */
     /* The next three fields report what this entry did to leases, so they are 0 for a session's
      * repeated write. */
@@ -47,11 +47,13 @@ struct kv_result {
     uint64_t ended_lease;       /* the ID of the lease that has ended */
     uint64_t unrenewable_lease; /* a lease that got a key which its owner may not write */
     bool unrenewable_others;    /* further leases also got such a key */
-    /* The work of applying the entry, counted as in struct kv_slice. It differs between members. 0
-     * for a plain put or delete. */
+    /* The work of applying the entry, counted as in struct kv_slice. The count can differ between
+     * members. It is 0 for a plain put or delete. */
     uint64_t work;
     struct kv_access *access; /* the new users and roles; NULL: unchanged */
-    uint64_t deleted;         /* the number of keys in the lease that was to end, or in a range */
+    /* The number of keys in the lease that the command has ended or tried to end. For a range
+     * delete, see `range_delete`. */
+    uint64_t deleted;
     /* The revision of the range delete that the entry has started or continued. `deleted` is the
      * number of keys that it has removed so far. */
     uint64_t range_delete;
@@ -64,7 +66,7 @@ struct kv_result {
     bool history_agreed;                /* StoredHistory.agreed after the compaction */
     uint64_t next_range_delete;         /* the range delete that needs an entry next; 0: none */
     Raftkv__V1__StoredMembers *members; /* the new member records; NULL: unchanged */
-    Raftkv__V1__Invitation *invitation; /* as the command has left it; may be NULL */
+    Raftkv__V1__Invitation *invitation; /* the invitation after the command; may be NULL */
     /* NULL unless the command was a transaction. kv_result_deinit() frees it. */
     Raftkv__V1__TransactionResponse *transaction;
 };

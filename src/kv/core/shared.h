@@ -1,11 +1,13 @@
-/* Helpers for shared records, which the state machine keeps beside the keys. Private to src/kv. */
+/* Helpers for shared records: the parts of the state that are not keys, such as leases and users.
+ * Private to src/kv. */
 #pragma once
 
 #include "backup/format/shared_name.h"
 #include "kv/core/range.h"
 #include "store/state/state.h"
 
-/* Collects the names of a lease's records of one kind. shared_next_name() consumes them. */
+/* Appends to `ret` the names of the lease's shared records of this kind. Use shared_next_name() to
+ * iterate over them. */
 int shared_find(struct state *state, enum shared_kind kind, uint64_t lease, struct buffer *ret);
 void shared_add_name(struct buffer *names, struct bytes name);
 bool shared_next_name(struct bytes *names, struct bytes *ret);
@@ -14,6 +16,6 @@ int shared_delete(struct state *state, struct bytes names);
 
 int shared_put_message(struct state *state, struct bytes name, const ProtobufCMessage *message);
 
-/* Records that hold one number. */
+/* These write and read a record that holds a single number. */
 int shared_put_number(struct state *state, struct bytes name, uint64_t number);
 int shared_get_number(struct state *state, struct bytes name, uint64_t *ret);

@@ -132,7 +132,8 @@ int lease_remove(struct state *state, uint64_t lease, struct bytes key_names) {
 
 /* ---- keys ---- */
 
-/* If a key's record names a lease, the lease must list the key. Otherwise the state is damaged. */
+/* Turns ERROR_NOT_FOUND into -EIO, for records that must exist. If a key's record names a lease,
+ * the lease must list the key. Otherwise the state is damaged. */
 static int expected(int r) {
     return r == ERROR_NOT_FOUND ? -EIO : r;
 }

@@ -1,6 +1,6 @@
 /*
- * kv/lease: leases and their lists of keys, as the state stores them. It never lets a lease expire;
- * the leader proposes that. May use kv/core and kv/mvcc.
+ * kv/lease: leases and their lists of keys, as the state stores them. It never expires a lease by
+ * itself; the leader proposes a command for that. May use kv/core and kv/mvcc.
  */
 #pragma once
 
@@ -17,7 +17,7 @@ struct kv_lease {
     uint64_t expires_at, idle_ms, cluster_id; /* as in StoredLease */
     uint64_t granted;                         /* the revision of the grant */
 };
-/* The lease clock at the last checkpoint; 0 before the first. */
+/* Reads the value that the lease clock had at the last checkpoint, or 0 if there was none. */
 int kv_read_lease_clock(struct state *state, uint64_t *ret);
 /* Visits the keys of a lease in order, until the callback returns false. It may visit keys that a
  * range delete has deleted but not yet removed. */

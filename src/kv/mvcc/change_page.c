@@ -14,8 +14,9 @@ enum { CHANGE_WORK = 64 }; /* the work of one change, in addition to its bytes *
 
 /* ---- checking the position ---- */
 
-/* Checks that the reader's position is part of this history. After a rollback of all members,
- * revisions repeat with other changes, and at later times. */
+/* Checks that the reader's position is part of this history. It may not be after a rollback of all
+ * members, because the same revision numbers are then used again for other changes, with later
+ * times. */
 static int check_position(struct state *state, const Raftkv__V1__ChangePosition *after,
                           struct kv_change_page *page) {
     uint64_t expected = after->last_change > page->oldest ? after->last_change : 0;
@@ -52,7 +53,7 @@ struct reading {
     struct change_place from;
     struct buffer pending; /* of struct pending_value */
     size_t count, work_max;
-    struct kv_change last; /* only its numbers stay valid */
+    struct kv_change last; /* the last change; its pointers do not stay valid */
     size_t whole_size;     /* the page's size up to the last complete revision */
     int result;
 };
@@ -65,8 +66,10 @@ static Raftkv__V1__ChangeKind kind_of(const struct kv_change *change) {
     return change->deleted ? KIND(DELETE) : KIND(PUT);
 }
 
-/* Appends one element of Changes. `tail` is the value or the end of the range; with a `value_id` it
- * is filled in later. protobuf-c cannot leave such a gap, and is slower. */
+/* Appends one change to the page, encoded as an element of the message Changes. `tail` is the
+ * value, or the end of a deleted range. If `value_id` is not 0, this only leaves a gap for the
+ * value, which is read later. The encoding is done by hand, because protobuf-c cannot leave such a
+ * gap, and is slower. */
 static void encode(struct reading *reading, const struct kv_change *change, struct bytes tail,
                    uint64_t value_id) {
     enum { CHANGE = 1 };
@@ -144,8 +147,8 @@ static void end_revision(struct reading *reading) {
     reading->whole_size = reading->page->changes.size;
 }
 
-/* Ends the page before a revision that does not fit. If that revision is the page's first, the page
- * ends within it. */
+/* Ends the page when the current revision does not fit. If the page has earlier revisions, the
+ * incomplete revision is dropped from it. Otherwise the page ends within that revision. */
 static void end_within_revision(struct reading *reading) {
     struct kv_change_page *page = reading->page;
 
@@ -238,8 +241,9 @@ int kv_read_change_page(struct state *state, const Raftkv__V1__ChangePosition *a
         page->outcome = KV_PAGE_TOO_EARLY;
     else
         r = check_position(state, after, page);
-    /* When the reader starts now and the clock has been set, use the current time. The changes
-     * before that step have no usable time, but none is later than the current time. */
+    /* If the reader starts at the current revision and the leader's clock has ever been set, give
+     * the position the current time. The changes before that clock step have no usable time, but
+     * none is later than the current time. */
     if (r == 0 && after == &now && page->clock_step > 0)
         r = kv_current_time(state, &page->through.time);
     if (r != 0 || page->outcome != KV_PAGE_READ)

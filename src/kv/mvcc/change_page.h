@@ -1,4 +1,4 @@
-/* change_page: reads all changes after a position, encoded for an archive. Also on views. */
+/* change_page: reads all changes after a position, encoded for an archive. Also works on views. */
 #pragma once
 
 #include "kv/mvcc/list.h"
@@ -20,15 +20,17 @@ struct kv_change_page {
     bool more;
 };
 
+/* The limit on `work`. It is low enough that a page with the largest value fits in a frame. */
 enum {
     KV_PAGE_WORK_MAX = 2 * 1024 * 1024
-}; /* so that a page with the largest value fits a frame */
+};
 
 /*
- * Reads the changes after the position `after`, which is as in a validated ChangesRequest. The page
- * ends with the revision in which its bytes, plus the effort of finding them, reach `work`. At 1.5
- * times `work` it ends even within a revision. The caller zeroes the page and frees its changes,
- * also after a negative errno.
+ * Reads the changes after the position `after`, which is as in a validated ChangesRequest. `work`
+ * limits the page's size in bytes plus the effort of finding its changes. Once that limit is
+ * reached, the page ends after the current revision. At 1.5 times the limit, it ends even within a
+ * revision. The caller zeroes the page beforehand, and frees page->changes even after a negative
+ * errno.
  */
 int kv_read_change_page(struct state *state, const Raftkv__V1__ChangePosition *after, size_t work,
                         struct kv_change_page *page);

@@ -1,11 +1,17 @@
 /*
- * An encoded change starts with one byte of flags. Numbers are varints, and keys follow their size.
- * - the revision; then the number, operation and time, each unless it is 0; then the key
+ * An encoded change consists of the following fields. Numbers are varints, and each key is preceded
+ * by its size.
+ * - one byte of flags
+ * - the revision
+ * - the number, the operation and the time, each omitted if it is 0
+ * - the key
  * - if the key existed: revisions since its creation, its version, revisions since its last change
  * - the lease, if there is one
  * - for a range, its end key
- * The change of a shared record has RANGE without DELETED: its name is the key, and its data the
- * end. With REPLACES, the record was removed.
+ *
+ * A change of a shared record has the flag RANGE without DELETED. The record's name takes the place
+ * of the key, and its data takes the place of the end key. REPLACES then means that the record was
+ * removed.
  */
 #include "kv/mvcc/changes.h"
 
@@ -21,7 +27,7 @@ enum {
     NUMBERED = 4,
     OPERATION = 8,
     LEASE = 16,
-    REPLACES = 32, /* a deleted key, see struct kv_change */
+    REPLACES = 32, /* kv_change.replaces_deleted or, for a shared record, removes_record */
     RANGE = 64,
     TIMED = 128,
 };

@@ -13,24 +13,28 @@ struct kv_change {
     uint64_t revision;
     uint32_t number;    /* the number of earlier changes in the same revision */
     uint32_t operation; /* only from earlier releases: see src/offline/migrate */
-    uint64_t time;      /* as recorded; 0: none. Read it with the functions of kv/mvcc/times.h */
+    /* The time as recorded, or 0 if there is none. Read it with the functions of
+     * kv/mvcc/times.h. */
+    uint64_t time;
     bool deleted;
     /* Deletes all keys from `key` to `range_end` that existed at the previous revision. */
     bool is_range;
-    /* The change puts a key that an unfinished range delete had deleted, and that deletion was not
-     * reported yet. This happens only without Command.whole_ranges. */
+    /* The change puts a key that an unfinished range delete had already deleted, but had not yet
+     * reported as deleted. This happens only without Command.whole_ranges. */
     bool replaces_deleted;
     /* Sets or removes the shared record named `key`. Only archives see it. */
     bool is_record, removes_record;
     struct bytes key;
     union {
-        struct bytes range_end; /* exclusive; empty: none */
+        struct bytes range_end; /* exclusive; empty if the range has no end */
         struct bytes record;
     };
     uint64_t create_revision; /* for a delete, this and the version are those of the deleted key */
     uint64_t version;
     uint64_t previous_revision; /* 0: the key did not exist */
-    uint64_t lease; /* put: the key's lease; delete: the lease whose end caused it; 0: none */
+    /* For a put, the key's lease. For a delete, the lease whose end caused the delete. 0 if there
+     * is no such lease. */
+    uint64_t lease;
 };
 
 static inline struct kv_change kv_change_of_delete(uint64_t revision, struct bytes key,
@@ -50,7 +54,8 @@ enum { CHANGE_OVERHEAD = 91 }; /* the maximum encoded size of a change without i
 void changes_encode(const struct kv_change *change, struct buffer *ret);
 /* Like changes_encode(), for a change with is_record. */
 void changes_encode_record(const struct kv_change *change, struct buffer *ret);
-/* Consumes the first change, whose keys point into the bytes. False if it is missing or invalid. */
+/* Decodes the first change in *changes, and advances past it. The keys in *ret point into the
+ * encoded bytes. Returns false if there is no change, or if it is invalid. */
 bool kv_next_change(struct bytes *changes, struct kv_change *ret);
 
 /* The parts of an event that are not in its change. */
@@ -69,7 +74,7 @@ struct kv_event {
     uint64_t previous_lease;
 };
 
-/* Orders events. The key is empty except within a range change. */
+/* A position in the order of events. `key` is set only among the events of one range change. */
 struct kv_position {
     uint64_t revision;
     uint32_t number;
@@ -87,19 +92,20 @@ static inline bool kv_is_before(struct kv_position a, struct kv_position b) {
     return a.number != b.number ? a.number < b.number : bytes_compare(a.key, b.key) < 0;
 }
 
-/* A list of events that owns their keys and values. Zero-initialized is empty. */
+/* A list of events that owns their keys and values. A zeroed list is empty. */
 struct kv_changes {
     struct kv_event *events;
     size_t count, capacity;
     struct arena memory;
-    size_t bytes; /* of the events and their memory */
+    size_t bytes; /* the total size of the events and of `memory` */
 
     /* For kv_apply_some(): */
     unsigned wanted; /* in: the parts to load, as far as memory allows */
     bool too_many;   /* out: the list is incomplete; use kv_read_events() */
 };
 
-/* Appends an event with a copy of the change, and all parts missing. Valid until the next one. */
+/* Appends an event with a copy of the change. All parts of the event start as `missing`. The
+ * returned pointer is valid until the next event is added. */
 struct kv_event *kv_changes_add(struct kv_changes *changes, const struct kv_change *change);
 /* Allocates memory that the list owns. */
 uint8_t *kv_changes_reserve(struct kv_changes *changes, size_t size);

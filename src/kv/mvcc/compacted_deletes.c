@@ -9,9 +9,9 @@
 enum {
     RANGES_MAX = 64,
     BOUND_MAX = 96, /* bytes; a range with a longer bound is widened */
-    /* One call takes some tens of milliseconds at most, but always completes a revision. */
+    /* Limits one call to some tens of milliseconds. A call still always completes its revision. */
     WORK_MAX = 256 * 1024,
-    DELETE_WORK = 8, /* a put counts as 1 */
+    DELETE_WORK = 8, /* the work of one delete; a put counts as 1 */
 };
 
 struct bound {

@@ -169,7 +169,8 @@ int deletes_note_removal(struct state *state, const struct deletes *deletes, str
     return r;
 }
 
-/* Extracts the key from a name. False if the name is not a marker of this delete. */
+/* Extracts the key from the name of a shared record. Returns false if that record is not a marker
+ * of the range delete `stored`. */
 static bool key_of(const Raftkv__V1__StoredDelete *stored, struct bytes name, struct buffer *ret) {
     struct bytes key;
 

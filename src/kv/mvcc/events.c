@@ -2,9 +2,9 @@
  * The history lists changes by revision, but the state stores their values by key. So a slice first
  * collects its changes, and then loads the values in key order, which reads each block only once.
  *
- * A slice must know the sizes of its events to decide where it ends. So it loads some samples
- * immediately, and assumes that the following events are as large. If they turn out much larger,
- * the slice starts again, and loads each event immediately.
+ * A slice must know the sizes of its events to decide where it ends. So it loads a few events
+ * immediately as samples, and assumes that the following events have the same size. If they turn
+ * out much larger, the slice starts again, and loads each event immediately.
  */
 #include "kv/mvcc/events.h"
 
@@ -15,26 +15,26 @@
 #include "kv/mvcc/deletes.h"
 #include "kv/mvcc/item.h"
 
-/* Work is counted in bytes of events, plus these equivalents. */
+/* Work is measured in bytes of events. Other steps count as the following numbers of bytes. */
 enum {
     CHANGE_WORK = 32, /* the work of examining one change */
     SCAN_WORK = 128,  /* the work of one unit of a state_budget */
     LOOKUP_WORK = 512,
     DEFAULT_SIZE = 1024 * 1024,
     EXPANSION_WORK = 1024 * 1024, /* the limit for one scan of a deleted range */
-    /* A slice ends within a revision only after this much work, and only once it has exceeded its
-     * size by half this much. */
+    /* A slice ends within a revision only if it has done this much work, and has also exceeded its
+     * size by half of this value. */
     REVISION_WORK = 2 * 1024 * 1024,
     SMALL_REVISION_WORK = 64 * 1024, /* see kv_event_slice.splits_early */
 };
 
-enum { SAMPLE_INTERVAL = 31 }; /* a prime, because writes often follow a cycle */
+enum { SAMPLE_INTERVAL = 31 }; /* events per sample; a prime, as writes often follow a cycle */
 enum { EARLY_END_SHARE = 4 };  /* a slice that ends early has at least 1/4 of its size */
 enum { PREFETCHED_EVENTS = 4 };
 
 struct kv_event_key {
     struct bytes key;
-    uint32_t index; /* of the event */
+    uint32_t index; /* the event's index in the slice */
     unsigned parts; /* the parts that are loaded later, in key order */
 };
 
@@ -43,17 +43,21 @@ struct slice {
     struct deletes *deletes;
     struct kv_interests interests;
     struct kv_changes *events;
-    struct buffer values; /* of struct state_value: they are read together, at the end */
-    struct buffer keys;   /* of struct kv_event_key */
+    struct buffer values; /* struct state_value items, which are read together at the end */
+    struct buffer keys;   /* struct kv_event_key items */
     size_t sample_interval, loads;
-    size_t sample_work, estimated_work; /* the work of the last sample; of all postponed events */
+    /* The work of the last sample, and the estimated work of all events that are not loaded yet. */
+    size_t sample_work, estimated_work;
     uint64_t sample_id;                 /* the value id of the last sample in a value file */
-    bool misjudged;                     /* the estimate has led to a wrong end */
+    /* a wrong estimate has made the slice end in the wrong place */
+    bool misjudged;
     struct kv_position from, next;
     uint64_t floor;    /* the oldest revision that the slice reads */
-    uint64_t revision; /* of the last change */
+    uint64_t revision; /* the revision of the last change */
     size_t work;
-    size_t size, size_max; /* the work at which the slice ends: between revisions, and within one */
+    /* The slice ends between two revisions once its work reaches `size`, and even within a revision
+     * once its work reaches `size_max`. */
+    size_t size, size_max;
     bool ended;            /* the slice has ended at `next` */
     int result;
 };
@@ -142,9 +146,10 @@ static int load_parts(struct slice *slice, struct kv_event *event, unsigned part
     return 0;
 }
 
-/* A value file has the values of successive revisions, in key order. Two slices that share it would
- * each read most of its pages, in many small pieces, so a slice prefers to end where the file does.
- */
+/* Ends the slice early if the sample `id` is in another value file than the previous sample. A
+ * value file holds the values of successive revisions, in key order. If two slices read from the
+ * same file, each would read most of its pages, in many small pieces. So a slice prefers to end
+ * where the file does. */
 static void note_value_file(struct slice *slice, uint64_t id) {
     if (slice->sample_id != 0 && work_done(slice) >= slice->size / EARLY_END_SHARE &&
         !state_values_share_file(slice->state, slice->sample_id, id))

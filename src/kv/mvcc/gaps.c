@@ -14,7 +14,7 @@ struct check {
     struct kv_gap *gap;
     struct kv_slice slice; /* reads the state at the floor */
     const Raftkv__V1__CompactedDeletes *deletes;
-    bool exists; /* the last interest has a key */
+    bool exists; /* a key exists in the interest that was checked last */
 };
 
 /* Accounts for the last change of a key. */
@@ -97,8 +97,9 @@ static void check_gap(struct check *check) {
     gap->empty = true;
     for (size_t i = 0; i < gap->count && gap->empty; i++) {
         check_puts(check, &gap->interests[i]);
-        /* Look for deletes, unless the interest is one key that exists. It has not changed,
-         * even if the summary of deletes covers it. */
+        /* Look for deletes, unless the interest is a single key that exists. check_puts() has
+         * already seen the last change of such a key, so it does not matter if the summary of
+         * deletes covers it. */
         if (!(check->exists && is_one_key(&gap->interests[i])))
             check_deletes(check, &gap->interests[i]);
     }

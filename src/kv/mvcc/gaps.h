@@ -1,8 +1,8 @@
 /*
- * gaps: decides whether a watch that starts before the history has missed anything, that is,
- * whether any of its keys was put or deleted in the gap between the two starts. The state at the
- * floor, where the history starts, shows the puts, and kv/mvcc/compacted_deletes.h the deletes.
- * Also works on views.
+ * gaps: decides whether a watch has missed anything if it starts at a compacted revision. The gap
+ * reaches from the watch's start to the floor, where the history starts. The watch has missed
+ * something if any of its keys was put or deleted in the gap. Puts are found in the state at the
+ * floor, and deletes in the summary of kv/mvcc/compacted_deletes.h. Also works on views.
  */
 #pragma once
 
@@ -12,13 +12,13 @@ struct kv_gap {
     uint64_t from; /* the first revision that the watch wants */
     const struct kv_interest *interests;
     size_t count;
-    /* Changes at `from` itself do not count as missed. They are rebuilt from the state, without
-     * their previous versions and in no particular order. */
+    /* If set, changes at the revision `from` itself do not count as missed. They are rebuilt from
+     * the state, without their previous versions and in no particular order. */
     bool rebuilds_first;
 
     /* The result: */
     bool empty;               /* nothing was missed; false if that is not certain */
-    struct kv_changes events; /* at `from`; the caller frees them */
+    struct kv_changes events; /* the rebuilt events at `from`; the caller frees them */
 };
 
 struct kv_gap_result {
@@ -27,6 +27,6 @@ struct kv_gap_result {
     uint64_t applied; /* the state's revision */
 };
 
-/* Checks the first gaps, with a bounded amount of work. A gap does not count as empty if a client
- * has compacted it, or if the state cannot be read. */
+/* Checks as many of the gaps, in order, as a bounded amount of work allows. A gap does not count as
+ * empty if a client has requested its compaction, or if the state cannot be read. */
 struct kv_gap_result kv_check_gaps(struct state *state, struct kv_gap *gaps, size_t count);

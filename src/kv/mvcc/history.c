@@ -38,8 +38,8 @@ struct kv_history kv_get_history(const struct state *state) {
 }
 
 /* After an automatic history compaction, the floor (the revision compacted to) stays readable. In
- * an idle cluster it was the current revision until then, so a client may be in the middle of
- * listing keys at it. */
+ * an idle cluster, the floor was the current revision until the compaction, so a client may still
+ * be listing keys at that revision. */
 int kv_check_revision(struct state *state, uint64_t revision, bool logged) {
     _cleanup_(kv_stored_history_free) Raftkv__V1__StoredHistory *stored = NULL;
     bool retained = revision >= MAX(state_floor(state), state_complete_from(state));
@@ -168,8 +168,8 @@ static bool note_revision(void *data, const struct kv_change *change) {
     return false;
 }
 
-/* A member's floor can differ from the others' only through local trimming or a migration. Both
- * happen only before the first command with a time. */
+/* A member's floor can differ from that of other members only through local trimming or a
+ * migration. Both happen only before the first command that carries a time. */
 uint64_t kv_find_common_revision(struct state *state) {
     uint64_t floor = state_floor(state), first_timed = 0, first_change = UINT64_MAX;
 
@@ -236,8 +236,8 @@ int kv_apply_compact(struct state *state, const Raftkv__V1__CompactCommand *comm
         return ERROR_INVALID_ARGUMENT;
     if (command->requested && command->revision <= stored.requested_revision)
         return ERROR_COMPACTED;
-    /* If the command lacks the time of the last discarded change, its own time serves as an upper
-     * bound. */
+    /* If the command lacks the time of the last discarded change, use the command's own time as an
+     * upper bound. */
     if (command->revision > stored.compacted_revision) {
         stored.discarded_time = command->discarded_time;
         r = stored.discarded_time > 0 ? 0 : kv_current_time(state, &stored.discarded_time);

@@ -1,5 +1,5 @@
 /*
- * history: how far back the state can be read, and the command that changes that. See
+ * history: how far back the state can be read, and the command that compacts the history. See
  * docs/internals/history.md. Functions that take a state run on the state lane.
  */
 #pragma once
@@ -11,8 +11,8 @@
 /* The oldest revision that this member can read and watch from. */
 uint64_t kv_compacted_revision(const struct state *state);
 /*
- * Returns ERROR_COMPACTED if the revision can no longer be read. `logged`: the read is part of a
- * command, so the result must be the same on all members.
+ * Returns ERROR_COMPACTED if the revision can no longer be read. Set `logged` if the read is part
+ * of a command in the log, so that the result must be the same on all members.
  */
 int kv_check_revision(struct state *state, uint64_t revision, bool logged);
 
@@ -21,12 +21,14 @@ struct kv_history {
     uint64_t compacted_revision;
     uint64_t bytes;
 };
-/* Does no I/O. */
+/* Returns the extent and size of the retained history, without doing any I/O. */
 struct kv_history kv_get_history(const struct state *state);
-/* *ret is NULL before the first CompactCommand. Free it with kv_stored_history_free(). */
+/* Reads the record that history compactions store. *ret is NULL before the first CompactCommand.
+ * Free it with kv_stored_history_free(). */
 int kv_read_stored_history(struct state *state, Raftkv__V1__StoredHistory **ret);
 void kv_stored_history_free(Raftkv__V1__StoredHistory **stored);
-/* Whether any change after this revision, which must not be below the floor, is retained. */
+/* Sets *ret to whether the history has any change after `revision`. `revision` must not be below
+ * the floor. */
 int kv_changed_since(struct state *state, uint64_t revision, bool *ret);
 /* Returns the revision of the last retained change after `after`, or 0. If the history is damaged,
  * the result may be too high. */
@@ -43,8 +45,9 @@ struct kv_tail {
 /* Lowers a proposed floor until the history retains the tail, but not below the present floor. */
 int kv_keep_tail(struct state *state, struct kv_tail tail, uint64_t *floor);
 
-/* Returns the oldest revision that all members can read. Returns 0 if this member's history does
- * not show that revision, or cannot be read. See docs/internals/history.md. */
+/* Returns the oldest revision that all members can read. Returns 0 if that revision cannot be
+ * derived from this member's history, or if the history cannot be read. See
+ * docs/internals/history.md. */
 uint64_t kv_find_common_revision(struct state *state);
 
 /* Raises the floor on this member only. Does nothing once a CompactCommand or a command with a time
@@ -53,6 +56,7 @@ int kv_trim_history(struct state *state, uint64_t floor);
 /* In an open transaction: discards the history, for a new cluster that starts at this revision. */
 int kv_restart_history(struct state *state, uint64_t revision);
 
-/* ERROR_INVALID_ARGUMENT and ERROR_COMPACTED as for CompactRequest. */
+/* Applies a history compaction. Returns ERROR_INVALID_ARGUMENT or ERROR_COMPACTED in the cases that
+ * CompactRequest describes. */
 int kv_apply_compact(struct state *state, const Raftkv__V1__CompactCommand *command,
                      struct kv_result *result);

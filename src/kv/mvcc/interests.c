@@ -11,7 +11,8 @@ static int compare_first_keys(const void *a, const void *b) {
                          ((const struct kv_interest *)b)->first);
 }
 
-/* Divides the keys into pieces at each start and end of an interest. Returns their number. */
+/* Divides the key space into pieces, with a cut at each start and end of an interest. Returns the
+ * number of pieces. */
 static size_t divide(const struct kv_interest *interests, size_t count,
                      struct kv_interest *pieces) {
     size_t bounds = 0, distinct = 0;

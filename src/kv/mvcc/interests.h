@@ -1,9 +1,10 @@
-/* interests: the keys whose events are read from the history, and what is loaded for them. */
+/* interests: an interest is a range of keys whose events are to be read from the history. It also
+ * says which parts of those events to load. */
 #pragma once
 
 #include "kv/mvcc/changes.h"
 
-/* The keys from `first` on and before `end` (empty: no end). */
+/* Covers the keys with first <= key < end. An empty `end` means that there is no upper bound. */
 struct kv_interest {
     struct bytes first, end;
     unsigned parts;         /* enum kv_event_part */
@@ -16,11 +17,13 @@ struct kv_interests {
     size_t count;
 };
 
-/* Where interests overlap, the result has all their parts, from the earliest of their revisions. It
- * is allocated in `memory`, and points to the keys of `interests`. */
+/* Combines interests into a sorted list without overlaps. Where interests overlap, the result has
+ * all their `parts`, and the earliest of their revisions. The result is allocated in `memory`, and
+ * points to the keys of `interests`. */
 struct kv_interests kv_interests_combine(const struct kv_interest *interests, size_t count,
                                          struct arena *memory);
-/* The index of the first interest that ends after the key, or their count. */
+/* Returns the index of the first interest that ends after `key`, or interests.count if none
+ * does. */
 size_t kv_interests_find(struct kv_interests interests, struct bytes key);
 /* Whether the interests include all that `wanted` asks for. Each interest that is examined reduces
  * *budget by 1; the result is false once that is 0. */

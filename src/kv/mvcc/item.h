@@ -21,7 +21,8 @@ static inline struct kv_item item_borrow(struct bytes key, const struct state_re
     };
 }
 
-/* Copies the key and the value, unless that is NULL, to `memory`, which has space for both. */
+/* Returns a copy of the item whose key and value are stored in `memory`, which must have space for
+ * both. A NULL value is not copied. */
 struct kv_item item_copy_to(const struct kv_item *item, uint8_t *memory);
 
 static inline struct kv_item item_copy(const struct kv_item *item) {

@@ -63,7 +63,8 @@ static int leap_forwards(struct walk *walk, struct buffer *next) {
     return end.size > 0 ? 0 : ERROR_NOT_FOUND;
 }
 
-/* Finds the bound just after the previous key that may be visible. */
+/* For a reverse scan: finds the previous key that may be visible, and sets `next` to the exclusive
+ * bound just after that key. */
 static int leap_backwards(struct walk *walk, struct buffer *next) {
     struct kv_range range = kv_range_of(walk->deleted_by->range);
     struct bytes first = range_first(&range);

@@ -10,7 +10,8 @@
 int keys_get_header(struct state *state, const void *key, size_t key_size,
                     struct state_record *ret);
 
-/* Scans the current revision, skipping the keys of range deletes before `deletes_before`. */
+/* Scans the current revision. Skips the keys that are hidden by a range delete whose revision is
+ * below `deletes_before`. */
 int keys_scan(struct state *state, const struct state_scan *scan, uint64_t deletes_before,
               state_visit visit, void *data);
 
@@ -18,5 +19,6 @@ int keys_scan(struct state *state, const struct state_scan *scan, uint64_t delet
  * first. */
 int keys_put(struct state *state, const void *key, size_t key_size,
              const struct state_record *record);
-/* Ends the existing record, which has this modify revision, at `revision`. */
+/* Deletes an existing key as of `revision`. `modify_revision` is that of the key's current
+ * record. */
 int keys_delete(struct state *state, struct bytes key, uint64_t modify_revision, uint64_t revision);

@@ -1,8 +1,10 @@
 /* Reads one page of a list.
  *
- * In key order, the scan stops when the page is full, and counts the rest only for a total. In any
- * other order it covers the whole range and keeps the first items in a heap. Their values are read
- * afterwards, unless they decide the order. */
+ * For a list in key order, the scan stops when the page is full. It counts the remaining keys only
+ * if a total is wanted.
+ *
+ * For any other order, the scan covers the whole range, and keeps the items that sort first in a
+ * heap. Their values are read afterwards, unless the list is sorted by value. */
 #include "kv/mvcc/list.h"
 
 #include <sys/param.h>
@@ -58,8 +60,9 @@ static void heap_push(const struct kv_list_options *options, struct kv_item *ite
     items[hole] = item;
 }
 
-/* Moves the top to items[count - 1], and leaves a heap of the items before it. The item that this
- * displaces nearly always belongs at the bottom, so the search for its place starts there. */
+/* Moves the top of the heap to items[count - 1], and turns the items before it into a heap again.
+ * The item that was at items[count - 1] nearly always belongs at the bottom of the heap, so the
+ * search for its new place starts there. */
 static void heap_pop(const struct kv_list_options *options, struct kv_item *items, size_t count) {
     struct kv_item item = items[--count];
     size_t hole = 0;
@@ -83,7 +86,8 @@ struct listing {
     uint8_t *value_to;
     size_t capacity;
     bool selected; /* the keys of the page are known */
-    /* For a sorted list: the page lies between these two items; a NULL key is no bound. */
+    /* For a sorted list, the page lies between these two items. An item with a NULL key sets no
+     * bound. */
     struct kv_item after, before;
     size_t unsorted;
 };
@@ -207,7 +211,8 @@ static int fill_in_order(struct page *page) {
 
 /* ---- other orders ---- */
 
-/* Returns the most memory that the item would take in the same list with `looks_ahead` set. */
+/* Returns an upper bound on the memory that the item would take if the same list were read with
+ * `looks_ahead` set. */
 static size_t bytes_to_look_ahead(const struct kv_list_options *options,
                                   const struct kv_item *item) {
     bool adds_value = !options->keys_only && item->omitted_size <= SMALL_VALUE_MAX;

@@ -1,7 +1,8 @@
 /*
  * pins: the revisions that a node keeps readable although the history has been compacted past them.
- * A pin retains the keys at its revision and the events after it, and holds no memory. Only the
- * oldest pin matters to the state; see kv_retain_from(). All functions run on the loop thread.
+ * A pin retains the keys at its revision and the events after that revision, but keeps none of them
+ * in memory. Only the oldest pin matters to the state; see kv_retain_from(). All functions run on
+ * the loop thread.
  */
 #pragma once
 
@@ -12,11 +13,12 @@
 /* A pin expires as soon as one of these limits is reached. */
 struct kv_pin_limits {
     uint64_t time;
-    uint64_t free_space; /* the least that the disk must have, in any unit */
+    uint64_t free_space; /* the minimum free disk space, in a unit that the caller chooses */
 };
 #define KV_PIN_UNLIMITED ((struct kv_pin_limits){.time = UINT64_MAX})
 
-/* Embed it, zeroed. It must not be moved or freed while it is held. */
+/* The owner embeds a zeroed pin in its own struct. A pin must not be moved or freed while it is
+ * held. */
 struct kv_pin {
     uint64_t revision; /* 0: not held */
     struct kv_pin_limits limits;
@@ -35,7 +37,8 @@ uint64_t kv_pins_oldest(const struct kv_pins *pins);
 /* Releases the pins that have reached a limit. */
 void kv_pins_expire(struct kv_pins *pins, uint64_t time, uint64_t free_space);
 
-/* Holds the pin, or moves it if it is held. Revision 0 releases it. */
+/* Pins `revision`. If the pin is already held, it moves to that revision. Revision 0 releases
+ * it. */
 void kv_pin_set(struct kv_pins *pins, struct kv_pin *pin, uint64_t revision,
                 struct kv_pin_limits limits);
 

@@ -9,7 +9,8 @@
 enum {
     /* A page this small stays in the CPU's cache until it is sent. */
     LATER_PAGE_BYTES = 512 * 1024,
-    MEASURED_BYTES = 32 * 1024 * 1024, /* the memory for sorting items only to measure them */
+    /* The limit on the memory for items that are sorted only to measure the size of a list. */
+    MEASURED_BYTES = 32 * 1024 * 1024,
 };
 
 struct reading {
@@ -65,8 +66,8 @@ static void measure_unsorted(const void *reading, const struct kv_item *item) {
         measure_item(reading, item);
 }
 
-/* If the limit excludes no item, the size of the result does not depend on the order. The scan for
- * the first page of a sorted list has then already measured it. */
+/* Whether the scan for the first page of a sorted list has already measured the whole result. That
+ * is so if the limit excludes no item, because the size then does not depend on the order. */
 static bool is_measured_unsorted(const struct reading *reading) {
     return !is_in_key_order(reading->options) && !reading->page->is_last &&
            reading->page->list.examined <= reading->reader->remaining;
@@ -108,8 +109,8 @@ static int scan_rest(struct reading *reading, struct kv_slice *slice) {
     return kv_scan(slice, &reading->page->rest, visit_rest, reading);
 }
 
-/* Measures the rest of a list by sorting it, because only the order shows which items are within
- * the limit. `rest.resume` is the last key so far. */
+/* Measures the rest of a list by sorting it, because which items are within the limit depends on
+ * their order. `rest.resume` is the last key measured so far. */
 static int sort_rest(const struct reading *reading, struct kv_slice *slice) {
     struct kv_list_options options = *reading->options;
     struct kv_page *page = reading->page;

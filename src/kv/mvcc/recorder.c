@@ -120,8 +120,8 @@ void recorder_begin_part(struct recorder *recorder) {
     recorder->before.stored = false;
 }
 
-/* Without `keep`, resets the recorder to the start of the transaction's part. The state itself
- * undoes the pieces that were stored since then. */
+/* Ends a part of the transaction. If `keep` is false, resets the recorder to the start of that
+ * part. The state itself undoes the pieces that were stored since then. */
 void recorder_end_part(struct recorder *recorder, bool keep) {
     if (!keep) {
         if (recorder->before.stored) {

@@ -10,9 +10,9 @@
  */
 struct recorder {
     struct state *state;
-    struct buffer piece;       /* not in the history yet */
-    struct change_place last;  /* of the last change */
-    uint64_t time;             /* of the command being applied; 0: none */
+    struct buffer piece;       /* encoded changes that are not in the history yet */
+    struct change_place last;  /* the revision and number of the last change */
+    uint64_t time;             /* the time of the command being applied; 0: none */
     struct kv_changes *wanted; /* the list of events, or NULL */
 
     /* The recorder as it was before the open part of the transaction, to undo that part. */
@@ -20,18 +20,20 @@ struct recorder {
         struct buffer piece;
         size_t piece_size, wanted_count;
         struct change_place last;
-        bool stored; /* a piece was stored since; `piece` has a copy of its older changes */
+        /* A piece has been stored since the part began. `before.piece` then has a copy of that
+         * piece's changes from before the part. */
+        bool stored;
     } before;
 };
 
 /* Whether recorder_add() needs the key's previous value. */
 bool recorder_wants_previous(const struct recorder *recorder);
-/* Fills in the change's number. `previous` is the key's record before the change; if its value was
- * not read, watches that want it fall back on the history. */
+/* Records a change, and fills in its number and time. `previous` is the key's record before the
+ * change. If the previous value was not read, watches that want it read it from the history. */
 void recorder_add(struct recorder *recorder, const struct kv_change *change, struct bytes value,
                   const struct state_record *previous);
-/* Records the present content of a shared record, or its removal. Does nothing until commands have
- * a time, because older members could not read the change. */
+/* Records the present content of a shared record, or its removal. Does nothing until commands carry
+ * a time, because until then older members may be unable to read such a change. */
 int recorder_add_record(struct recorder *recorder, uint64_t revision, struct bytes name);
 /* Whether this revision has already changed a key in the range. */
 int recorder_has_changed(struct recorder *recorder, uint64_t revision, const struct kv_range *range,

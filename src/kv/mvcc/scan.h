@@ -1,6 +1,6 @@
 /*
  * scan: reads keys at one revision, in slices of bounded work. Entries may be applied between two
- * slices. Keys that a range delete has deleted but not yet removed are hidden. Also on views.
+ * slices. Keys that a range delete has deleted but not yet removed are hidden. Also works on views.
  */
 #pragma once
 
@@ -10,7 +10,7 @@
 
 enum {
     KV_BYTES_PER_WORK = 256,
-    KV_KEY_WORK = 16,     /* to look up or write one key */
+    KV_KEY_WORK = 16,     /* the work of looking up or writing one key */
     KV_SLICE_WORK = 4096, /* about a millisecond */
 };
 
@@ -19,12 +19,12 @@ struct kv_slice {
     uint64_t revision;
     bool latest; /* nothing after `revision` has been written, not even in an open transaction */
     bool pinned; /* may go back to a compacted revision that a pin retains */
-    /* The remaining work: 1 for each row and each 256 bytes. The count depends on how each member
-     * stores its state. Commands must act alike on all members, so they use UINT64_MAX. Any amount
-     * above 0 ensures progress. */
+    /* The remaining work. Each row costs 1, and so does every 256 bytes. Any amount above 0 ensures
+     * progress. The cost depends on how a member stores its state, so commands, which must act
+     * alike on all members, use UINT64_MAX. */
     uint64_t work;
-    /* Enforce TRANSACTION_SCAN_KEYS_MAX and TRANSACTION_SCAN_BYTES_MAX on these two counts, which
-     * are the same on all members. */
+    /* If `limited` is set, `keys` must stay within TRANSACTION_SCAN_KEYS_MAX, and `bytes` within
+     * TRANSACTION_SCAN_BYTES_MAX. These two counts are the same on all members. */
     bool limited;
     uint64_t keys, bytes;
 };
@@ -50,8 +50,8 @@ void kv_retain_from(struct state *state, uint64_t revision);
  * lost then. */
 uint64_t kv_generation(const struct state *state);
 
-/* Reads one key; ERROR_NOT_FOUND if it is missing. The value is valid until the next read. With
- * `headers_only`, only the size of the value is valid. */
+/* Reads one key, or returns ERROR_NOT_FOUND if it does not exist. The value is valid until the next
+ * read. With `headers_only`, only the size of the value is valid. */
 int kv_lookup(struct kv_slice *slice, struct bytes key, bool headers_only,
               struct state_record *ret);
 /* Like kv_lookup(), but does not read the value. It still counts the value against the slice's
@@ -63,13 +63,14 @@ struct kv_scan {
     bool reverse;
     bool headers_only;  /* as for kv_lookup() */
     uint8_t **value_to; /* as in struct state_scan */
-    /* If not empty, the scan continues at this key, or in reverse before it. The caller frees it.
-     */
+    /* If not empty, a forward scan continues at this key, and a reverse scan just before it. The
+     * caller frees this buffer. */
     struct buffer resume;
 };
 
 /* Makes the scan continue with the key that follows `key` in its direction. */
 void kv_scan_skip(struct kv_scan *scan, struct bytes key);
-/* Visits keys until the range ends or visit() returns false (0), or the work is used up
- * (KV_AGAIN). May also return ERROR_COMPACTED, or a kv_limit if the slice is limited. */
+/* Calls visit() for each key. Returns 0 once the range has ended or visit() has returned false, and
+ * KV_AGAIN if the slice's work is used up first. May also return ERROR_COMPACTED, or a kv_limit if
+ * the slice is limited. */
 int kv_scan(struct kv_slice *slice, struct kv_scan *scan, state_visit visit, void *data);

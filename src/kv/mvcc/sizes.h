@@ -1,4 +1,5 @@
-/* Reads the sizes of all retained versions of a range, in slices. Also on views. */
+/* Reads the sizes of all retained versions of the keys in a range, in slices. Also works on
+ * views. */
 #pragma once
 
 #include "kv/mvcc/scan.h"
@@ -9,7 +10,8 @@ struct kv_size_scan {
     struct state_budget position; /* starts as zero; the caller frees its buffer */
 };
 
-/* A current version counts with its key and value, and an old one as for HistoryBytes=. */
+/* For a current version, `bytes` is the size of its key and value. For an old version, it is the
+ * size that counts towards HistoryBytes=. */
 typedef void (*kv_visit_size)(void *data, struct bytes key, bool is_current, uint64_t bytes);
 /* Visits, in key order, the versions written up to the slice's revision. Returns as kv_scan(). */
 int kv_scan_sizes(struct kv_slice *slice, struct kv_size_scan *scan, kv_visit_size visit,

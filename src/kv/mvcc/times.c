@@ -210,9 +210,9 @@ int kv_moment_until(struct state *state, uint64_t revision, struct kv_moment *re
     return find_last(state, (struct kv_moment){revision, UINT64_MAX}, ret);
 }
 
-/* Returns the earliest time at which the data is known to have been as it was before the first
- * retained change. If the leader's clock has been set since then, at the revision `step`, the
- * result is just 1. */
+/* Finds the earliest time at which the data is known to have been as at the floor, that is, just
+ * before the first retained change. `step` is the revision at which the leader's clock was last
+ * set. If that was after the floor, the result is just 1. */
 static int time_of_floor(struct state *state, uint64_t step, uint64_t *ret) {
     _cleanup_(kv_stored_history_free) Raftkv__V1__StoredHistory *stored = NULL;
     uint64_t compacted = kv_compacted_revision(state);

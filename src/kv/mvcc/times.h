@@ -1,9 +1,11 @@
 /*
  * times: when revisions were written, in seconds since the epoch. The leader puts its time into the
  * first command of each second, and each change in the history has the time of its command. Changes
- * before the last step of the leader's clock have no time; among the other changes, the time never
- * decreases. See docs/internals/history.md. Functions that take a state run on the state lane, and
- * return a negative errno if it cannot be read.
+ * that were made before the leader's clock was last set (a clock step) have no time. Among the
+ * other changes, the time never decreases. See docs/internals/history.md.
+ *
+ * Functions that take a state run on the state lane, and return a negative errno if the state
+ * cannot be read.
  */
 #pragma once
 
@@ -13,9 +15,9 @@ struct kv_moment {
     uint64_t revision, time;
 };
 
-/* The time of the last command; 0 if none has had one. */
+/* Reads the time of the last command, or 0 if no command has had a time. */
 int kv_current_time(struct state *state, uint64_t *ret);
-/* The revision of the first command with a time; 0 if none has had one. */
+/* Reads the revision of the first command with a time, or 0 if no command has had a time. */
 int kv_first_timed_revision(struct state *state, uint64_t *ret);
 /* The revision of the last command with Command.clock_step; 0 if there was none. */
 int kv_last_clock_step(struct state *state, uint64_t *ret);
@@ -30,7 +32,7 @@ int kv_moment_after(struct state *state, uint64_t revision, struct kv_moment *re
 struct kv_changes;
 /* Sets the time of each of these retained changes, or 0 if it has none. */
 int kv_add_times(struct state *state, struct kv_changes *changes);
-/* The last retained change whose time is at most this one; 0 if there is none. */
+/* Finds the revision of the last retained change at or before `time`, or 0 if there is none. */
 int kv_revision_at(struct state *state, uint64_t time, uint64_t *ret);
 /* Finds the last retained change that has a time and is not after `revision`. *ret is all zero if
  * there is none. */
@@ -45,5 +47,5 @@ struct kv_found_moment {
 /* Finds the revision that includes all changes made before `time`. Returns ERROR_NOT_FOUND if it is
  * not known. */
 int kv_find_time(struct state *state, uint64_t time, struct kv_found_moment *ret);
-/* Finds the time of a readable revision; 0 means the latest revision. */
+/* Finds the time of a readable revision. Pass 0 as `revision` for the latest revision. */
 int kv_find_revision(struct state *state, uint64_t revision, struct kv_found_moment *ret);

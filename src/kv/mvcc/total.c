@@ -6,7 +6,7 @@
 #include "kv/mvcc/deletes.h"
 #include "kv/mvcc/events.h"
 
-/* Reading this much of a slice of events takes about as long as scanning one key. */
+/* Reading this many bytes of events takes about as long as scanning one key. */
 enum { EVENT_BYTES_PER_WORK = 64 };
 
 static int keys_added_by(const struct kv_change *change) {
@@ -40,7 +40,8 @@ static int start(const struct kv_slice *slice, struct kv_total_update *update) {
     return 0;
 }
 
-/* Applies the events of some whole revisions. */
+/* Updates the total with the events of the next revisions, as far as `work` allows. Each revision
+ * is applied completely or not at all. */
 static int replay(struct kv_slice *slice, const struct kv_range *range, uint64_t work,
                   struct kv_total *total) {
     struct kv_event_slice found = {.size = work * EVENT_BYTES_PER_WORK, .splits_early = true};

@@ -9,7 +9,7 @@ struct kv_total {
     uint64_t generation; /* see kv_generation() */
 };
 
-/* Set the earlier total, if there is one, and zero the rest. */
+/* The caller sets `total` to the earlier total, if there is one, and zeroes the other fields. */
 struct kv_total_update {
     struct kv_total total;
     bool has_started;
@@ -17,9 +17,9 @@ struct kv_total_update {
 };
 
 /*
- * Moves the total to the revision of the slice. Its count becomes 0 if there are too many events,
- * or if the history does not have them; the caller then counts the keys and sets it. Returns 0,
- * KV_AGAIN or a negative errno. Further calls after 0 do nothing.
+ * Updates the total to the revision of the slice. Its count becomes 0 if there are too many events,
+ * or if the history does not have them. The caller must then count the keys itself, and set the
+ * count. Returns 0, KV_AGAIN or a negative errno. Once it has returned 0, further calls do nothing.
  */
 int kv_update_total(struct kv_slice *slice, const struct kv_range *range,
                     struct kv_total_update *update);

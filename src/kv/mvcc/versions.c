@@ -15,15 +15,15 @@ struct page {
     uint64_t last_put;
 };
 
-/* Returns NULL if the page is full. */
+/* Adds an event for the change to the page. Returns NULL if the page is full. */
 static struct kv_event *add_event(struct page *page, const struct kv_change *change) {
     struct kv_changes *changes = &page->versions->changes;
 
     if (changes->count < (page->request->limit ?: LIST_ITEMS_DEFAULT) &&
         changes->bytes < LIST_BYTES_DEFAULT)
         return kv_changes_add(changes, change);
-    /* The next page starts at this change, but not before the history: the oldest version may have
-     * been written earlier than that. */
+    /* The next page starts at this change. But the oldest version may have been written before the
+     * history starts, so the next page starts no earlier than the history does. */
     page->versions->next = MAX(change->revision, page->oldest);
     return NULL;
 }
@@ -82,9 +82,9 @@ static bool take_first_key_change(void *data, const struct kv_change *change) {
     return change->is_record;
 }
 
-/* read_page() gives each delete the lease of the deleted key. This function clears that lease
- * unless its end caused the delete. A revision that ends a lease changes only that lease's keys, so
- * checking its first change is enough. */
+/* read_page() gives each delete the lease of the deleted key. This function clears that lease,
+ * unless the key was deleted because the lease ended. A revision that ends a lease changes only
+ * that lease's keys, so it is enough to check the revision's first change. */
 static int keep_ended_leases(struct state *state, struct kv_changes *changes) {
     int r = 0;
 

@@ -89,8 +89,8 @@ struct search {
     bool existed;
 };
 
-/* Is called for the versions that end after `first`, oldest first. Every member retains those
- * versions. */
+/* Checks whether the key existed between search->first and search->last. It is called for the
+ * versions that end after `first`, oldest first. Every member retains those versions. */
 static bool check_version(void *data, struct bytes key, const struct state_record *record,
                           uint64_t end) {
     struct search *search = data;
@@ -102,8 +102,8 @@ static bool check_version(void *data, struct bytes key, const struct state_recor
     return false;
 }
 
-/* Sets *ret if the key exists at no revision from `revision` to that of the slice. `logged` and the
- * errors are those of kv_slice_rewind(). */
+/* Sets *ret to whether the key was absent at all revisions from `revision` to the slice's revision.
+ * `logged` and the errors are as for kv_slice_rewind(). */
 static int absent_since(struct kv_slice *slice, struct bytes key, uint64_t revision, bool logged,
                         bool *ret) {
     uint8_t successor[KEY_SIZE_MAX + 1];

@@ -1,4 +1,5 @@
-/* One slice of a transaction; a transaction in the log has only one. Private to this folder. */
+/* The state for executing one slice of a transaction. A transaction in the log runs in a single
+ * slice. Private to this folder. */
 #pragma once
 
 #include "base/arena.h"
@@ -11,10 +12,11 @@ struct execution {
     struct kv_slice *slice;
     struct writer writer;
     bool logged;
-    /* If set, the response is not wanted: it only records the progress, and has no items. */
+    /* Set if no caller wants the response. The response is then allocated in this arena, only
+     * records the progress, and has no items. */
     struct arena *scratch;
     struct allowance allowance;
-    size_t kept_bytes; /* of the values that puts with ignore_value have written again */
+    size_t kept_bytes; /* the size of the values that puts with ignore_value have written again */
     /* The error of the first read at an unavailable revision. As in etcd, write errors take
      * precedence. */
     int revision_error;

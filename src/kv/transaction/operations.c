@@ -42,7 +42,8 @@ static Raftkv__V1__KeyValue *new_item(const struct kv_item *from) {
     return item;
 }
 
-/* Leaves *ret unchanged if the key does not exist. */
+/* Reads one key for the response. Leaves *ret unchanged if the key does not exist, or if the
+ * response is not wanted. */
 static int get_item(struct execution *execution, ProtobufCBinaryData key,
                     Raftkv__V1__KeyValue **ret) {
     struct state_record record;
@@ -107,7 +108,8 @@ static struct kv_list_options list_options(const struct execution *execution,
     };
 }
 
-/* Sets the response's continuation to the last key. The service converts it for clients. */
+/* Executes a list. The response's continuation is just the last key; the service converts it to the
+ * form that clients get. */
 static int execute_list(struct execution *execution, const Raftkv__V1__ListRequest *request,
                         Raftkv__V1__TransactionResult *result) {
     struct kv_list_options options = list_options(execution, request);

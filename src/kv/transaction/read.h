@@ -9,14 +9,15 @@
 /* A transaction without writes. It starts zeroed, and must be deinitialized. */
 struct kv_transaction {
     Raftkv__V1__TransactionResponse *response;
-    size_t items, bytes; /* in the response so far */
+    size_t items, bytes; /* the number of items and bytes in the response so far */
 
     /* Private: the comparison or list that the last slice did not finish. */
     struct buffer compare_resume;
     bool compared_any;
     struct kv_list list;
 };
-/* Returns 0, KV_AGAIN, KV_FUTURE_REVISION, ERROR_COMPACTED or a kv_limit. */
+/* Executes one slice of a transaction without writes. Returns 0 when it is complete, and KV_AGAIN
+ * if it needs another slice. The errors are KV_FUTURE_REVISION, ERROR_COMPACTED or a kv_limit. */
 int kv_read_transaction(struct kv_slice *slice, const Raftkv__V1__TransactionRequest *request,
                         struct kv_transaction *transaction);
 void kv_transaction_deinit(struct kv_transaction *transaction);

@@ -15,7 +15,7 @@ static int remove_key(struct state *state, struct lease_dropping *dropping, stru
     return r != 0 ? r : keys_delete(state, key, record->modify_revision, revision);
 }
 
-/* The caller frees *memory. */
+/* Returns a scan over the range `keys`. It may point into *memory, which the caller frees. */
 static struct state_scan scan_of(const Raftkv__V1__KeyRange *keys, bool with_values,
                                  uint8_t **memory) {
     struct kv_range range = kv_range_of(keys);
@@ -52,13 +52,14 @@ struct step {
     Raftkv__V1__StoredDelete *stored;
     uint64_t keys, bytes; /* the remaining budget */
     bool keys_left;       /* keys remain, starting at `at` */
-    bool at_later_put;    /* `at` was put after the delete, and stays */
+    bool at_later_put;    /* the key `at` was put after the delete, and is kept */
     struct buffer at;
     struct lease_dropping dropping;
     int result;
 };
 
-/* A key that was put after the delete also uses the budget, because skipping it takes time. */
+/* Removes one key of the range, or stops the scan if the budget is used up or the key was put after
+ * the delete. Such a later key uses the budget too, because skipping it takes time. */
 static bool take(void *data, const uint8_t *key, size_t key_size,
                  const struct state_record *record) {
     uint64_t bytes = key_size + record->value_size;
@@ -108,7 +109,8 @@ static int remove_keys(struct step *step) {
     return r;
 }
 
-/* Raises a budget of 0 to 1, so that each entry handles at least one key. */
+/* Removes the next keys of the range, within a budget of `keys` and `bytes`. A budget of 0 is
+ * raised to 1, so that each entry handles at least one key. */
 static int take_step(const struct writer *writer, Raftkv__V1__StoredDelete *stored, uint32_t keys,
                      uint64_t bytes, bool *ret_keys_left) {
     struct step step = {
@@ -286,8 +288,9 @@ static bool count_key(void *data, const uint8_t *key, size_t key_size,
     return !response->at_least;
 }
 
-/* Leaves the rest of the range to later entries. A revision can have only one unfinished range
- * delete, and must not report a key twice. */
+/* Leaves the rest of the range to later entries. That is refused if this revision already has an
+ * unfinished range delete, or has already changed a key in the rest. A revision must not report a
+ * key twice. */
 static int leave_rest(const struct removal *removal, const Raftkv__V1__KeyRange *range,
                       struct bytes end) {
     const struct writer *writer = removal->writer;

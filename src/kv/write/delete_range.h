@@ -10,7 +10,8 @@
 #include "kv/write/writes.h"
 #include "kv/write/write.h"
 
-/* ERROR_BUSY: RANGE_DELETES_MAX range deletes are unfinished. */
+/* Starts a range delete, and removes its first keys. Returns ERROR_BUSY if RANGE_DELETES_MAX range
+ * deletes are already unfinished. */
 int delete_range_begin(const struct writer *writer, const Raftkv__V1__Command *command,
                        struct kv_result *result);
 int delete_range_continue(const struct writer *writer,
@@ -19,15 +20,16 @@ int delete_range_continue(const struct writer *writer,
 /* If the result's revision has an unfinished range delete, adds its progress to the result. */
 int delete_range_find(struct state *state, struct kv_result *result);
 
-/* What a transaction may still remove immediately. */
+/* How many more keys and bytes the range deletes of a transaction may remove immediately. */
 struct allowance {
     uint64_t keys, bytes;
 };
 
 /*
- * Deletes a range in a transaction, and sets `deleted` and `at_least`. With writer->extended, one
- * range may exceed the allowance, and its remaining keys are left to later entries. In any other
- * case, exceeding the allowance returns a kv_limit, and the transaction has to be undone.
+ * Deletes a range in a transaction, and sets the response's `deleted` and `at_least`. With
+ * writer->extended, one range of the transaction may exceed the allowance, and its remaining keys
+ * are left to later entries. In any other case, exceeding the allowance returns a kv_limit, and the
+ * transaction has to be undone.
  */
 int delete_range_in_transaction(const struct writer *writer, const Raftkv__V1__KeyRange *range,
                                 struct allowance *allowance, Raftkv__V1__DeleteResponse *response);

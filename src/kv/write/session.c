@@ -14,8 +14,9 @@ static struct bytes answer_name(uint64_t session, uint64_t number, struct buffer
                        (struct bytes){(const uint8_t *)&ordered, sizeof ordered}, memory);
 }
 
-/* Deletes the answers that the client acknowledges. The loop can stop after SESSION_WRITES_MAX
- * numbers, because no stored answer is further above the previous acknowledgement. */
+/* Deletes the stored answers that the client acknowledges. The loop can stop after
+ * SESSION_WRITES_MAX numbers, because no stored answer is more than that many above the previous
+ * acknowledgement. */
 static int take_answered(struct state *state, const struct kv_session_write *write,
                          Raftkv__V1__StoredLease *lease) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
@@ -67,8 +68,8 @@ int session_begin_write(struct state *state, uint64_t user, const struct kv_sess
     if (r < 0)
         return r;
     *ret_answered = true;
-    /* A lease whose ID the client chose is no session. The ID may be that of an ended session,
-     * whose writes must not be repeated. */
+    /* A lease cannot be a session if the client chose its ID. That ID may once have belonged to a
+     * session that has ended, whose writes must not be repeated. */
     if (r != 0 || lease.chosen)
         return result->code = ERROR_SESSION_ENDED, 0;
     answered = write->answered > lease.answered ? write->answered : lease.answered;
@@ -100,7 +101,8 @@ static bool are_in(Raftkv__V1__KeyValue **items, size_t count, const struct kv_r
 static bool response_matches(const Raftkv__V1__TransactionResponse *response,
                              const Raftkv__V1__TransactionRequest *request);
 
-/* An operation and its result have the same field number in their oneofs. */
+/* Whether a stored result matches the operation. Their kinds can be compared directly, because an
+ * operation and its result have the same field number in their oneofs. */
 static bool result_fits(const Raftkv__V1__TransactionResult *result,
                         const Raftkv__V1__TransactionOperation *operation) {
     const Raftkv__V1__DeleteRequest *delete = operation->delete_;

@@ -21,9 +21,10 @@
  */
 int session_begin_write(struct state *state, uint64_t user, const struct kv_session_write *write,
                         struct kv_result *result, bool *ret_answered);
-/* Whether a stored answer matches the command: its results are of the same kinds, and contain only
- * keys that the command names, which the client is authorized to read. If not, the client has
- * reused the number of another write. */
+/* Whether a stored answer matches the command. Its results must be of the same kinds as the
+ * command's operations. They may contain only keys that the command names, because the client is
+ * authorized to read those. A mismatch means that the client has reused the number of another
+ * write. */
 bool session_answer_fits(const struct kv_result *result, const Raftkv__V1__Command *command);
 /* Whether an answer is small enough to be stored: at most SESSION_ANSWER_MAX. */
 bool session_can_remember(const struct kv_result *result);

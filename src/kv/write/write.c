@@ -15,7 +15,7 @@ void write_record_delete(const struct writer *writer, struct bytes key,
     recorder_add(writer->recorder, &change, (struct bytes){0}, old);
 }
 
-/* Reads the value only if a watch wants it. */
+/* Reads the key's current record. The value is read only if a watch wants it. */
 static int get_old(const struct writer *writer, struct bytes key, struct state_record *ret) {
     return state_get_at(writer->state, key, 0, !recorder_wants_previous(writer->recorder), ret);
 }
@@ -34,7 +34,8 @@ static int find_old(const struct writer *writer, struct bytes key, struct state_
     return r;
 }
 
-/* Removes a record ahead of its range delete, because the key is put or its lease ends. */
+/* Removes a record that the range delete `deleted_by` has deleted but not yet removed. This is
+ * needed when the key is put again, or when its lease ends. */
 static int remove_deleted(const struct writer *writer, struct bytes key,
                           const struct state_record *old, Raftkv__V1__StoredDelete *deleted_by) {
     int r = old->lease ? lease_move_key(writer->state, key, old->lease, 0, 0) : 0;
@@ -164,8 +165,8 @@ int write_put(const struct writer *writer, struct bytes key, struct bytes value,
     return r != 0 ? r : keys_put(writer->state, key.data, key.size, &record);
 }
 
-/* Returns ERROR_NOT_FOUND if the key does not exist. If a lease has ended, the caller removes that
- * lease's list of keys. */
+/* Deletes a key, or returns ERROR_NOT_FOUND if it does not exist. `ended_lease` is the lease whose
+ * end causes the delete, or 0. If it is set, the caller removes that lease's list of keys. */
 static int delete_key(const struct writer *writer, struct bytes key, uint64_t ended_lease) {
     Raftkv__V1__StoredDelete *deleted_by = NULL;
     struct state_record old;

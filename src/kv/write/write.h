@@ -14,5 +14,6 @@ int write_delete(const struct writer *writer, struct bytes key, bool *ret_existe
 /* Adds the delete of a key to the history. */
 void write_record_delete(const struct writer *writer, struct bytes key,
                          const struct state_record *old, uint64_t ended_lease);
-/* Ends a lease and deletes its keys. Fails as lease_read_for() does. */
+/* Ends a lease and deletes its keys. Fails as lease_read_for() does, or with
+ * ERROR_PERMISSION_DENIED if the user may not write all of those keys. */
 int write_end_lease(const struct writer *writer, uint64_t lease, uint64_t *ret_deleted);

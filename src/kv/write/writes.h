@@ -7,14 +7,14 @@
 
 #include "store/state/state.h"
 
-/* The most that one entry removes of a range: a number of keys, and the bytes of those keys and
- * their values. The last key may exceed `bytes`. */
+/* Limits how much of a range one log entry removes: a number of keys, and the bytes of those keys
+ * and their values. The last key may exceed `bytes`. */
 struct kv_step {
     uint32_t keys;
     uint64_t bytes;
 };
 
-/* The revision of the oldest delete of a range that has keys left to remove; 0: there is none. */
+/* Finds the revision of the oldest range delete that still has keys to remove, or 0 if none has. */
 int kv_next_range_delete(struct state *state, uint64_t *ret_revision);
 
 /* Identifies a write of a session. */
