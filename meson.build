@@ -40,7 +40,8 @@ if get_option('fuzz')
   add_project_arguments('-fno-sanitize-coverage=stack-depth', language: 'c')
 endif
 
-# For code that takes little time to run. With the sanitizers of a fuzz build, optimization doubles the time to compile it.
+# Options for code whose speed matters little. In a fuzz build it is not optimized, because with the sanitizers
+# optimization doubles the compile time.
 quick_to_compile = get_option('fuzz') ? ['optimization=0'] : []
 
 portable = get_option('portable')

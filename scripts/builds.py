@@ -75,7 +75,8 @@ def options_of(name: str) -> list[str]:
 
 
 def use_compiler_cache() -> None:
-    """For all builds of this process and its children. Clones in different places share their results."""
+    """Configures ccache for all builds of this process and its children. Clones in different directories
+    share their cached objects."""
     os.environ.setdefault("CCACHE_DIR", str(CACHE / "ccache"))
     os.environ.setdefault("CCACHE_BASEDIR", os.path.commonpath([REPOSITORY, BUILD_ROOT]))
     os.environ.setdefault("CCACHE_NOHASHDIR", "1")

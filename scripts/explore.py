@@ -12,7 +12,7 @@ SCENARIO_FACTOR = 10  # times the seeds of an ordinary run
 
 
 def seconds() -> int:
-    """The simulator and the fuzz targets each get this time."""
+    """Half of the long run's time. The simulator gets one half, and the fuzz targets share the other."""
     return int(os.environ.get("RAFTKV_LONG_SECONDS", 3600)) // 2
 
 

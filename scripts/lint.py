@@ -22,7 +22,7 @@ ESLINT = ["env", "NODE_PATH=/usr/share/nodejs", "/usr/bin/eslint", "--format=uni
 
 
 def language(path: Path) -> str:
-    """c, h, sh, py or js, by the name or the first line; empty for everything else."""
+    """Returns "c", "h", "sh", "py" or "js", according to the file's suffix or first line, or else ""."""
     if path.suffix in (".c", ".h", ".sh", ".py", ".js"):
         return path.suffix[1:]
     if path.suffix or not path.is_file() or path.is_symlink():
@@ -34,7 +34,7 @@ def language(path: Path) -> str:
 
 
 def new_files() -> dict[str, list[str]]:
-    """The files to check, by language; those that git does not know yet, too."""
+    """The files to check, by language. They include files that Git does not track yet."""
     exempt = set((REPOSITORY / "scripts/lint-exempt").read_text().split("\n"))
     found: dict[str, list[str]] = {"c": [], "h": [], "sh": [], "py": [], "js": []}
     listed = subprocess.check_output([REPOSITORY / "scripts/list-sources"], text=True).split("\0")
@@ -78,8 +78,8 @@ def run(command: list[str]) -> str:
 
 
 def clang_tidy(sources: list[str], headers: list[str], build: Path) -> str:
-    """Headers are checked in the sources that include them. For a source that this build leaves out, such
-    as a fuzz target, clang-tidy takes the compiler options of a similar one."""
+    """Runs clang-tidy. Headers are checked in the sources that include them. For a source that this build
+    leaves out, such as a fuzz target, clang-tidy takes the compiler options of a similar one."""
     pattern = "|".join(re.escape(name) for name in headers) or "none"
     command = [TIDY, "-p", str(build), "--quiet", f"--header-filter=({pattern})$"]
     folders = (REPOSITORY, REPOSITORY / "src", build / "proto", build / "proto/etcd")
@@ -89,7 +89,8 @@ def clang_tidy(sources: list[str], headers: list[str], build: Path) -> str:
 
 
 def lint(build: Path) -> dict[str, str | None]:
-    """Tool -> its complaints, or None if it is missing. The build says how each C file is compiled."""
+    """Runs all linters. Maps each tool to its complaints, or to None if the tool is missing. The directory
+    `build` says how each C file is compiled."""
     files = new_files()
     programs = [name for name in files["py"] if not name.startswith(("tests/", "python/"))]
     sources, headers = files["c"], files["h"]

@@ -49,7 +49,7 @@ PYTEST_NOTHING_SELECTED = 5  # pytest's exit status
 
 
 def meson_name(title: str) -> str:
-    """Reports put the project and the suites before the name of a test."""
+    """Returns the bare name of a test. meson's reports prefix it with the project and the suites."""
     return re.split(r"[ :]", title)[-1]
 
 
@@ -68,7 +68,7 @@ class Counts:
         self.skipped += 1
 
     def add_report(self, path: Path, what: str, status: int) -> None:
-        """Adds the test cases of a JUnit file, which a program that ended with this status has written."""
+        """Counts the test cases of a JUnit file. `status` is the exit status of the program that wrote it."""
         cases = list(ElementTree.parse(path).iter("testcase")) if path.exists() else []
         failed_before = self.failed
         for case in cases:
@@ -96,7 +96,8 @@ def meson_tests(directory: Path, suite: str, without: str = "") -> list[str]:
 
 
 def record_meson_outcomes(log: Path) -> None:
-    """A program that skips all of its tests, or some, prints "skipped: REASON"."""
+    """Records in the ledger which tests of a meson log ran, and which were skipped. A program that skips some
+    or all of its tests prints "skipped: REASON"."""
     for test in map(json.loads, log.read_text().splitlines() if log.exists() else []):
         name = meson_name(test["name"])
         if reason := re.search(r"^skipped: (.*)", test.get("stdout") or "", re.MULTILINE):
@@ -153,15 +154,15 @@ def own_network() -> list[str]:
 
 
 def run_daemon_tests(run: Run, directory: Path, folder: str, selected: Sequence[str] = ()) -> None:
-    """With OpenSSL's built-in settings, because a machine's own can triple the cost of a handshake. The
-    system tests have Debian's."""
+    """Runs pytest in a folder with OpenSSL's built-in settings, because a machine's own settings can triple
+    the cost of a handshake. The system tests use Debian's settings."""
     arguments = ["-n", str(WORKERS[folder]), "--dist", "loadfile", "-rfEs", *selected]
     wrapper = [] if folder == "cluster" else own_network()
     run_pytest(run, folder, arguments, wrapper, RAFTKV_BUILD=str(directory), OPENSSL_CONF=os.devnull)
 
 
 def run_short_files(run: Run, folder: str) -> None:
-    """Runs the short set's files without building. ninja would wait for the build of the unit tests."""
+    """Runs the short set's files without building. A build would have to wait for that of the unit tests."""
     run_daemon_tests(run, BUILD_ROOT / "build-test", folder, [SHORT_LIMIT, *sets.SHORT_FILES[folder]])
 
 
@@ -171,7 +172,8 @@ def run_folder(run: Run, folder: str) -> None:
 
 
 def run_sanitized_daemon(run: Run) -> None:
-    """Arguments for pytest select from all tests, and not only from the fixed list."""
+    """Runs the daemon's tests under the sanitizers. If the run has arguments for pytest, they select from all
+    tests, and not only from sets.SANITIZED_FILES."""
     directory = build("build-sanitize")
     paths = [word for word in run.arguments if word.startswith("tests/")]
     for folder, files in sets.SANITIZED_FILES.items():
@@ -180,7 +182,8 @@ def run_sanitized_daemon(run: Run) -> None:
 
 
 def run_thread_sanitizer(run: Run) -> None:
-    """The sanitizer cannot start with as many random address bits as recent kernels use."""
+    """Runs tests under ThreadSanitizer. Address randomization is turned off, because the sanitizer cannot
+    start with as many random address bits as recent kernels use."""
     if refusal_of("setarch", "-R"):
         run.counts.skip("sanitize-threads", "needs to turn address randomization off")
         return

@@ -6,7 +6,8 @@ import re
 from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parent.parent
-# All suites may skip a test only if the machine lacks something. The reason then has one of these prefixes.
+# A test may be skipped in every suite only if the machine lacks something. The reason for the skip then has
+# one of these prefixes.
 MACHINE_LACKS = ("needs ",)
 # CI installs all that it can, so it may lack only these features of a kernel.
 CI_MAY_LACK: tuple[str, ...] = ("needs btrfs", "needs IPv6", "needs a network namespace with IPv6")
@@ -37,15 +38,16 @@ def is_accepted(reason: str) -> bool:
 
 
 def read_ledger(path: Path, *events: str) -> dict[str, str]:
-    """Test -> reason, for the tests with one of these events (tests/lib/outcomes.py). Suites can skip a test
-    for different reasons. One that is accepted has priority, and then one that names what is missing."""
+    """Maps each test that has one of these events (tests/lib/outcomes.py) to the recorded reason. If suites
+    skipped a test for different reasons, an accepted reason is preferred, and then one that names what is
+    missing."""
     lines = [line for line in map(json.loads, path.read_text().splitlines()) if line[0] in events]
     lines.sort(key=lambda line: (is_accepted(line[2]), line[2].startswith(MACHINE_LACKS)))
     return {test: reason for _, test, reason in lines}
 
 
 def skipped_everywhere(ledger: Path) -> dict[str, list[str]]:
-    """Reason -> the tests that no suite ran for that reason."""
+    """Maps each reason for a skip to the tests that no suite ran for that reason."""
     ran = read_ledger(ledger, "ran")
     found: dict[str, list[str]] = {}
     for test, reason in read_ledger(ledger, "skipped").items():
@@ -88,7 +90,7 @@ def files_of_meson_tests(build: Path, suites: set[str]) -> tuple[set[Path], list
 
 
 def test_files() -> set[Path]:
-    """C files without an entry point are fixtures."""
+    """Returns all test files. C files without an entry point are fixtures, and are left out."""
     paths = {path for name in ("test_*", "fuzz_*") for path in (REPOSITORY / "tests").rglob(name)}
     entry_point = re.compile(r"^int (main|LLVMFuzzerTestOneInput)\(", re.MULTILINE)
     return {
@@ -99,7 +101,8 @@ def test_files() -> set[Path]:
 
 
 def unrun(ledger: Path, long_folders: list[str], build: Path) -> list[str]:
-    """The build directory must declare all tests, the fuzz targets included."""
+    """Returns the tests and test files that no suite has run. The directory `build` must declare all tests,
+    including the fuzz targets."""
     tests = unrun_recorded_tests(ledger, long_folders)
     collected = read_ledger(ledger, "found", "long")
     files = test_files() - {REPOSITORY / test.partition("::")[0] for test in collected}

@@ -1,5 +1,6 @@
-"""The warnings and hints that a command of the guides may print when all goes well. People obey them, so
-tests/cluster/docs/test_advice.py obeys each one, and fails if this list has one that it does not obey."""
+"""The warnings and hints that a command of the guides may print when all goes well. People follow such
+advice, so tests/cluster/docs/test_advice.py follows each entry of this list, and fails if it has missed
+one."""
 
 import re
 

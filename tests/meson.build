@@ -2,8 +2,9 @@ cmocka = dependency('cmocka', required: false)
 subdir('support')
 subdir('defects')
 
-# Only the simulator's programs use the shared libraft, which precedes the static one here. scripts/test replaces it with a build that
-# has assertions, through LD_LIBRARY_PATH, while the other tests run the library that is shipped.
+# Only the simulator's programs use the shared libraft, which is therefore listed before the static one here. Through
+# LD_LIBRARY_PATH, scripts/test replaces the shared library with a build that has assertions. The other tests use the
+# static library, as the shipped programs do.
 shipped_dependencies = node_dependencies
 node_dependencies = [dependency('raft', static: false)] + shipped_dependencies
 subdir('sim')

@@ -45,7 +45,8 @@ static void on_probe(void *data, const struct raftkv_answer *answer) {
         fprintf(stderr, "leader: %s\n", failure->message);
 }
 
-/* A session retries forever, also with an expired certificate. A read shows why it fails. */
+/* Sends an occasional read to find out why requests fail. The session does not report that: it
+ * retries forever, even with an expired certificate. */
 static void probe(struct service *service, struct raftkv_client *client, const char *election) {
     char key[256];
 

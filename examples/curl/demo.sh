@@ -23,8 +23,8 @@ encode() { printf %s "$1" | base64 --wrap=0; }
 range_of() { echo "\"key\": \"$(encode "$1")\", \"range_end\": \"$(encode "$1"$'\xff')\""; }
 leave_node() { node=$(((node + 1) % ${#endpoints[@]})); }
 
-# attempt PATH BODY SECONDS: sets $response and $sent_at. Fails if another node may serve the call, with the reason in
-# $response. Exits if no retry helps.
+# attempt PATH BODY SECONDS: sends a call to the current node, and sets $response and $sent_at. After an error that
+# another node might not have, it fails with the reason in $response. It exits if no retry can help.
 attempt() {
     sent_at=$SECONDS
     if response=$("${curl[@]}" --show-error --max-time "$3" "${endpoints[node]}/v3/$1" <<< "$2" 2>&1); then
@@ -59,7 +59,8 @@ get() {
     jq -r '.kvs[0] // error("There is no such key.") | .value // "" | @base64d' <<< "$response"
 }
 
-# Sends the write to a node that serves, and repeats it only if it has had no effect.
+# Checks that a node is serving, and then sends it the write. Repeats the write only if it is known to have had no
+# effect.
 put() {
     local deadline=$((SECONDS + CALL_SECONDS))
     while call cluster/member/list '{"linearizable": true}' $deadline; do
@@ -70,7 +71,7 @@ put() {
     fail "$response"
 }
 
-# open_watch FIELDS: the responses arrive on descriptor 3.
+# open_watch FIELDS: starts a watch, whose responses arrive on descriptor 3.
 open_watch() {
     exec 3< <(exec "${curl[@]}" "${endpoints[node]}/v3/watch" <<< "{\"create_request\": {$1}}")
     watcher=$!
@@ -119,7 +120,8 @@ watch() {
 
 grant() { call lease/grant "{\"TTL\": $TTL}" && lease=$(jq -r .ID <<< "$response"); }
 
-# renew [DEADLINE]: sets $safe_until to the time until which it is safe to rely on the lease, or to 0 if it has ended.
+# renew [DEADLINE]: sets $safe_until to the time until which it is safe to rely on the lease, or to 0 if the lease has
+# ended.
 renew() {
     call lease/keepalive "{\"ID\": \"$lease\"}" "$@" || return
     safe_until=0
@@ -152,7 +154,7 @@ advance() {
     fi
 }
 
-# With the prefix locks/, it is the lock of "raftkvctl lock NAME".
+# lock NAME: takes the same lock as "raftkvctl lock NAME", because it also uses the prefix locks/.
 lock() {
     local token=
     grant || fail "$response"

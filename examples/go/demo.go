@@ -84,8 +84,8 @@ func isTemporary(err error) bool {
 		status.Code(err) == codes.Unavailable || status.Code(err) == codes.DeadlineExceeded
 }
 
-// The client reports a refused certificate as a timeout. This returns the reason if TLS fails with
-// most nodes; a single one may have a bad certificate of its own.
+// Returns the TLS error if TLS fails with most nodes; a single node may have a bad certificate of
+// its own. This check is needed because the client reports a refused certificate as a timeout.
 func (s store) checkTLS() error {
 	transport := &http.Transport{TLSClientConfig: s.tls, DisableKeepAlives: true}
 	web, failures := http.Client{Transport: transport, Timeout: time.Second}, 0
@@ -107,7 +107,8 @@ func (s store) checkTLS() error {
 	return nil
 }
 
-// For a call that does no harm if it takes effect twice. Each attempt goes to the next node.
+// Repeats a call after temporary errors. Each attempt goes to the next node. Use this only for a
+// call that does no harm if it takes effect twice.
 func (s store) retry(call func(context.Context) error) error {
 	for deadline := time.Now().Add(callTimeout); ; time.Sleep(pause) {
 		ctx, cancel := context.WithTimeout(withLeader, attemptTimeout)
@@ -130,7 +131,7 @@ func (s store) get(key string, options ...clientv3.OpOption) (response *clientv3
 	return response, err
 }
 
-// Repeats the write only if it has had no effect.
+// Writes a key. Repeats the write only if it is known to have had no effect.
 func (s store) put(key, value string) error {
 	ctx, cancel := context.WithTimeout(withLeader, callTimeout)
 	defer cancel()
@@ -149,7 +150,7 @@ func (s store) put(key, value string) error {
 	}
 }
 
-// Prints the changes from the revision *next on, and advances that.
+// Prints the changes, starting at the revision *next, and advances *next.
 func (s store) follow(prefix string, next *int64) error {
 	ctx, cancel := context.WithCancel(withLeader)
 	defer cancel()
@@ -204,8 +205,8 @@ func (s store) watch(prefix string) error {
 	}
 }
 
-// The package concurrency would be shorter. But its Session ends only after the lease may have
-// expired, and its Mutex gives up its place in the queue after an error.
+// Using etcd's package "concurrency" would be shorter. But its Session ends only after the lease
+// may have expired, and its Mutex gives up its place in the queue after an error.
 type lock struct {
 	store
 	prefix    string

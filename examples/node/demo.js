@@ -52,7 +52,7 @@ class Client {
         this.tlsFailures = new Set(); // the endpoints whose TLS has failed since the last response
     }
 
-    // The files are read each time, because they are renewed.
+    // Opens a request. The TLS files are read each time, because certificates get renewed.
     open(url, timeout) {
         const options = { method: "POST", headers: { hasleader: "true" }, agent: false, timeout };
         if (url.startsWith("http:"))
@@ -113,7 +113,8 @@ class Client {
         }
     }
 
-    // `repeatable`: the call does no harm if it takes effect twice. Adds `sentAt` to the response.
+    // Makes a call, with retries. Set `repeatable` if the call does no harm when it takes effect twice. Adds `sentAt`
+    // to the response.
     async call(path, body, { repeatable = false } = {}) {
         const deadline = now() + CALL_MS;
         const writes = !repeatable || /put|txn|delete|grant|revoke/.test(path);

@@ -40,7 +40,8 @@ def main(name: str, prefix: str) -> None:
             end(arguments[1])
 
     def check_count() -> bool:
-        """Runs at a low priority, so the signals that the previous call counted have been handled."""
+        """Ends the program if fewer signals have arrived than the node had sent at the previous check. This
+        runs at a low priority, so all signals that were delivered by then have been handled."""
         nonlocal sent
         if received < sent:
             end(DROPPED)

@@ -127,7 +127,7 @@ class Client(AbstractContextManager["Client"]):
             connection.close()
 
     def _connect(self, timeout: float = ATTEMPT_TIMEOUT) -> Connection:
-        """Reads client.conf each time, because members are replaced."""
+        """Connects to the current node. Reads client.conf each time, because members get replaced."""
         settings = configparser.ConfigParser(strict=False, interpolation=None)
         if self.directory and not self.endpoints:
             settings.read_string((self.directory / "client.conf").read_text())
@@ -138,7 +138,8 @@ class Client(AbstractContextManager["Client"]):
         return Connection(endpoints[self._node % len(endpoints)], directory, timeout)
 
     def _leave_node(self, node: int, error: Error, is_in_doubt: bool = False) -> None:
-        """Raises the error if no retry can cure it. One node may have a bad certificate of its own."""
+        """Moves on to the next node, or raises `error` if no retry can help. A TLS error is raised only once
+        most nodes have had one, because a single node may have a bad certificate of its own."""
         if error.code not in TEMPORARY_ERRORS:
             raise error
         self._node = node + 1
@@ -164,7 +165,7 @@ class Client(AbstractContextManager["Client"]):
                 connection.close()
 
     def call(self, kind: str, *, repeatable: bool = False, **fields: Any) -> Any:
-        """Sends any request of raftkv.proto. `repeatable`: it does no harm if it takes effect twice."""
+        """Sends any request of raftkv.proto. Set `repeatable` if the request can safely take effect twice."""
         deadline, outcome_unknown = time.monotonic() + self.timeout, False
         while True:
             node, is_sent = self._node, False
@@ -271,7 +272,7 @@ class _Lease(threading.Thread):
         self.start()
 
     def run(self) -> None:
-        """Python prints an error that ends this thread."""
+        """Renews the lease periodically. A permanent error ends this thread, and Python then prints it."""
         timeout = min(self.ttl / 6, ATTEMPT_TIMEOUT)
         with Client(self.client.directory, endpoints=self.client.endpoints) as client:
             while not self.done.wait(self.renewed_at + self.ttl / 6 - time.monotonic()):

@@ -36,7 +36,7 @@ __all__ = [
     "Version", "Watch",
 ]
 
-# Tracebacks and help() show the names that programs use.
+# Make tracebacks and help() show the public names, and not those of the private modules.
 for _name in __all__:
     if _name != "OnLost":  # a union of types has no module of its own
         globals()[_name].__module__ = __name__

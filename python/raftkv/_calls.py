@@ -18,7 +18,8 @@ PAGE_ITEMS = 1000
 
 
 def write_session(driver: Driver) -> int | None:
-    """In a session, the library can repeat a write after a failover, and it still takes effect once."""
+    """Returns the driver's session for writes, and creates one if it is missing or has failed. In a session,
+    the library can repeat a write after a failover, and the write still takes effect only once."""
     if not driver.write_session or lib.raftkv_session_failure(driver.write_session):
         lib.raftkv_session_free(driver.write_session)
         ttl_ms = 3 * driver.timeout_ms + 1000
@@ -110,7 +111,8 @@ async def list_prefix(driver: Driver, prefix: Data, limit: int | None) -> Items:
 
 
 async def revoke(driver: Driver, lease: int) -> bool:
-    """Returns False if the cluster has not answered in time. A refusal is no error: the lease expires."""
+    """Revokes a lease. Returns False if the cluster has not answered in time. A refusal is not an error,
+    because the lease then expires by itself."""
     end = time.monotonic() + REVOKE_SECONDS
     while (left := end - time.monotonic()) > 0:
         call = Call(driver, RevokeLease(lease))
@@ -126,7 +128,8 @@ async def revoke(driver: Driver, lease: int) -> bool:
 
 
 def allows_waiting(exception: BaseException | None) -> bool:
-    """Whether a block that ends with this exception waits for its release. Ctrl-C and cancellation do not."""
+    """Whether a with block that ends with `exception` should wait until its lock or registration is released.
+    It does not wait after Ctrl-C or a cancellation."""
     return exception is None or isinstance(exception, (Exception, SystemExit))
 
 

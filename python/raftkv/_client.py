@@ -101,7 +101,7 @@ class Client:
     def update(
         self, key: Data, function: Callable[[str | None], str], *, only_if: Conditions | None = None
     ) -> str:
-        """Replaces the value with function(value), exactly once, and returns the new one.
+        """Replaces the value with function(value), and returns the new value. The write happens exactly once.
 
         The function gets None for a missing key. It is called again if another write comes first. A key that
         expires keeps its lease. Raises CompareFailed unless all conditions hold.
@@ -119,7 +119,8 @@ class Client:
     ) -> Watch:
         """Starts to watch the keys with the prefix, or with `exact` only that key.
 
-        It reports all changes after this call, or from a revision on. `previous` adds the replaced items.
+        It reports all changes after this call, or from a revision on. With `previous`, each event includes
+        the item that it replaced.
         """
         handle = WatchHandle(self._driver, prefix, exact, from_revision, previous)
         finish(handle.start())
@@ -139,7 +140,7 @@ class Client:
     def lock(
         self, name: str, *, ttl: float = TTL, timeout: float | None = None, on_lost: OnLost = None
     ) -> Lock:
-        """The lock of "raftkvctl lock NAME". A with statement waits for it.
+        """Returns the same lock as "raftkvctl lock NAME". A with statement acquires it.
 
         After `timeout`, the statement raises LockTaken if there is another holder, or a plain Timeout if the
         cluster does not answer. `on_lost` says what happens if the lock is lost during the block:

@@ -47,7 +47,7 @@ class Handle:
         """Creates the library's object."""
 
     def free(self) -> None:
-        """Frees that object, if there is one."""
+        """Frees the library's object, if there is one."""
 
     def must_outlast_program(self) -> bool:
         """Whether the client must stay open while the interpreter exits."""
@@ -71,7 +71,7 @@ class Handle:
         self.notify()
 
     def close(self) -> None:
-        """For any thread, finalizers and signal handlers. Does not wait."""
+        """Ends the handle, without waiting. Safe to call from any thread, finalizer or signal handler."""
         self.driver.post(lambda: self.end(Closed("The object was closed.")))
 
     def check(self) -> None:
@@ -115,15 +115,15 @@ class Driver(ABC):
 
     @abstractmethod
     def close(self) -> None:
-        """Ends all handles, and frees the library's client. For any thread, and finalizers."""
+        """Ends all handles, and frees the library's client. Safe to call from any thread or finalizer."""
 
     @abstractmethod
     def post(self, job: Callable[[], object]) -> None:
-        """Has the driver's thread run the job, unless the driver is closed."""
+        """Runs `job` in the driver's thread, unless the driver is closed."""
 
     @abstractmethod
     def query(self, function: Callable[[], T]) -> T:
-        """Has the driver's thread run the function. Returns its result, or raises Closed."""
+        """Runs `function` in the driver's thread. Returns its result, or raises Closed."""
 
     @abstractmethod
     async def wait(self, handle: Handle, condition: Callable[[], object], timeout: float | None) -> None:
@@ -145,8 +145,8 @@ class Driver(ABC):
             raise Closed("The client is closed.")
 
     def note_contact(self) -> None:
-        """Makes requests wait for nodes once the cluster has answered. Until then they fail at once, so that
-        a wrong address is reported quickly."""
+        """Records that the cluster has answered. From then on, requests wait if no node is reachable. Until
+        then they fail at once, so that a wrong address is reported quickly."""
         if not self.had_contact:
             self.had_contact = True
             lib.raftkv_client_set_wait_for_nodes(self.client, True)
@@ -162,7 +162,7 @@ class Driver(ABC):
 
 
 def finish(coroutine: Coroutine[Any, Any, T]) -> T:
-    """Runs an operation of a ThreadDriver."""
+    """Runs the coroutine of a ThreadDriver's operation to its end, and returns the result."""
     try:
         coroutine.send(None)
     except StopIteration as stop:

@@ -22,7 +22,8 @@ RETRY_SECONDS = 0.01
 
 
 class Interrupted(BaseException):
-    """A lock was lost. "except Exception" lets this pass, and the with statement turns it into LockLost."""
+    """A lock was lost. "except Exception" does not catch this, and the with statement turns it into
+    LockLost."""
 
 
 blocks: list["Block"] = []  # the with blocks that threads are currently in
@@ -63,8 +64,8 @@ class Block:
         blocks.append(self)
 
     def is_due(self) -> bool:
-        """Whether to interrupt the block now. Not while an earlier interruption of the thread unwinds,
-        because a second exception would interrupt its clean-up."""
+        """Whether to interrupt the block now. False while the thread is still unwinding from an earlier
+        interruption, because a second exception would interrupt the clean-up."""
         return self.entered and self.wanted and not any(block.raised for block in blocks_of(self.thread))
 
     def interrupt(self) -> None:
@@ -76,8 +77,8 @@ class Block:
             if self.signal:
                 signal.pthread_kill(self.thread, self.signal)
             elif self.is_due() and self.entered and self.thread not in shielded:
-                # The last two conditions still hold here, because Python cannot have switched threads without
-                # a call in between.
+                # The last two conditions still hold here: Python switches threads only at a call, and there
+                # has been no call since they were tested.
                 self.raised = True
                 set_exception(thread, exception)
                 waiting_threads.get(self.thread, lambda: None)()
@@ -95,7 +96,7 @@ class Block:
             blocks.remove(self)
 
     def check_outer_blocks(self) -> None:
-        """Continues to unwind if an enclosing lock is lost too."""
+        """Raises Interrupted again if the lock of an enclosing block is lost too."""
         for block in blocks_of(self.thread):
             if block.wanted:
                 block.raised = True

@@ -1,9 +1,9 @@
 """put(ttl=): gives a key a lease of its own, so that repeated puts leave no unused leases behind.
 
-A reusable lease has an ID that follows from the key and the TTL. Each put renews it, and none revokes it.
-A single-use lease serves one put, and the put that replaces it revokes it. If that put cannot, or the key
-is deleted, the client's own next put of the key does. raftkvctl computes the same IDs; see "Keys with a TTL"
-in docs/internals/leases.md.
+A reusable lease has an ID that is derived from the key and the TTL. Each put renews it, and none revokes it.
+A single-use lease serves one put, and is revoked by the put that overwrites the key. If that put cannot
+revoke it, or the key is deleted, the client that granted the lease revokes it at its own next put of the key.
+raftkvctl computes the same IDs; see "Keys with a TTL" in docs/internals/leases.md.
 """
 
 import hashlib
@@ -25,7 +25,7 @@ REMEMBERED_KEYS = 10_000
 
 
 def derive_id(key: bytes, ttl_ms: int) -> int:
-    """Readers of JSON keep 53 bits."""
+    """Derives a lease ID from the key and the TTL. It has 53 bits, so that JSON parsers do not round it."""
     return int.from_bytes(hashlib.sha256(b"%d %s" % (ttl_ms, key)).digest()[:8]) >> 11
 
 
@@ -40,8 +40,8 @@ def last_lease(driver: Driver, key: bytes) -> int:
 
 
 def remember(driver: Driver, key: bytes, lease: int) -> int:
-    """Records the lease of an acknowledged put. Returns that of the client's previous put of the key, or 0.
-    A put that may still take effect is not recorded, because revoking its lease could delete the key."""
+    """Records the lease of an acknowledged put. Returns the lease of the client's previous put of the key, or
+    0. A put that may still take effect is not recorded, because revoking its lease could delete the key."""
     name = derive_id(key, 0)  # shorter than the key
     previous = driver.last_leases.pop(name, 0)
     driver.last_leases[name] = lease
@@ -58,7 +58,7 @@ async def show(driver: Driver, lease: int) -> Lease | None:
 
 
 async def grant(driver: Driver, lease: int, ttl_ms: int) -> int:
-    """Returns 0 if the ID is in use."""
+    """Grants a lease with the ID `lease`. Returns the ID, or 0 if it is in use."""
     try:
         return await execute(driver, GrantLease(ttl_ms, lease))
     except Error as error:
@@ -68,7 +68,8 @@ async def grant(driver: Driver, lease: int, ttl_ms: int) -> int:
 
 
 async def renew_or_grant(driver: Driver, lease: int, ttl_ms: int) -> int:
-    """Returns 0 if the lease belongs to another user, has another TTL, or has just expired."""
+    """Renews `lease`, or grants it if it does not exist. Returns its ID, or 0 if the lease belongs to another
+    user, has another TTL, or has just expired."""
     if not (found := await show(driver, lease)):
         return await grant(driver, lease, ttl_ms)
     if found.ttl_ms != ttl_ms:
@@ -80,7 +81,8 @@ async def renew_or_grant(driver: Driver, lease: int, ttl_ms: int) -> int:
 
 
 async def current_lease(driver: Driver, key: bytes, likely: int) -> int:
-    """Avoids reading the key, because a node logs a refused read of a user who may only write."""
+    """Returns the key's lease, or 0. If the lease `likely` has a key, it is taken to be the answer. That
+    avoids reading the key: for a user who may only write, the node would refuse the read and log it."""
     if (found := await show(driver, likely)) and found.key_count:
         return likely
     with suppress(PermissionDenied):
@@ -105,9 +107,10 @@ async def is_own(driver: Driver, lease: int) -> bool:
 
 
 async def obtain_reusable(driver: Driver, key: bytes, ttl_ms: int) -> int:
-    """Returns 0 if this client last gave the key another lease, or the key has another lease of this user.
-    The TTL may then vary, and each TTL would leave a lease. Users who take turns need reusable leases,
-    because they cannot revoke each other's."""
+    """Renews or grants a reusable lease for the key and the TTL, and returns it. Returns 0 if this client
+    last gave the key another lease, or the key has another lease of this user: the TTL may then be varying,
+    and each TTL would leave a reusable lease behind. Another user's lease does not count, because users
+    cannot revoke each other's leases, and so need reusable ones if they write a key in turn."""
     first = derive_id(key, ttl_ms)
     ids = range(first, first + REUSABLE_IDS)
     if last_lease(driver, key) not in (0, *ids):
@@ -122,7 +125,8 @@ async def obtain_reusable(driver: Driver, key: bytes, ttl_ms: int) -> int:
 
 
 async def obtain(driver: Driver, key: bytes, ttl_ms: int, is_conditional: bool) -> int:
-    """A put whose condition is false must not prolong the key, so a conditional put renews nothing."""
+    """Returns the lease for a put. A conditional put never renews a reusable lease, because it must not
+    prolong the key's life if its condition is false."""
     try:
         lease = 0 if is_conditional else await obtain_reusable(driver, key, ttl_ms)
         while not lease:
@@ -153,8 +157,9 @@ async def revoke_if_unused(driver: Driver, lease: int, key: bytes) -> None:
 async def write(
     driver: Driver, key: bytes, value: bytes, lease: int, conditions: list[Condition]
 ) -> tuple[int, int]:
-    """Returns the revision, and the replaced lease or 0. Only a read in the put's own transaction gives each
-    of several concurrent puts the lease that it has really replaced."""
+    """Puts the key. Returns the revision, and the key's previous lease or 0. The previous lease is read only
+    if `lease` is single-use. That read is in the put's own transaction, so that each of several concurrent
+    puts learns which lease it replaced."""
     operation = Put(key, value, lease=lease)
     if is_single_use(lease, key):
         with suppress(PermissionDenied):  # the user may only write the key

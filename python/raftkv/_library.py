@@ -84,7 +84,7 @@ StateCallback = CFUNCTYPE(None, py_object, c_void_p, c_int)
 MirrorCallback = CFUNCTYPE(None, py_object, c_void_p, c_void_p)
 NO_CALLBACK = StateCallback(0)
 
-# The type of the result, and those of the arguments.
+# For each function: the type of its result, followed by the types of its arguments.
 FUNCTIONS: dict[str, list[Any]] = {
     "raftkv_error_is_temporary": [c_int, c_int],
     "raftkv_client_new": [c_int, POINTER(c_void_p), c_char_p],
@@ -191,7 +191,7 @@ def load() -> ctypes.PyDLL:
 
 
 lib = load()
-# The only function that waits, in a form that releases the GIL.
+# raftkv_call() is the only function that blocks. This wrapper releases the GIL during the call.
 blocking_call = ctypes.cast(lib.raftkv_call, CFUNCTYPE(*FUNCTIONS["raftkv_call"]))
 
 

@@ -42,8 +42,8 @@ class Claim:
 
     @property
     def step_seconds(self) -> float:
-        """The time allowed for noticing a loss, and again for printing it. Both steps fit into the last sixth
-        of the TTL."""
+        """The time allowed for each of two steps: noticing that the lock is lost, and printing the reason.
+        Together they fit into the last sixth of the TTL."""
         return min(self.ttl_ms / 1000 / 24, 1)
 
     def __str__(self) -> str:
@@ -112,8 +112,9 @@ class LockHandle(Handle):
             self.notify()
 
     def watch_clock(self) -> None:
-        """Ends the process in time even if the driver is stuck, as in a blocked event loop. This can run in a
-        thread of its own, because it only reads, and the driver holds the GIL while it is in the library."""
+        """Polls the lock's state, so that a loss ends the process in time even if the driver is stuck, as in
+        a blocked event loop. This can run in a thread of its own, because it only reads, and the driver holds
+        the GIL while it is in the library."""
         wakes: SimpleQueue[None] = SimpleQueue()
         self.waiters.append(partial(wakes.put, None))
         while self.on_loss:
@@ -144,8 +145,8 @@ class LockHandle(Handle):
         return state == LOCK_HELD and not self.loss
 
     def log_if_entered(self) -> None:
-        """Logs the loss if the block is still running. It may be in a long system call, or have caught its
-        interruption."""
+        """Logs the loss if the block is still running. The block may be in a long system call, or may have
+        caught the exception that was meant to interrupt it."""
         if self.on_loss:
             logger.error("%s The with block is still running.", self.loss)
 
@@ -171,15 +172,16 @@ class LockHandle(Handle):
         self.on_loss = None
 
     async def confirm_key(self, timeout: float) -> bool:
-        """Returns whether the cluster answers in time. Raises NotFound if the lock's key is gone."""
+        """Reads the lock's key. Returns whether the cluster answered in time. Raises NotFound if the lock's
+        key is gone."""
         call = Call(self.driver, Get(self.key))
         await call.start(timeout)
         call.close()
         return call.ready
 
     async def look_for_loss(self) -> None:
-        """Asks the cluster whether the lock's key still exists. A guarded write may be refused before the
-        event that reports the deleted key arrives."""
+        """Asks the cluster whether the lock's key still exists. A write with the lock's condition can fail
+        before the client has received the event for the key's deletion."""
         with suppress(Error):
             try:
                 await self.confirm_key(self.driver.timeout_ms / 1000)
@@ -187,7 +189,7 @@ class LockHandle(Handle):
                 self.driver.query(partial(self.lose, "Its key was deleted."))
 
     async def wait_to_enter(self, on_loss: Callable[[], object], end: float | None, queues: bool) -> bool:
-        """Waits for the lock, and returns False if the time `end` comes first. Without `queues`, raises
+        """Waits for the lock, and returns False if the time `end` comes first. If `queues` is false, raises
         LockTaken if there is another holder."""
         while not (self.ready and self.driver.query(partial(self.enter, on_loss))):
             self.check()
@@ -200,7 +202,8 @@ class LockHandle(Handle):
         return True
 
     async def acquire(self, on_loss: Callable[[], object], end: float | None, queues: bool) -> bool:
-        """Returns False if the cluster does not answer. Raises LockTaken for another holder."""
+        """Joins the queue, and returns True once the lock is held. If the wait ends without the lock, raises
+        LockTaken if there is another holder, or returns False if the cluster does not answer."""
         last_end = time.monotonic() + CONFIRM_SECONDS  # a short timeout can end before the first answer
         self.launch()
         if await self.wait_to_enter(on_loss, end, queues):
@@ -252,7 +255,8 @@ class BaseLock:
 
     @property
     def condition(self) -> Condition:
-        """For only_if=: the cluster refuses the write if the lock has passed to another holder."""
+        """A condition for only_if=. With it, the cluster refuses the write if the lock has passed to another
+        holder."""
         return CreateRevision(self._acquired_handle().key, "==", self.token)
 
     @property
@@ -278,7 +282,7 @@ class BaseLock:
         self._driver, self._handle = driver, LockHandle(driver, self._claim)
 
     async def _acquire(self, on_loss: Callable[[], object]) -> None:
-        """A waiter whose lease has expired joins the queue again, as raftkvctl does."""
+        """Acquires the lock. A waiter whose lease has expired joins the queue again, as raftkvctl does."""
         limit = self._driver.timeout_ms / 1000 if self._timeout == 0 else self._timeout
         end, has_queued = None if limit is None else time.monotonic() + limit, False
         while True:
@@ -314,7 +318,7 @@ class BaseLock:
         self._in_use.release()
 
     async def _release(self, exception: BaseException | None) -> str | None:
-        """Returns why the lock was lost, if it was."""
+        """Releases the lock. Returns the reason if the lock had been lost, and otherwise None."""
         handle = self._handle
         try:
             if isinstance(exception, CompareFailed) and not handle.loss:
@@ -328,7 +332,8 @@ class BaseLock:
         return handle.loss
 
     def _end_lost_block(self, loss: str, exception: BaseException | None) -> None:
-        """LockLost must not replace an exit or a cancellation, or the program might catch it and continue."""
+        """Reports a loss at the end of the block, normally by raising LockLost. LockLost must not replace an
+        exit or a cancellation, because the program might catch it and continue."""
         if exception is None or isinstance(exception, Exception):
             raise error_of_loss(loss, exception) from exception
         if self._on_lost is FINISH_BLOCK:  # nothing else has reported the loss
@@ -337,7 +342,7 @@ class BaseLock:
                 raise SystemExit(EXIT_STATUS) from exception
 
     def _call_on_lost(self) -> bool:
-        """Returns whether the program has handled the loss."""
+        """Calls the program's on_lost function. Returns False if there is none, or if it raises."""
         try:
             if callable(self._on_lost):
                 self._on_lost()
@@ -395,7 +400,7 @@ class InterruptingLock(Lock):
                 raise error_of_loss(loss, exception) from exception
 
     def _start_report(self, block: Block) -> None:
-        """The driver's thread must not wait for the program."""
+        """Reports the loss in a new thread, because the driver's thread must not wait for the program."""
         block.wanted = self._on_lost is None
         try:
             threading.Thread(target=self._report, args=[block, self._handle], daemon=True).start()

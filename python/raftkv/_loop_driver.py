@@ -52,7 +52,8 @@ class LoopDriver(Driver):
             raise missed[0]
 
     def post(self, job: Callable[[], object]) -> None:
-        """Never runs the job at once, because a finalizer may post it from within a callback."""
+        """Schedules `job` in the event loop. The job never runs at once, because a finalizer may post it from
+        within a callback."""
         if self.loop is None or self.is_inherited():
             return
         is_in_loop = asyncio._get_running_loop() is self.loop

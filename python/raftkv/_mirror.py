@@ -1,4 +1,4 @@
-"""Mirrors. The copy is the library's."""
+"""Mirrors: local copies of the keys with a prefix. libraftkv holds the copy and keeps it current."""
 
 import weakref
 from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
@@ -117,7 +117,8 @@ class BaseMirror(Mapping[str, str]):
         return self._handle.read(lambda _: self._handle.key_count)
 
     def copy(self) -> dict[str, str]:
-        """Unlike dict(mirror), this cannot fail because a key is deleted meanwhile."""
+        """Returns a dict of all keys and values. Unlike dict(mirror), this cannot fail if a key is deleted
+        meanwhile."""
         return {item.key: item.value for item in self.list()}
 
     def items(self) -> ItemsView[str, str]:

@@ -13,7 +13,7 @@ EXIT_STATUS = os.EX_TEMPFAIL
 
 
 class Reaction(enum.Enum):
-    """The ready values for on_lost=, which Client.lock() describes."""
+    """The predefined values for on_lost=, which Client.lock() describes."""
 
     END_PROCESS = enum.auto()
     FINISH_BLOCK = enum.auto()

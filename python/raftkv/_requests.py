@@ -17,7 +17,7 @@ RELATIONS = {"==": _library.EQUAL, "!=": _library.NOT_EQUAL, "<": _library.LESS,
 
 
 class Condition(ABC):
-    """For only_if= of a put, a delete, an update or a transaction. It can be pickled."""
+    """A condition for only_if= of a put, a delete, an update or a transaction. It can be pickled."""
 
     def __init__(self, key: Data) -> None:
         self._key = encode(key, "key")
@@ -120,7 +120,8 @@ class Get(Operation[Item | None]):
 
 
 class Put(Operation[int]):
-    """Its result is the revision. With `lease`, such as that of an Item, the key ends with that lease."""
+    """Its result is the revision. With `lease`, such as that of an Item, the key is deleted when that lease
+    ends."""
 
     _writes = True
 
@@ -138,7 +139,7 @@ class Put(Operation[int]):
 
 
 class PutKeepingLease(Put):
-    """The key must exist. Its lease may belong to another user."""
+    """A put that keeps the key's lease, which may belong to another user. The key must exist."""
 
     def _build(self) -> Any:
         request = super()._build()
@@ -147,7 +148,8 @@ class PutKeepingLease(Put):
 
 
 class GetLeaseOfKey(Operation[int]):
-    """Its result is 0 if the key has no lease or does not exist. A list, unlike a get, can omit the value."""
+    """Its result is the key's lease, or 0 if the key has no lease or does not exist. It is sent as a list
+    request, because a get cannot omit the value."""
 
     def _build(self) -> Any:
         end = self._key + b"\0" if len(self._key) < KEY_SIZE_MAX else b""
@@ -270,7 +272,8 @@ class RevokeLease(Request[None]):
 
 @dataclass(frozen=True)
 class TransactionResult:
-    """True if all conditions held. `results` has one entry for each operation that was executed."""
+    """The object is true if all conditions held. `results` has one entry for each operation that was
+    executed."""
 
     succeeded: bool
     revision: int  # 0 if a condition failed and there was no `otherwise`

@@ -1,6 +1,6 @@
 """The driver of the blocking client: a thread that renews leases while the program does its own work.
 
-Python runs signal handlers only in the main thread, so Ctrl-C cannot interrupt this one halfway through a
+Python runs signal handlers only in the main thread, so Ctrl-C cannot interrupt this thread halfway through a
 call of the library. Other threads only append to a queue and wait, which is safe to interrupt and re-enter.
 """
 
@@ -130,10 +130,12 @@ class ThreadDriver(Driver):
             self.shut_down()
 
     def lend(self, function: Callable[[], None]) -> None:
-        """Lets the function use the library in this thread, unless there are handles or it is in use.
+        """Calls `function` in the current thread, with exclusive use of the library. Does nothing if the
+        driver has handles, or if the library is in use.
 
-        any() stops at the first step that returns true. All steps must be implemented in C, and so must the
-        function: no signal handler can then raise between them, or wait for the token that this thread has.
+        any() stops at the first step that returns true. All steps, including `function`, must be implemented
+        in C. Then no signal handler can run between them, where it could raise an exception or wait for
+        `self.token`, which this thread holds.
         """
         steps: list[Callable[[], object]] = [self.handles.__len__, self.token.empty]
         steps += self.token.get_nowait, enter_library, self.mute, function

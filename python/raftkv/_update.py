@@ -60,8 +60,9 @@ class Turn(Handle):
             del queues[self.name]
 
     async def wait(self) -> None:
-        """Waits for the turn, but only while the queue advances. Otherwise, in an outage, the updates would
-        time out one after another. Also, the function of the first update may be waiting for this one."""
+        """Waits for the turn, but only while the queue advances. There are two reasons for that limit. In an
+        outage, the queued updates would time out one after another. And the function of the first update may
+        itself be waiting for this update."""
         progress = None
         while not self.ready and progress != self.queue.progress:
             progress = self.queue.progress

@@ -21,7 +21,8 @@ def size_of(event: Event) -> int:
 
 
 class WatchHandle(Handle):
-    """While the program is far behind, the watch is paused. It then resumes from the cluster's history."""
+    """Pauses the watch while the program has many unread events, and later resumes it from the cluster's
+    history."""
 
     def __init__(self, driver: Driver, prefix: Data, exact: bool, from_revision: int, previous: bool) -> None:
         super().__init__(driver)

@@ -91,8 +91,8 @@ class Page:
         self.wait(f"{name} is clicked", lambda: self.try_click(self.driver.find_element(By.XPATH, path)))
 
     def try_click(self, element):
-        """Clicks the element. The driver clicks at a position, and an update of the page may move the element
-        away. The page is made to ignore a click that misses."""
+        """Clicks the element, and returns whether the click hit it. The driver clicks at a position, and an
+        update of the page may move the element away. A script makes the page ignore a click that misses."""
         script = """removeEventListener("click", window.checkClick, true);
             window.wasHit = false;
             window.checkClick = event => {

@@ -29,7 +29,8 @@ def admit_all_users(bus):
 
 
 def install_packages(packages, root_socket):
-    """The shell reaches its privileged bridge through a socket, so that the test needs no sudo rule."""
+    """Copies our page and Cockpit's shell into `packages`. The shell reaches its privileged bridge through a
+    socket, so that the test needs no sudo rule."""
     shutil.copytree(REPOSITORY / "cockpit/page", packages / "raftkv")
     for name in ("base1", "shell"):
         shutil.copytree(INSTALLED / name, packages / name)

@@ -50,7 +50,8 @@ class ControlPlane:
         self.kubeconfig.write_text(yaml.safe_dump(configuration))
 
     def kubeadm(self, *words, settings={}, **variables):
-        """The configuration names everything that kubeadm would look up on this machine or online."""
+        """Runs kubeadm. The configuration specifies everything that kubeadm would look up on this machine or
+        online."""
         version = {"apiVersion": "kubeadm.k8s.io/v1beta4"}
         host = {
             "kind": "InitConfiguration",
@@ -123,7 +124,8 @@ class ControlPlane:
         return self.request("GET", path, accept=(200, 404)).ok
 
     def create(self, path, name, **fields):
-        """Also accepts 409, because a repeated request may find that the first one took effect."""
+        """Creates an object. Also accepts status 409, because a repeated request may find that the first one
+        took effect."""
         self.request("POST", path, {"metadata": {"name": name}, **fields}, accept=(201, 409))
 
     def patch(self, path, **fields):

@@ -140,7 +140,8 @@ class Site(ExitStack):
 
 
 def end_group(program):
-    """pytest shows what is printed here if the test has failed."""
+    """Kills the program's process group. Prints the end of its output, which pytest shows if the test has
+    failed."""
     print(f"---- {program.output.name}: status {program.process.poll()}\n{program.said()[-600:]}")
     if program.process.poll() is None:
         with suppress(ProcessLookupError):

@@ -38,8 +38,8 @@ def files_in(directory):
 
 
 class Installation:
-    """A subclass has `guide`, `name_pattern`, `token`, sign(member) and configure(member), which returns the
-    member's environment."""
+    """The base class of the installers. A subclass defines `guide`, `name_pattern`, `token`, sign(member),
+    and configure(member), which returns the member's environment."""
 
     login = ()
 
@@ -75,7 +75,7 @@ class Installation:
         return self.programs.run(*ETCDCTL, f"--endpoints={endpoints}", *tls, *self.login, *words)
 
     def page(self, member, path):
-        """Returns the body, or the error."""
+        """Fetches `path` from the member with curl. Returns the body, or curl's error message."""
         authority, certificate, key = files_in(member.etc)
         tls = ["--cacert", authority, "--cert", certificate, "--key", key]
         return self.programs.run("sh", "-c", '"$@" 2>&1 || :', "sh", "curl", "-sS", *tls, member.url + path)
@@ -92,7 +92,7 @@ class Installation:
         return wait_until("there is a leader", find)[0]
 
     def environment(self, member):
-        """What kubespray and Autobase have in common."""
+        """The settings that both kubespray and Autobase give a member."""
         variables = {
             "NAME": member.name,
             "DATA_DIR": member.data,

@@ -24,7 +24,8 @@ ETCDCTL = (
 
 
 def install_programs(directory):
-    """Fills bin with the hosts' programs, and image with those of raftkv's image."""
+    """Fills the folder "bin" with the hosts' programs, and the folder "image" with those of raftkv's
+    image."""
     hosts = {**PATHS, "etcd": REAL_ETCD, "raftkv-etcd": RAFTKV_ETCD, "raftkvctl": RAFTKVCTL}
     for folder, links in ("bin", hosts), ("image", {"etcd": RAFTKV_ETCD}):
         (directory / folder).mkdir()
@@ -80,7 +81,8 @@ class Host:
         return endpoint, {"nodeRegistration": {"name": self.name, "criSocket": "unix:///run/none.sock"}}
 
     def init(self, settings, *phases):
-        """Names everything that kubeadm would otherwise look up."""
+        """Runs these phases of "kubeadm init". The configuration specifies everything that kubeadm would
+        otherwise look up."""
         endpoint, registration = self._identity()
         release = self.run("kubeadm", "version", "--output=short").strip()
         cluster = {"kubernetesVersion": release, "controlPlaneEndpoint": "192.0.2.11:6443"}
@@ -144,7 +146,8 @@ class Host:
             self.pods[name].wait_until(f"{url} passes on {self.name}", lambda: self.attempt(*curl))
 
     def register(self):
-        """kubeadm finds the members of etcd, and this host's address, in the mirrors of static Pods."""
+        """Creates the host's Node and its mirror Pods, as the kubelet would. kubeadm reads the members of
+        etcd and this host's address from the mirror Pods."""
         mirrors = [self.pod(name) for name in ("etcd", "kube-apiserver")]
         for pod in mirrors:
             pod["metadata"]["name"] += f"-{self.name}"

@@ -24,7 +24,7 @@ def with_addresses(text, nodes):
 
 
 def kill_leader(cluster):
-    """Returns the killed node without waiting for an election."""
+    """Kills the leader and returns it, without waiting for an election."""
     leader = cluster.leader()
     leader.kill()
     return leader
@@ -39,7 +39,7 @@ class Program:
         return self.log.read_text(errors="replace")
 
     def wait_until(self, what, condition):
-        """Fails at once if the program exits."""
+        """Waits for the condition, but fails at once if the program exits."""
 
         def holds():
             status = self.process.poll()
@@ -80,7 +80,7 @@ class Programs:
         return result.stdout if succeeds else result.stderr
 
     def close(self):
-        """pytest shows what is printed here if the test has failed."""
+        """Kills the programs. Prints the end of their output, which pytest shows if the test has failed."""
         for program in reversed(self.started):
             program.kill()
             lines = program.output().splitlines()[-SHOWN_LINES:]

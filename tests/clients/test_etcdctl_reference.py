@@ -96,7 +96,8 @@ def tools(cluster, tmp_path):
 
 
 def data_in(output):
-    """The values, and the keys of ranges, in their order."""
+    """Returns the values in a command's output, and the keys that range commands list, in order of
+    appearance."""
     return re.findall(r"\b(?:(?:old|new|last)-\d+|app/\w+)", output)
 
 

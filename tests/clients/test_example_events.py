@@ -153,7 +153,8 @@ def check_reports(programs, reason):
 
 
 def check_all_report(site, workload, reason):
-    """The demos exit. leader.c goes on waiting, for a new certificate."""
+    """Checks that every program reports `reason`. The demos then exit, while leader.c keeps waiting for a new
+    certificate."""
     check_reports([*workload.watches, *site.start_demos("get", "app/ready")], reason)
     for contest in workload.contests:
         for program in contest.holder, contest.waiter:
@@ -190,7 +191,8 @@ def the_certificate_is_revoked(site, workload):
     check_all_report(site, workload, "revoked|permission denied")
 
 
-# How each event runs with TLS and without: always, in long runs, or not at all.
+# For each event: its function, when it runs with TLS, and when it runs without. ALWAYS is every run, LONG
+# only long runs, and None never.
 ALWAYS, LONG = (), pytest.mark.long
 EVENTS = {
     "first-node-frozen": (a_node_is(frozen, places=1), None, ALWAYS),

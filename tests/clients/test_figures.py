@@ -47,7 +47,8 @@ def script(path, text):
 
 
 def noting_starts(path, version, program):
-    """Another version of the program, which adds a line to PATH.starts whenever it is started."""
+    """Writes a wrapper for `program` that reports another version, and adds a line to PATH.starts whenever it
+    is started."""
     banner = f'[ "$1" != --version ] || exec echo {version}'
     return script(path, f'{banner}\necho >> "$0.starts"\nETCD_UNSUPPORTED_ARCH=arm64 exec "{program}" "$@"')
 

@@ -10,7 +10,7 @@ from lib.etcd_command import RAFTKV_ETCD
 
 
 def back_up_and_restore(cluster, programs):
-    """A job for etcd, with raftkv-etcd in the place of etcdutl."""
+    """Runs a backup and restore job that was written for etcd, with raftkv-etcd in place of etcdutl."""
     cluster.etcdctl("snapshot", "save", "snapshot.db", members=cluster.members[:1])
     status = programs.run(RAFTKV_ETCD, "snapshot", "status", "snapshot.db", "--write-out=json")
     assert json.loads(status)["totalKey"] >= 1

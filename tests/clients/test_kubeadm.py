@@ -138,7 +138,7 @@ def test_a_kubeadm_cluster_moves_to_raftkv_and_back(hosts):
         host.copy_authorities(first)
         certificates = [f"certs etcd-{name}" for name in ("server", "peer", "healthcheck-client")]
         host.init(settings, *certificates, *FIRST_PHASES[2:])
-    # As after "kubeadm join", no manifest but the last lists all members.
+    # As after "kubeadm join", only the last host's manifest lists all members.
     for host in hosts:
         host.sync_pods()
         text = host.manifest("etcd").read_text()

@@ -9,7 +9,8 @@
 void etcd_calls_open(void);
 void etcd_calls_close(void);
 
-/* The call must succeed, with a response of at least `response_min` bytes. `path` is static. */
+/* Starts a call, which must succeed with a response of at least `response_min` bytes. `path` must
+ * be a static string. */
 void etcd_calls_start(const char *path, const ProtobufCMessage *request, unsigned response_min);
 /* Runs the port and the world until all calls have ended. */
 void etcd_calls_await(void);

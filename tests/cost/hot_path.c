@@ -29,7 +29,7 @@ enum {
 static uint8_t value[VALUE_SIZE] = {1};
 static unsigned answers;
 
-/* Encodes the answer, as a door does. */
+/* Encodes the response, as a client port would. */
 static void count_answer(void *data, const Raftkv__V1__Response *response) {
     size_t size;
 

@@ -5,8 +5,8 @@ It also fails if LogWrites= adds more than 1 % to a put of a key that is not log
     test_cost.py HOT_PATH           compares with tests/cost/instructions.json
     test_cost.py HOT_PATH --record  writes that file anew, as `ninja -C build-test record-cost` does
 
-The counts do not depend on how busy the machine is. They do on the compiler and the libraries, so there are
-figures for each Debian release, and the test is skipped on any other system.
+The counts do not depend on how busy the machine is. They do depend on the compiler and the libraries, so
+there are figures for each Debian release, and the test is skipped on any other system.
 """
 
 import json
@@ -38,7 +38,7 @@ def system():
 
 
 def count(program, directory, works, log_writes=""):
-    """The instructions for one request of each work."""
+    """The number of instructions per request, for each workload in `works`."""
     options = ["--tool=callgrind", f"--callgrind-out-file={directory}/part", "--dump-after=counted_work"]
     options += ["--toggle-collect=counted_work", "--toggle-collect=uncounted_*"]
     environment = {**os.environ, "GLIBC_TUNABLES": SAME_FUNCTIONS, "LOG_WRITES": log_writes}

@@ -22,7 +22,8 @@ def copy_name(file):
 
 
 def pattern_of(code):
-    """White space does not count, so that a hook survives clang-format."""
+    """Returns a regular expression for `code`. It ignores white space, so that a hook survives
+    clang-format."""
     return r"\s*".join(map(re.escape, re.findall(r"\w+|\S", code)))
 
 
@@ -57,7 +58,8 @@ def insertions(source, defect, hook):
 
 
 def with_hooks(path, hooks):
-    """Keeps the line numbers, so that messages and debuggers point to the real source."""
+    """Returns the source file's text with the hooks inserted. Keeps the line numbers, so that messages and
+    debuggers point to the real source."""
     source = text = path.read_text()
     found = [insertion for defect, hook in hooks for insertion in insertions(source, defect, hook)]
     for position, _, insertion in sorted(found, reverse=True):
@@ -77,7 +79,7 @@ def defect_list(defects):
 
 
 def write_if_changed(path, text):
-    """An unchanged copy is not compiled again."""
+    """Writes the file only if its text differs, so that an unchanged copy is not compiled again."""
     if not path.exists() or path.read_text() != text:
         path.write_text(text)
 

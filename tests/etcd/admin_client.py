@@ -31,7 +31,7 @@ METHODS["Health.Watch"] = METHODS["Health.Check"]._replace(path="/grpc.health.v1
 
 
 def fast_password(digit):
-    """It has the form of a raftkv token, so its hash takes no time."""
+    """Returns a password in the form of a raftkv token, which takes almost no time to hash."""
     return "raftkv-token-" + str(digit) * 64
 
 

@@ -1,4 +1,4 @@
-"""Certificates of many kinds, each with its own CAs, and what etcd makes of them."""
+"""Certificates of many kinds, each with its own CAs, and whether etcd accepts them."""
 
 import datetime
 import functools
@@ -43,12 +43,14 @@ def name_of(*common_names, kind=None):
 
 @functools.cache
 def rsa_key(bits):
-    """Newer versions of cryptography load keys below 1024 bits, but do not generate them."""
+    """Generates the key with openssl. Newer versions of the package cryptography load keys below 1024 bits,
+    but do not generate them."""
     return serialization.load_pem_private_key(openssl("genrsa", bits), None)
 
 
 def issue(subject, issuer, *extensions, key=None, days=(-1, 9), issuer_name=None):
-    """`issuer` is an earlier result, or None for a self-signed certificate."""
+    """Creates a certificate. `issuer` is an earlier result of this function, or None for a self-signed
+    certificate."""
     made = SimpleNamespace(name=subject, key=key or ec.generate_private_key(ec.SECP256R1()))
     issuer = issuer or made
     start, end = (datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(day) for day in days)

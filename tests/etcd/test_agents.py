@@ -91,7 +91,7 @@ class Fleet(ExitStack):
         self.admin.call("set_user", user=dict(name="agent", roles=["reader"]))
 
     def grow(self, kind, count):
-        """Returns the node's memory once each watch has received an event."""
+        """Adds `count` agents. Returns the node's memory once each watch has received an event."""
         self.agents += [self.enter_context(kind(self.node, self.tls)) for _ in range(count)]
         for key in KEYS:
             self.admin.put(key, VALUE)

@@ -76,7 +76,8 @@ def test_clients_are_verified_as_by_etcd(table, directory, make_member):
 
 
 def dial(command, file):
-    """Returns whether the command completes a handshake with such a server, and the running command."""
+    """Runs a command against a server that presents the certificate in `file`. Returns whether the handshake
+    completes, and the command's process."""
     context = presenting(file, ssl.PROTOCOL_TLS_SERVER)
     context.set_alpn_protocols(["h2"])
     with socket.create_server(("127.0.0.1", 0)) as listener:

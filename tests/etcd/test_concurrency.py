@@ -11,7 +11,8 @@ def queue_length(client, name):
 
 
 def contend(client, method, name, **fields):
-    """Returns the lease and the call, once its key is in the queue."""
+    """Starts a lock or election call with a new lease, and waits until its key is in the queue. Returns the
+    lease and the call."""
     lease = client.call("LeaseGrant", TTL=3600).ID
     call = client.stream(method, dict(name=name, lease=lease, **fields))
     wait_until("it is queued", lambda: client.call("Range", key=b"%s/%x" % (name, lease)).count)

@@ -1,4 +1,4 @@
-"""The keys with which a node behaves as etcd does: limits, progress, history and access rules."""
+"""The settings with which a node behaves as etcd does: limits, progress, history and access rules."""
 
 import socket
 

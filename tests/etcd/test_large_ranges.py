@@ -23,7 +23,8 @@ def node(make_cluster):
 
 
 def begin(client, method, **fields):
-    """Returns a response whose first part has been sent. The rest exceeds all buffers on its way."""
+    """Starts a call, and returns its response once the first part has arrived. The rest is larger than all
+    buffers between the node and the client."""
     return client.stream(method, prefix(b"big/") | fields).connection.getresponse()
 
 

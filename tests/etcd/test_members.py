@@ -63,7 +63,7 @@ def test_a_cluster_grows_from_one_member_and_shrinks_again(make_cluster, connect
     first, second, third = cluster.leader(), cluster.make_node(), cluster.make_node()
     client = connect(first)
 
-    # As kubeadm does it: a learner, whose ID stays the same.
+    # As kubeadm does: add a learner, whose ID stays the same.
     added = client.call("MemberAdd", peerURLs=[url_of(second)], isLearner=True)
     learner = added.member.ID
     assert [(m.name, m.peerURLs[0], m.isLearner) for m in added.members] == [
@@ -84,7 +84,7 @@ def test_a_cluster_grows_from_one_member_and_shrinks_again(make_cluster, connect
     shown = json.loads(raftkvctl(first, "--output=json", "members"))["members"][1]
     assert (shown["role"], int(shown["etcd_id"], 16)) == ("voter", learner)
 
-    # As the playbooks do it: a voter, through a follower.
+    # As the playbooks do: add a voter through a follower.
     printed = etcdctl(second, "member", "add", third.name, f"--peer-urls={url_of(third)}")
     assert f"{third.name}={url_of(third)}" in printed and f"{first.name}={url_of(first)}" in printed
     voter = int(re.search(r"Member +(\w+) added", printed)[1], 16)

@@ -69,7 +69,8 @@ def tokens(_shared_cluster):
 
 
 def is_allowed(client, method, fields):
-    """A call may also fail for a missing user, role or leader, or a compacted revision."""
+    """Whether the client may make the call. It also counts as allowed if it fails for another expected
+    reason, such as a missing user, role or leader, or a compacted revision."""
     try:
         if method not in STREAMS:
             client.call(method, **fields)

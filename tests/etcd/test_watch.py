@@ -182,8 +182,8 @@ def test_a_million_keys_are_deleted_under_a_watch(make_cluster, connect, in_tran
 
 
 def test_a_quiet_watch_resumes_at_the_revision_at_which_it_was_created(make_cluster, connect):
-    """The Go client resumes a watch without events at the revision of its creation. etcd then sends that
-    revision's events, if there are any."""
+    """If a watch has had no events, the Go client resumes it at the revision at which it was created. etcd
+    then sends that revision's events, if there are any."""
     (node,) = make_cluster(1, settings=("[Raft]", "HistorySec=1s")).nodes
     etcd = connect(node)
     first = etcd.call("Put", key=b"twice", value=b"1").header.revision

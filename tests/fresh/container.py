@@ -2,8 +2,8 @@
 
     container.py ROOT ALLOWED COMMAND...
 
-ALLOWED lists system calls, separated by commas, that a container would refuse but the command may make.
-It has its own mounts and processes, which end with the command, and shares the machine's network."""
+ALLOWED lists system calls, separated by commas, that a container would refuse but the command may make. The
+container has its own mounts and processes, which end with the command, and shares the machine's network."""
 
 import errno
 import os

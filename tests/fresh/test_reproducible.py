@@ -31,7 +31,7 @@ def copy_sources(clone):
 
 
 def build_first(directory):
-    """Returns the directory of the files."""
+    """Builds the packages and the archives, and returns the directory that holds them."""
     clone, given = copy_sources(directory / "first"), directory / "raftkv-given"
     for script in "package", "tarball":
         subprocess.run([clone / "scripts" / script, given], check=True)

@@ -50,7 +50,8 @@ static const char *skip_type(const char *signature) {
     return signature + 1;
 }
 
-/* `usual` may be NULL. */
+/* Appends a string: normally `usual`, but sometimes text from the input. If `usual` is NULL, the
+ * text always comes from the input. */
 static void append_text(struct slot slot, const char *usual) {
     _cleanup_free_ char *text = NULL;
 
@@ -134,7 +135,7 @@ static void append_container(struct slot slot, char kind, const char *contents) 
     check(sd_bus_message_close_container(slot.message) >= 0);
 }
 
-/* Returns the rest of the signature. */
+/* Appends a value of the first type in `signature`, and returns the rest of the signature. */
 static const char *append_value(struct slot slot, const char *signature) {
     const char *rest = skip_type(signature);
     _cleanup_free_ char *contents = NULL;

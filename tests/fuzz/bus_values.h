@@ -1,4 +1,4 @@
-/* Turns a fuzzer's input into well-formed D-Bus values. A bus passes on no others. */
+/* Turns a fuzzer's input into well-formed D-Bus values. A bus never delivers malformed ones. */
 #pragma once
 
 #include "fuzz.h"

@@ -1,4 +1,4 @@
-/* The reference for command_decode(). */
+/* A reference decoder, with which command_decode() is compared. */
 #pragma once
 
 #include "proto/unpack.h"

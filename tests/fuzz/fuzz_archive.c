@@ -1,10 +1,11 @@
 /*
- * Archives: a name that parses is canonical; a point is restored if and only if `check` lists it,
- * and the result is a valid backup; a file that changed after it was written is found.
+ * Fuzzes archives, and checks three things. A file name that parses is canonical. A point can be
+ * restored if and only if `check` lists it, and the result is a valid backup. A file that changed
+ * after it was written is detected.
  *
- * Input: 1 byte: the point (bit 7: a time; 0: the end). Then steps, each a byte of enum
- * archive_step and its arguments. Records get correct checksums, so that their content reaches the
- * decoder.
+ * Input: 1 byte with the point to restore. It is a time if bit 7 is set, and otherwise a revision;
+ * 0 means the end of the archive. Then steps, each a byte of enum archive_step and its arguments.
+ * Records get correct checksums, so that their content reaches the decoder.
  */
 #include <fcntl.h>
 #include <sys/mman.h>
@@ -47,7 +48,7 @@ static void write_base(struct run *run) {
     check(backup_builder_finish(builder, &totals, NULL) == 0);
 }
 
-/* The file may overlap the last one, or leave a hole. */
+/* Writes the next file. It may overlap the previous file, or leave a hole after it. */
 static void write_file(struct run *run, enum archive_kind kind) {
     _cleanup_(file_output_discard) struct file_output output = {0};
     struct input records = {run->records.data, run->records.size};

@@ -46,7 +46,7 @@ static int count_item(void *data, const struct export_item *item, struct failure
     return 0;
 }
 
-/* Returns 0 if the export is refused. */
+/* Counts the items of an export after the first `skip`. Returns 0 if the export is refused. */
 static uint64_t count_items(const char *path, uint64_t skip) {
     _cleanup_close_ int fd = open(path, O_RDONLY | O_CLOEXEC);
     _cleanup_(source_deinit) struct source source = {0};

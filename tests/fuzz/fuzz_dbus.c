@@ -1,6 +1,7 @@
 /*
- * D-Bus calls as a node reads them, and replies and signals as raftkvctl does. A refused call gets
- * a reason. What is accepted is also a valid message over TCP, where a follower would forward it.
+ * Fuzzes how a node reads D-Bus calls, and how raftkvctl reads replies and signals. A refused call
+ * must get a reason. An accepted call must also be a valid message over TCP, because a follower
+ * would forward it that way.
  *
  * Input: 1 byte (enum bus_input), 1 byte (the method), the values (bus_values.h).
  */

@@ -1,8 +1,9 @@
 /*
- * InitialCluster=, and the agreement of one node with others that show arbitrary states.
+ * Fuzzes the parser of InitialCluster=, and how one node agrees on the initial cluster with other
+ * nodes that report arbitrary states.
  *
- * Input: 1 byte. Even: the rest is a value of the setting. Odd: the rest is a sequence of answers,
- * each a variation of an earlier state.
+ * Input: 1 byte. If it is even, the rest is a value of the setting. If it is odd, the rest is a
+ * sequence of answers, each a variation of an earlier state.
  */
 #include "fuzz.h"
 #include "node/forming/agreement.h"

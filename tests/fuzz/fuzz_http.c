@@ -1,7 +1,7 @@
 /*
- * What a client sends to the etcd port, in reads whose size the first byte gives: HTTP/1.1, HTTP/2,
- * gRPC's framing and the gateway. When the connection ends, each call has ended exactly once and no
- * memory is counted for it.
+ * Fuzzes what a client sends to the etcd port: HTTP/1.1, HTTP/2, gRPC's framing and the gateway.
+ * The input's first byte gives the size of each read. When the connection ends, each call has ended
+ * exactly once and no memory is counted for it.
  */
 #include "api/rpc/rpc.h"
 #include "fuzz.h"

@@ -1,7 +1,8 @@
 /*
- * What a guest and a node parse before the guest has proved its invitation. A token that is
- * accepted survives a round trip, a certificate has the name and kind of its signing order whatever
- * the request says, no server is trusted without the CA, and each refusal has a reason.
+ * Fuzzes what a guest and a node parse before the guest has proved its invitation. An accepted
+ * token must survive a round trip. A certificate must have the name and kind of its signing order,
+ * whatever the certificate request says. No server may be trusted without the CA, and each refusal
+ * must have a reason.
  *
  * Input: 1 byte (enum invitation_part), and that part.
  */

@@ -78,7 +78,7 @@ static void take_key(struct input input) {
               !strstr(path, "/../") && !strstr(path, "/./") && !strstr(path, "//"));
 }
 
-/* A refusal names a line. */
+/* Applies the input as the unit's settings. A refusal must name a line of the file. */
 static void take_unit_settings(struct input input) {
     const char *directory = fuzz_directory();
     _cleanup_free_ char *path = xasprintf("%s/settings", directory), *messages = NULL;

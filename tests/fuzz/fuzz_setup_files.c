@@ -11,7 +11,7 @@
 #include "tls/rotation/replaced.h"
 #include "tls/rotation/rotation.h"
 
-/* Nodes also receive this message in a request. */
+/* Loads a saved rotation. Nodes parse the same message when they receive it in a request. */
 static void take_rotation(const char *directory) {
     _cleanup_(rotation_deinit) struct rotation rotation = {0}, again = {0};
     _cleanup_(buffer_deinit) struct buffer packed = BUFFER_NULL;
@@ -56,7 +56,8 @@ static void take_addresses(const char *directory, const char *name,
     check(!text || endpoint_list_has(found, "new:1"));
 }
 
-/* Revises the file as for another cluster, because that case changes more files. */
+/* Revises the file as if the members belonged to another cluster, because more inputs are then
+ * changed. */
 static char *revise_endpoints(const char *path, const char *members) {
     return saved_endpoints_revise(path, members, true);
 }

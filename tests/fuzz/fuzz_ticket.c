@@ -21,7 +21,7 @@ enum { LIFETIME_MS = 100 * 1000, PASSWORD_REVISION = 7 };
 static Raftkv__V1__PasswordHash password;
 static uint64_t now;
 
-/* These two replace the roles and the raft member. */
+/* The next two functions are stubs for the table of users and for the raft member. */
 const struct kv_user *kv_find_user(const struct kv_access *access, const char *name) {
     static Raftkv__V1__StoredUser stored = {.password = &password,
                                             .password_revision = PASSWORD_REVISION};

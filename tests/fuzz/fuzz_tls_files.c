@@ -1,7 +1,7 @@
 /*
  * The TLS files of a node. Whatever they contain, loading and validating them ends with a result, a
- * refusal has a message without control characters, and nodes with valid files can connect.
- * A path that etcd's rules accept ends at one of the CAs.
+ * refusal has a message without control characters, and nodes with valid files can connect. A
+ * certificate chain that etcd's rules accept ends at one of the CAs.
  *
  * Input: blocks of 1 byte (bits 0 and 1: the file; bit 2: copy it as it is, not as PEM), 2 bytes of
  * length, and the data. So mutations reach both the DER and the text around it.
@@ -84,7 +84,8 @@ static STACK_OF(X509) * decode_certificates(int file, struct input input) {
     return list;
 }
 
-/* Called directly, because a mutated certificate fails at its signature before these checks. */
+/* Calls the checks of names directly. Validation would not reach them, because a mutated
+ * certificate fails at its signature first. */
 static void match_names(const X509 *certificate, const X509 *authority) {
     NAME_CONSTRAINTS *constraints = X509_get_ext_d2i(authority, NID_name_constraints, NULL, NULL);
 

@@ -19,7 +19,8 @@ fuzz_store = [lib_store, lib_format, lib_proto, lib_proto_generated, lib_base]
 fuzz_store_dependencies = [dep_proto, libprotobuf_c, libdb, threads]
 fuzz_fake_mirror = declare_dependency(link_args: '-Wl,--wrap=raftkv_mirror_get,--wrap=raftkv_mirror_next')
 
-# Of each target: files, libraries, dependencies, runs in the suite, the longest input.
+# For each target: extra source files, libraries, dependencies, the number of runs in the suite, and the maximum input
+# size.
 fuzz_targets = {
   'apply': [[], [lib_kv] + fuzz_store, fuzz_store_dependencies, 200, 512],
   'archive': [[], [lib_archive, lib_format, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c], 1500, 512],

@@ -12,7 +12,8 @@ static void write_tickets(void) {
     write_with("ticket", (uint8_t[]){0, 0, 70, 16}, 4, "0000000000000000", 16);
 }
 
-/* Any bytes give valid values. */
+/* Writes random bytes for each method, because the target turns any bytes into valid D-Bus
+ * values. */
 static void write_bus_messages(void) {
     unsigned state = 1;
 

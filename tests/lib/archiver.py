@@ -54,8 +54,8 @@ class Archiver:
         return sorted(self.place.glob(f"*.{kind}"), key=lambda file: numbers_in(file.name))
 
     def files_with(self, revision):
-        """The files that hold this revision's change. After the minute of the change, they include a combined
-        file."""
+        """The files that hold this revision's change. Once the minute of the change is over, a combined file
+        is among them."""
         spans = {file: numbers_in(file.name) for file in self.files("changes")}
         return [file for file, numbers in spans.items() if numbers[3] < revision <= numbers[6]]
 
@@ -87,6 +87,6 @@ def end_of(file):
 
 
 def numbers_in(name):
-    """The timeline, and the date, time and revision of each position."""
+    """The numbers in a file's name: the timeline, and then the date, time and revision of each position."""
     timeline, _, positions = name.split("-", 2)
     return [int(number) for number in (timeline, *re.findall(r"\d+", positions))]

@@ -78,7 +78,8 @@ class Authority:
         return directory
 
     def copy_to(self, directory):
-        """Writes the CA as raftkvctl keeps one that nodes sign with. Returns the directory."""
+        """Writes the CA into a directory, in the layout that raftkvctl uses for a CA with which nodes sign.
+        Returns the directory."""
         directory.mkdir()
         (directory / "ca.crt").write_bytes(self.certificate.read_bytes())
         (directory / "ca.key").write_bytes(self.key.read_bytes())

@@ -104,7 +104,7 @@ class ClientNetwork:
             link.admitted.set()
 
     def publish(self, records):
-        """The name server answers with these pairs of a name and an address."""
+        """Makes the name server answer with `records`, which are pairs of a name and an address."""
         draft = self.hosts_file.with_suffix(".new")
         draft.write_text("".join(f"{name} {address}\n" for name, address in records))
         draft.rename(self.hosts_file)

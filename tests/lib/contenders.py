@@ -114,7 +114,7 @@ class Contenders:
     # Failures of the holder
 
     def staying(self) -> Holder:
-        """Lets the next holder keep the lock."""
+        """Makes the next holder keep the lock, and returns that holder."""
         (self.directory / "stay").touch()
         (self.directory / "holder").unlink(missing_ok=True)
         wait_until("somebody has the lock", (self.directory / "holder").exists)
@@ -146,7 +146,8 @@ class Contenders:
         return self.suspended()  # that holder had just lost the lock
 
     def suspend_holder(self) -> None:
-        """Resumes the holder's command before the processes that would kill it."""
+        """Suspends the holder until another program has the lock. Then resumes the holder's command first,
+        before the processes that would kill it, and waits until its write is rejected."""
         holder = self.suspended()
         self.wait_for_next(holder)
         holder.signal(holder.command, number=SIGCONT)

@@ -24,7 +24,8 @@ def start_on_hanging_disk(node):
 
 
 def restart_with_fault(cluster, node, fault):
-    """Returns the file that turns the fault on; see failing_disk.c."""
+    """Restarts the node with a disk that can fail. Returns the file that turns the fault on; see
+    failing_disk.c."""
     switch = node.configuration.with_suffix(".fault")
     node.stop()
     node.start(LD_PRELOAD=FAILING_DISK, **{fault: switch})

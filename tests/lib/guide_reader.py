@@ -9,7 +9,8 @@ from lib.cluster import run
 
 
 def steps(text):
-    """Each command in the console blocks: the host name in its prompt, and the lines of its output."""
+    """Returns each command in the console blocks as (host name in its prompt, command, lines of its
+    output)."""
     pattern = r"^([\w-]*)[#$] (.*)\n((?:(?![\w-]*[#$] ).*\n)*)"
     found = re.findall(pattern, "".join(blocks(text, "console")), re.MULTILINE)
     return [(name, command, shown.splitlines()) for name, command, shown in found]
@@ -20,7 +21,7 @@ def first_steps(page):
 
 
 class GuideReader:
-    """A prompt without a host name is that of the first machine."""
+    """Types the commands of a guide. A command whose prompt has no host name runs on the first machine."""
 
     def __init__(self, machines, **others):
         self.machines = {"": machines[0]} | {machine.name: machine for machine in machines} | others
@@ -53,7 +54,8 @@ class GuideReader:
                 machine.launch(report["name"])
 
     def type(self, name, command):
-        """The command must succeed. Returns its output, unless it starts or stops a node."""
+        """Runs a command, which must succeed, on the machine `name`. Returns its output, unless it starts or
+        stops a node."""
         program, *words = command.removesuffix(" > /dev/null").replace("TOKEN", self.token).split()
         if program == "systemctl":
             self.systemctl(name, *words)
@@ -69,7 +71,7 @@ class GuideReader:
         return result.stdout.strip()
 
     def follow(self, text):
-        """Returns the output of the last command."""
+        """Runs all commands of `text`, and returns the output of the last one."""
         return [self.type(name, command) for name, command, _ in steps(text)][-1]
 
     def follow_on_each_member(self, text):

@@ -34,7 +34,8 @@ class _Put(Proxy):
 
 @contextmanager
 def interrupted_put(cluster, is_applied):
-    """The put is frozen during the block. Afterwards, the yielded object has its `status` and `errors`."""
+    """Runs a put that is frozen during the with block. Afterwards, the yielded object has the put's exit
+    `status` and its `errors`."""
     cluster.wait_until_all_have_met()
     leader = cluster.leader()
     with _Put(leader.client_port, is_applied) as put:

@@ -123,7 +123,8 @@ class Machine(Namespaces):
             wait_until("it is on the bus", lambda: self.bus.has_name(f"org.raftkv1.{name}"))
 
     def wait_until_it_has_left(self):
-        """A node learns of its removal after "member remove" has returned. It records that, and exits."""
+        """Waits until the removed node has exited. A node learns of its removal only after "member remove"
+        has returned; it then records the removal and exits."""
         assert self.nodes[self.name].wait(LIMIT) == EXIT_STATUS_REMOVED
 
     def stop(self, name):
@@ -193,7 +194,7 @@ def refusal(result, status):
 
 
 def killed_at(machine, call, number, *command):
-    """Kills the command before its nth use of a system call. Returns whether it got there."""
+    """Kills the command before its nth use of a system call. Returns whether the command was killed."""
     kill = f"--inject={call}:signal=KILL:when={number}"
     strace = ["strace", "-qq", "--output=/dev/null", f"--trace={call}", kill]
     # The leak check needs ptrace, which strace is using.

@@ -27,7 +27,8 @@ def _script(name, *words, **options):
 
 
 def bootstrap(suite, root, packages, *options):
-    """Uses this machine's mirror, and its rule for that mirror's age, which mmdebstrap does not read."""
+    """Creates a Debian root file system from this machine's mirror. Passes on apt's setting
+    Check-Valid-Until, which mmdebstrap does not read by itself."""
     rule = subprocess.check_output(["apt-config", "dump", "Acquire::Check-Valid-Until"], text=True)
     command = ["unshare", "--mount", "mmdebstrap", "--quiet", "--mode=root", *options]
     command += [f"--aptopt={line}" for line in rule.splitlines()]

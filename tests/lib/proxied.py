@@ -74,14 +74,15 @@ class Proxied(ExitStack):
         return self.proxies[self.cluster.nodes.index(node)]
 
     def pause_until_probes_time_out(self, node):
-        """Each other member opens a probe, and after its timeout the long probe and the next probe."""
+        """Pauses the node, and waits until each other member has opened three probes: the first one and,
+        after its timeout, the long probe and the next probe."""
         node.pause()
         proxy = self.proxy_of(node)
         before = {each.name: proxy.count_hellos(each.name) for each in self.cluster.nodes if each is not node}
         wait_until("all probe again", lambda: all(proxy.count_hellos(n) >= before[n] + 3 for n in before))
 
     def wait_for_receipts(self, nodes, count):
-        """Until each of the nodes has sent that many more on one link."""
+        """Waits until each of the nodes has sent `count` more receipts on one link."""
         counters = [self.proxy_of(node).replies for node in nodes]
         for counter in counters:
             counter.clear()
@@ -99,7 +100,8 @@ class Proxied(ExitStack):
         node.paused = False
 
     def cut_power_with_proxy(self, node):
-        """As if the proxy ran on the node's machine: new connections to it get no reaction at all."""
+        """Cuts the node's power as if its proxy ran on the same machine: new connections to the proxy get no
+        reaction at all."""
         proxy = self.proxy_of(node)
         address = proxy.listener.getsockname()
         proxy.listener.shutdown(socket.SHUT_RDWR)
@@ -112,7 +114,7 @@ class Proxied(ExitStack):
         proxy.cut()
 
     def wait_until_it_works(self):
-        """Each member must get an answer from each other one."""
+        """Waits until each member gets an answer from every other member."""
         self.cluster.wait_until_all_have_met()
         for node in self.cluster.nodes:
             with node.client() as client:

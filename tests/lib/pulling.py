@@ -51,7 +51,8 @@ class Site:
         return self.ctl("pull", self.prefix, self.target, *words, **options)
 
     def move_to_user(self):
-        """Returns the wrapper with which an ordinary user pulls into the new target."""
+        """Moves the target into a directory of an ordinary user. Returns the command prefix that runs pull as
+        that user."""
         self.target = self.directory / "home/target"
         os.chown(write_tree(self.target.parent, {}), 4000, 4000)
         return ["setpriv", "--reuid=4000", "--regid=4000", "--clear-groups"]

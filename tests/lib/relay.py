@@ -40,10 +40,10 @@ def changes_keys(request):
 
 
 class Relay(FakeNode):
-    """A context manager. `fates` has one element for each attempt of a write, and its last one repeats. A
-    fate is a constant of this module, or an error code with which the relay refuses the attempt. The member
-    list is hidden, so that clients cannot bypass the relay. `disturbs` selects the requests that count as
-    writes."""
+    """A context manager. `fates` says what happens to each attempt of a write, in order; the last fate also
+    applies to all later attempts. A fate is a constant of this module, or an error code with which the relay
+    refuses the attempt. The member list is hidden, so that clients cannot bypass the relay. `disturbs`
+    selects the requests that count as writes."""
 
     def __init__(self, port, *fates, disturbs=changes_keys):
         self.port, self.fates, self.disturbs = port, list(fates), disturbs

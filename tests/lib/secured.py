@@ -59,7 +59,7 @@ def serial_number(node):
 
 
 def reload(node):
-    """Returns what the node logs until it has accepted or refused the files."""
+    """Sends SIGHUP. Returns what the node logs until it has accepted or refused the files."""
     before = len(node.said())
     node.send_signal(SIGHUP)
     ends = ("The configuration was read again", "The node keeps its current")

@@ -16,7 +16,7 @@ MOUNT = 'mount -t tmpfs -o size=%d,nr_inodes=4096,mode=0700 tmpfs "$0" && exec "
 
 
 def own_mounts(directory, size=DISK):
-    """Runs a command with a file system of its own on the directory."""
+    """Returns a command prefix that runs a command with a private file system mounted on `directory`."""
     return ["unshare", "--mount", "--propagation", "private", "sh", "-c", MOUNT % size, directory]
 
 

@@ -6,5 +6,6 @@ MIB = 1 << 20
 
 
 def random_value(size):
-    """For kilobytes and more, OpenSSL's generator is several times as fast as os.urandom()."""
+    """Returns random bytes. For kilobytes and more, OpenSSL's generator is several times as fast as
+    os.urandom()."""
     return ssl.RAND_bytes(size)

@@ -14,7 +14,8 @@ enum {
     ANY_EXCUSE = BAD_DISK | TWO_SIDES,
 };
 
-/* A node may raise an alarm only if it has one of these excuses; 0: the alarm needs no excuse. */
+/* The excuses for each alarm. A node may raise the alarm only if one of them applies. 0 means that
+ * the alarm needs no excuse. */
 static const unsigned of_alarms[ALARM_COUNT] = {
     [ALARM_DATA_DIFFERS] = EXCUSE_DAMAGE, [ALARM_FILE_DAMAGED] = EXCUSE_DAMAGE,
     [ALARM_REPAIR_BLOCKED] = BAD_DISK,    [ALARM_REPAIRING] = BAD_DISK,

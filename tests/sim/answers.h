@@ -21,9 +21,9 @@ void answers_check_condition(const Raftkv__V1__Request *request, uint64_t since)
 /* Checks a request that was refused for a compacted or future revision. The request must read a
  * revision from `first` to `last`. */
 void answers_check_unreadable(const Raftkv__V1__Request *request, uint64_t first, uint64_t last);
-/* These check a session's write that is sent again after it was answered. answers_copy() saves the
- * first response, which is later passed as `before`. The second response must be equal to it, or be
- * an error that does not concern the write's outcome. */
+/* These two functions check a session's write that is sent again after it was answered.
+ * answers_copy() saves the first response, which is later passed as `before`. The second response
+ * must be equal to it, or be an error that does not concern the write's outcome. */
 Raftkv__V1__Response *answers_copy(const Raftkv__V1__Response *response);
 void answers_check_again(const Raftkv__V1__Request *request, const Raftkv__V1__Response *before,
                          const Raftkv__V1__Response *response);

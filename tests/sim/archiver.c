@@ -18,7 +18,7 @@ static struct {
     bool active, stopping;
     struct happening happening;
     Raftkv__V1__ChangePosition position; /* revision 0: none yet */
-    uint64_t committed;                  /* when the request was sent */
+    uint64_t committed;                  /* the commit index when the request was sent */
 
     /* `seen` and `saw_access` are the changes received so far for the revision after `checked`. */
     uint64_t checked;

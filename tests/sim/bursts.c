@@ -17,7 +17,7 @@ static struct {
     /* Of the current burst: */
     struct machine *machine; /* NULL: there is none */
     struct service_client busy, other;
-    uint64_t term; /* in which the machine served as leader at the start; 0: it did not */
+    uint64_t term; /* the machine's term, if it was a serving leader at the start; otherwise 0 */
     size_t unanswered, applied;
 } all;
 

@@ -1,7 +1,7 @@
 /*
  * bursts: in a fifth of the seeds, one connection sends many large writes at once, and a write of
  * another connection must not wait for them. In some of these seeds a user also sends more reads
- * than the quota allows, and none may be refused at once.
+ * than the user's quota allows. None of those reads may be refused immediately.
  */
 #pragma once
 

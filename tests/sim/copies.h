@@ -12,7 +12,7 @@ void copies_start(struct machine *original);
 void copies_start_at_same_address(struct machine *original);
 /* Stops the running copy, if there is one. */
 void copies_stop(void);
-/* Stops the running copy if it was made from `original`. Without the original beside it, a copy
+/* Stops the running copy if it was made from `original`. If the original were not running, a copy
  * would look like a member that has moved. */
 void copies_lose(const struct machine *original);
 /* Whether a node that starts on this machine's disk needs other members' votes to become leader. */

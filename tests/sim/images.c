@@ -183,9 +183,9 @@ static bool lacks_majority(const struct machine *machine) {
     return removed > 0 && 2 * removed >= configuration_voters(&members);
 }
 
-/* Whether each remaining member was restored to an old member list, of which at least half of the
- * voters have since been removed. No node may advise a recovery then, because a member that only
- * lags sees the same situation. raftkvctl health reports the missing majority. */
+/* Whether each remaining member was restored to an old member list, and at least half of the voters
+ * in that list have since been removed. No node may advise a recovery then, because a member that
+ * only lags sees the same situation. raftkvctl health reports the missing majority. */
 static bool majority_was_removed(void) {
     bool has_member = false;
 
@@ -240,7 +240,8 @@ static bool has_leader(void) {
     return false;
 }
 
-/* Why the cluster may stay without a leader; FIGURE_COUNT if it may not. */
+/* Returns the excuse that allows the cluster to stay without a leader, or FIGURE_COUNT if there is
+ * none. */
 static enum figure excuse_for_no_leader(void) {
     bool has_advice = false;
 

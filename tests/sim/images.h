@@ -19,8 +19,9 @@ void images_started(struct machine *machine);
 bool images_keep_off(const struct machine *machine);
 /* Call it after each event that touched the machine. It may switch the machine off. */
 void images_look(struct machine *machine);
-/* Every member has to serve within this time, or the seed needs an excuse (excuses.h). */
+/* Checks that every member serves within the time `limit`. Otherwise the seed fails, unless it has
+ * an excuse (excuses.h). */
 void images_check_outcome(uint64_t limit);
-/* After the faults: restores the last images, and checks the outcome. */
+/* Restores the last images, and checks the outcome. Call it after the faults have ended. */
 void images_converge(uint64_t limit);
 unsigned long images_count(void);

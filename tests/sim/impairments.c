@@ -79,7 +79,8 @@ static void recover(void) {
     }
 }
 
-/* Returns a voter other than the leader, or NULL if those voters are no majority. */
+/* Returns a voter other than the leader, or NULL if the voters other than the leader are not a
+ * majority. */
 static struct machine *other_voter(const struct machine *leader) {
     if (configuration_voters(member_configuration(node_member(leader->node))) < 3)
         return NULL;

@@ -3,7 +3,8 @@
 
 #include <stdint.h>
 
-/* Runs in a quarter of the seeds. The cluster must be idle, and all nodes must agree. */
+/* Runs these checks, in a quarter of the seeds. The cluster must be idle, and all nodes must
+ * agree. */
 void impairments_check(uint64_t seed);
 /* Checks Leadership=avoid, in an eighth of the seeds. Call it last, so that it does not affect the
  * other checks of those seeds. */

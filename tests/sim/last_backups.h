@@ -1,5 +1,6 @@
-/* The time of the last backup, which must reach the members that did not serve it. */
+/* Checks that the time of the last backup reaches the members that did not serve the backup. */
 #pragma once
 
-/* Reports a backup to the leader, and checks the others. The faults must have stopped. */
+/* Reports a backup to the leader, and checks that the other members learn its time. The faults must
+ * have stopped. */
 void last_backups_check(void);

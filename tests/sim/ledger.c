@@ -29,7 +29,7 @@ struct holder {
     uint64_t applied, led_term_id;
     const struct write *newest;   /* the newest write applied since the node started */
     const struct write *given_up; /* `newest` when the member agreed to be replaced */
-    uint64_t down_at, cut_off_at; /* most recently */
+    uint64_t down_at, cut_off_at; /* when the machine was last down, and last cut off */
 };
 
 static struct {
@@ -200,8 +200,8 @@ void ledger_look(const struct machine *machine) {
     }
 }
 
-/* This also clears the writes that other members have given up, because their last copy may have
- * been on this disk. */
+/* Forgets the machine's writes. Also clears the writes that other members have given up, because
+ * their last copy may have been on this disk. */
 void ledger_forget(const struct machine *machine) {
     ledger.holders[machine->number] = (struct holder){0};
     for (unsigned i = 1; i <= machine_count; i++)

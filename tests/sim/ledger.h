@@ -9,8 +9,8 @@
 
 void ledger_start(void);
 void ledger_stop(void);
-/* From now on, the machine's writes up to `revision` may be lost only with an alarm or, with
- * `must_survive`, not at all. */
+/* From now on, the machine's writes up to `revision` may be lost only if an alarm is raised. With
+ * `must_survive`, they must not be lost at all. */
 void ledger_entrust(const struct machine *machine, uint64_t revision, bool must_survive);
 /* Call it after each event that touched the machine. */
 void ledger_look(const struct machine *machine);

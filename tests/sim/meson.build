@@ -97,12 +97,12 @@ foreach first : range(1, 420, 10)
     timeout: 120,
   )
 endforeach
-# Rare states: a forgotten successor, a refused one, a missed promotion, a removal that is not known to be committed,
-# and a removed majority. A change of the code may shift what a seed does.
+# These seeds reach rare states: a forgotten successor, a refused one, a missed promotion, a removal that is not known
+# to be committed, and a removed majority. A change of the code may shift what a seed does.
 foreach seed : ['12', '238', '94', '201', '6676']
   test('images-' + seed, raftkv_sim, args: ['--quiet', '--images', '--seed=' + seed], suite: 'sim', timeout: 120)
 endforeach
-# Enough seeds with images to limit the share that needs an excuse.
+# Runs enough seeds with disk images to check that only a small fraction of them needs an excuse.
 test('images', raftkv_sim, args: ['--quiet', '--images', '--seeds=1001..1050'], suite: ['sim', 'without-sanitizers'], timeout: 300)
 test('replay', find_program('test_replay.sh'), args: raftkv_sim, suite: ['sim', 'without-sanitizers'], timeout: 120)
 

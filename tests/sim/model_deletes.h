@@ -1,7 +1,8 @@
 /*
  * model_deletes: models a long range delete, which removes its keys over several entries. Readers
- * see all keys disappear at once. With whole_ranges, so do watches; without it, watches see each
- * key when it is removed. A set of keys has one bit for each key, as in model.h.
+ * see all keys disappear at once. With whole_ranges, watches also see them disappear at once;
+ * without it, watches see each key's deletion when that key is removed. A set of keys has one bit
+ * for each key, as in model.h.
  */
 #pragma once
 

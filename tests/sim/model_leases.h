@@ -22,7 +22,8 @@ struct model_lease {
 
 /* The latest lease with this ID, or NULL if none was granted. */
 const struct model_lease *model_lease(uint64_t id);
-/* Whether the latest lease with this ID was granted at that revision; 0 matches any. */
+/* Whether the latest lease with this ID was granted at the revision `granted`. If `granted` is 0,
+ * any revision matches. */
 bool model_lease_is(uint64_t id, uint64_t granted);
 bool model_lease_lives(uint64_t id);
 /* The time that a new leader would give the lease now; negative if it has expired. */

@@ -11,7 +11,8 @@ uint64_t model_times_wall_clock(const struct machine *machine);
 
 /* Call it for each log entry, in order. `time` is Command.time, or 0. */
 void model_times_apply(uint64_t index, uint64_t time, bool clock_step);
-/* The last entry up to this one that reports a step of the clock; 0: none. */
+/* The index of the last entry up to `index` that reports a step of the clock, or 0 if there is
+ * none. */
 uint64_t model_times_step(uint64_t index);
 /* The time that an entry got when it was applied. */
 uint64_t model_times_of(uint64_t index);

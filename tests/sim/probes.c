@@ -17,7 +17,8 @@ static void answered(void *data, const Raftkv__V1__Response *response) {
          "%s passes a probe, but refuses its read: %s", machine->name, response->error->message);
 }
 
-/* A request that is not refused at once has been accepted. Later faults may still make it fail. */
+/* Sends a read and cancels it. A read that is not refused at once counts as accepted, although
+ * later faults could still make it fail. */
 static void try_read(struct machine *machine, bool stale) {
     Raftkv__V1__GetRequest get = RAFTKV__V1__GET_REQUEST__INIT;
     struct service *service = node_service(machine->node);

@@ -15,14 +15,15 @@ void scenario_check(void);
 
 /* ---- for the scenarios ---- */
 
-/* For each machine number, the time from which the machine is started if it is off. */
+/* For each machine number, the earliest time at which the machine is started if it is off. */
 extern uint64_t scenario_start_at[MACHINES_MAX + 1];
 
 void scenario_pass(uint64_t time);
 void scenario_start_those_due(void);
 void scenario_wait_for(bool (*condition)(void), unsigned seconds, const char *complaint);
 
-/* Forms a cluster of so many voters. `configure` changes the settings of each, and may be NULL. */
+/* Forms a cluster of `voters` voters. `configure` changes the settings of each machine, and may be
+ * NULL. */
 void scenario_form_cluster(unsigned voters, void (*configure)(struct machine *machine));
 
 void scenario_isolate(unsigned number, bool isolated);
@@ -39,7 +40,8 @@ void scenario_complete(Raftkv__V1__Request *request);
  * later leader must have. */
 void scenario_write(void);
 
-/* The machine's server in its own configuration; NULL if it is off or no member. */
+/* The machine's own entry in its raft configuration, or NULL if the machine is off or is not a
+ * member. */
 const struct server *scenario_own_server(const struct machine *machine);
 /* Whether each machine has a link to every other one. All machines must be running. */
 bool scenario_all_linked(void);

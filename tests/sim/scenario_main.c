@@ -1,5 +1,5 @@
-/* Runs the seeds FIRST to LAST of a scenario. With a SYMPTOM, one of them has to fail with it. A
- * single seed is traced. */
+/* Runs the seeds FIRST to LAST of a scenario. If a SYMPTOM is given, one of the seeds has to fail
+ * with that symptom. If only one seed is run, its events are traced. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>

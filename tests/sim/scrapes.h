@@ -5,8 +5,8 @@ struct machine;
 
 /* Sets two shared settings on a node that has started. One of them differs on each node. */
 void scrapes_prepare(struct machine *machine);
-/* Also turns on the sampling of slow requests, until the node restarts. */
+/* Starts a scrape. Also turns on the sampling of slow requests, until the node restarts. */
 void scrapes_begin(struct machine *machine);
-/* Call it after the node's timers have run. */
+/* Checks that no scrape is overdue. Call it after the node's timers have run. */
 void scrapes_check(struct machine *machine);
 void scrapes_lose(struct machine *machine);

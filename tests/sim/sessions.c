@@ -26,7 +26,7 @@ struct session {
     struct happening going_on;
     bool waits;              /* a request is due, and waits for `waits_for` */
     struct machine *machine; /* the machine that got the last request */
-    uint64_t deposed;        /* the outdated term in which that machine still led; 0: none */
+    uint64_t deposed;        /* the outdated term in which `machine` still led; 0: none */
     bool revoked;
     unsigned ended_by; /* the machine that ended the lease; 0: none has */
     uint64_t ended_at;
@@ -56,8 +56,9 @@ static uint64_t clock_of(const struct machine *machine) {
     return machine_clock(machine) - machine->host.clock_ahead;
 }
 
-/* The time in milliseconds, where each interval is measured by the machine that led during it.
- * Clocks drift, and several leaders may count the time of one lease. */
+/* The time in milliseconds, where each interval is measured on the clock of the machine that led
+ * during it. This is needed because clocks drift, and several leaders in turn may count the time of
+ * one lease. */
 static uint64_t leaders_time(void) {
     return all.leader ? clock_of(all.leader) + all.offset : 0;
 }

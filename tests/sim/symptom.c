@@ -25,8 +25,8 @@ int symptom_exit_status(const char *message) {
     return matches ? EXIT_SYMPTOM : EXIT_FAILURE;
 }
 
-/* A child process compiles the pattern, because a seed must find the same heap when it is
- * replayed. */
+/* The pattern is compiled in a child process, so that this process's heap is unchanged. A seed must
+ * start with the same heap when it is replayed. */
 bool symptom_choose(const char *pattern) {
     pid_t child;
     int status;

@@ -1,6 +1,6 @@
 /*
  * symptom: the failure with which a deliberate defect must be found. Only the message of a failed
- * must() can show it. Another check, a broken invariant or a crash does not count.
+ * must() can match the symptom. Another check, a broken invariant or a crash does not count.
  */
 #pragma once
 

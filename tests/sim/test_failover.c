@@ -92,7 +92,8 @@ static bool any_leads(void) {
     return oracle_leader();
 }
 
-/* Returns the longest time until there is a leader again. */
+/* Repeatedly restarts the leader and a follower together. Returns the longest time until there was
+ * a leader again. */
 static uint64_t restart_leader_and_follower(void) {
     uint64_t longest = 0;
 
@@ -133,8 +134,8 @@ static void set_distance(uint64_t distance) {
             network_narrow(from, to, 100 * 1000 * 1000, distance);
 }
 
-/* The limit allows for a pre-vote, a vote and a barrier, and for the last heartbeat's travel
- * time. */
+/* Pauses the leader, and checks how soon another member leads. The limit allows for a pre-vote, a
+ * vote and a barrier, and for the last heartbeat's travel time. */
 static void replace_silent_leaders(uint64_t distance) {
     set_distance(distance);
     for (int i = 0; i < ROUNDS; i++) {

@@ -99,7 +99,8 @@ static void check_certificate(struct guest *guest, const Raftkv__V1__UseInvitati
     guest->certificates++;
 }
 
-/* The winner asks for its certificate twice, and then, if it is a node, to be added. */
+/* Handles the response to a guest. The guest that wins the token requests its certificate twice. If
+ * it is a node, it then asks to be added as a voter. */
 static void presented(void *data, const Raftkv__V1__Response *response) {
     struct guest *guest = data;
     const struct round *round = guest->round;

@@ -132,7 +132,8 @@ static void check_event(struct watched *watched, const struct machine *machine,
 
 /* ---- answers ---- */
 
-/* A watch that has missed nothing skips to the start of the history before its first response. */
+/* Whether the watch's position is before the start of the node's history. If such a watch has
+ * missed nothing, it skips to that start before its first response. */
 static bool may_skip_ahead(const struct watched *watched, const struct machine *machine) {
     return watched->next > 0 && !is_retained(machine, watched->next);
 }

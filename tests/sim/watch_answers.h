@@ -18,7 +18,7 @@ struct watched {
     uint64_t came;        /* the keys of revision `next` whose events have arrived */
     bool no_leader;       /* as reported by the last response */
     unsigned misinformed; /* consecutive checks at which `no_leader` was wrong */
-    uint64_t shown;       /* the node's highest shown revision when the watch started */
+    uint64_t shown;       /* the highest revision that the node had reported at the watch's start */
 };
 
 void watch_answers_expect(struct watched *watched, Raftkv__V1__Request *request);

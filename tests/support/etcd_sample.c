@@ -80,7 +80,8 @@ static uint64_t append_page(struct buffer *file, struct buffer *node) {
     return number;
 }
 
-/* The branch is the last page. Its keys are left out, because a walk does not read them. */
+/* Appends the leaves and then their branch page, and returns the branch's page number. The branch's
+ * keys are left out, because a walk does not read them. */
 static uint64_t append_tree(struct buffer *file, const struct rows *rows) {
     struct buffer branch = BUFFER_NULL, leaf = BUFFER_NULL;
 
@@ -93,7 +94,8 @@ static uint64_t append_tree(struct buffer *file, const struct rows *rows) {
     return append_page(file, &branch);
 }
 
-/* Empties the rows. Only the bucket "key" gets pages of its own. */
+/* Adds a bucket with `rows`, and then empties `rows`. Only the bucket "key" gets pages of its own;
+ * the others are inline. */
 static void add_bucket(struct buffer *file, struct rows *buckets, const char *name,
                        struct rows *rows) {
     _cleanup_(buffer_deinit) struct buffer value = BUFFER_NULL;

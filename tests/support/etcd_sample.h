@@ -21,8 +21,8 @@ enum {
 struct etcd_sample {
     const char *storage_version; /* NULL: none, as before etcd 3.6 */
     const char *app_password;    /* NULL: SAMPLE_PASSWORD_HASH */
-    /* The number of the role's permissions for single keys. It also has one for a prefix, and one
-     * that allows nothing. */
+    /* The number of the role's permissions for single keys. The role also has one for a prefix, and
+     * one that allows nothing. */
     unsigned app_permissions;
     bool bumped;  /* its last change is empty, as after --bump-revision */
     bool corrupt; /* it has etcd's alarm CORRUPT */

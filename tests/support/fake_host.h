@@ -20,7 +20,7 @@ enum { NO_LANES = 0, ALL_LANES = LANE_BIT(LANE_COUNT) - 1 };
 struct fake_lane {
     struct job *first, *last; /* queued */
     struct job *running;      /* taken from the queue, and not done yet */
-    bool held;                /* for the owner's scheduler: start no job */
+    bool held;                /* tells the owner's scheduler not to start a job */
 };
 
 struct fake_host {
@@ -28,9 +28,9 @@ struct fake_host {
     const uint64_t *clock;    /* ms; belongs to the owner, and hosts may share it */
     uint64_t clock_ahead;     /* ms; added to the monotonic time of this host */
     int64_t wall_clock_error; /* ms */
-    int64_t clock_gain;       /* ms */
-    uint64_t wake_time;       /* of the last wake_at(); UINT64_MAX: none */
-    uint64_t *random;         /* the generator's state; the owner's, like the clock */
+    int64_t clock_gain;       /* ms; the result of host.clock_gain() */
+    uint64_t wake_time;       /* the time passed to the last wake_at(); UINT64_MAX: none */
+    uint64_t *random;         /* the generator's state; belongs to the owner, like `clock` */
     unsigned allowed_lanes;
     struct fake_lane lanes[LANE_COUNT];
     size_t backlog;         /* the backlog that every link reports */
@@ -62,7 +62,8 @@ static inline void fake_lane_add(struct fake_lane *lane, struct job *job) {
 }
 
 /* Makes the first queued job the running one, without calling it. Returns NULL if no job is queued
- * or one is running. Like the next two, it is inline because tests/cost counts its instructions. */
+ * or one is running. This function and the next two are inline because tests/cost counts its
+ * instructions. */
 static inline struct job *fake_lane_take(struct fake_lane *lane) {
     if (!lane->first || lane->running)
         return NULL;

@@ -6,8 +6,8 @@
 
 #include "base/check.h"
 
-/* Also clears the padding, which libraft 0.22.0 leaves uninitialized. The caller frees the result
- * with raft_free(). */
+/* Encodes the configuration with libraft, and clears the padding, which libraft 0.22.0 leaves
+ * uninitialized. The caller frees the result with raft_free(). */
 static inline struct raft_buffer libraft_encoding(const struct raft_configuration *configuration) {
     size_t used = 1 + sizeof(uint64_t); /* the format and the number of servers */
     struct raft_buffer buffer;

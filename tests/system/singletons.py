@@ -44,7 +44,7 @@ def each(function, items):
 
 
 def on_disk(host, path):
-    """A file of a host, which can be reached even while that is off."""
+    """The path of a host's file on this machine. It is accessible even while the host is off."""
     return host.directory / "root" / path.lstrip("/")
 
 
@@ -101,7 +101,8 @@ def type_command(host, command):
 
 
 def follow_text(text, hosts, prompts):
-    """Saves the files on `hosts`. `prompts` maps the name in each prompt to its hosts."""
+    """Saves the files that `text` shows on `hosts`, and runs its commands. `prompts` maps the name in each
+    prompt to its hosts."""
     for file, path in re.findall(r"^```\w+\n((?:#!\S+\n)?# (/\S+)\n.*?)^```", text, re.M | re.S):
         each(lambda host: host.write(path, file), hosts)
     token = ""
@@ -170,7 +171,7 @@ class Singleton:
         return host.show(self.supervisor, "StatusText")
 
     def settled(self):
-        """Waits until one host is active and all others name it. Returns that host."""
+        """Waits until one host is active and all others report it as the active one. Returns that host."""
 
         def active():
             texts = {host: self.status(host) for host in self.hosts}

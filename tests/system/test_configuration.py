@@ -17,7 +17,8 @@ from singletons import UNITS, each, follow, form_cluster, on_disk
 
 UNIT, PULL_REPORT, SINGLETON = "raftkv-pull@nginx", "raftkv-pull@report", "raftkv-singleton@report"
 INCOMPLETE = 6
-# Records when its start began and ended, and with which settings. It is slow, so that two could overlap.
+# A service that records when its start began and ended, and with which settings. It starts slowly, so that
+# two starts could overlap.
 REPORT = r"""[Service]
 Type=oneshot
 RemainAfterExit=yes
@@ -148,7 +149,8 @@ def wait_until_current(hosts):
 
 @contextmanager
 def shutting_down(host):
-    """Until the block ends, report.service holds up the shutdown, so pull keeps running."""
+    """Starts to shut the host down. Until the with block ends, report.service holds up the shutdown, so pull
+    keeps running."""
     stop = "[Service]\nExecStop=sh -c 'until [ -e /run/may-stop ]; do sleep 0.1; done'\n"
     host.write("/run/systemd/system/report.service.d/stop.conf", stop)
     host.run("systemctl", "daemon-reload")

@@ -39,8 +39,8 @@ def check_commands(directory):
 
 
 def play(site, directory, *options):
-    """Returns the number of changes. Ansible's modules enter the hosts in place of SSH.
-    Their results are saved on the way, because no_log hides them."""
+    """Runs the guide's play, and returns the number of changes. Ansible's modules enter the hosts directly,
+    without SSH. Their results are saved to files, because no_log hides them."""
     lines, results = [], directory / "results"
     results.mkdir(exist_ok=True)
     save = f'tee "$(mktemp -p {shlex.quote(str(results))})"'

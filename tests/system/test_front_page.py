@@ -18,7 +18,8 @@ class Reader:
         self.nodes = [host for name, host in hosts.items() if name != "web"]
 
     def type(self, block):
-        """Returns the last output. A prompt that names none of the machines is the first one's."""
+        """Runs the commands of a block, and returns the last output. A command whose prompt names none of the
+        machines runs on the first one."""
         for line in block.splitlines():
             name, _, command = line.partition("# ")
             if command:

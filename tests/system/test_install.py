@@ -88,7 +88,8 @@ class Site:
             self.follow(block)
 
     def patroni(self, name):
-        """Returns the time at which the certificate of that node expires."""
+        """Runs the script PATRONI against the node `name`. Returns the time at which that node's certificate
+        expires."""
         return int(self.web.run("python3", "-c", PATRONI, SHOP, self.hosts[name].address, user="www-data"))
 
     def shop_expires(self):

@@ -51,7 +51,8 @@ def members(work, installed_root):
 
 
 def write_until(ended, host, acknowledged):
-    """The outcome of a write is unknown if its node is killed."""
+    """Writes keys until `ended` is set, and records the acknowledged ones. A failed write is ignored, because
+    its outcome is unknown if its node was killed."""
     number = 0
     while not ended.wait(0.02):
         number += 1

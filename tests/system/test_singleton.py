@@ -221,7 +221,7 @@ def test_a_slow_stop_keeps_the_lock_and_maintenance_does_not_move_a_unit(machine
     slow.check()
     assert [run.token for run in steady.runs()] == [token, token]
 
-    # A unit that fails for good hands over, and so does one whose lock is broken.
+    # A unit that fails permanently moves to another host, and so does one whose lock is broken.
     run = steady.running()
     steady.set(host, "fails")
     run = steady.running(after=run)
@@ -487,7 +487,8 @@ def test_a_unit_that_stops_for_lack_of_room_in_run_says_so_and_comes_back(machin
 
 
 def cost(host):
-    """The CPU seconds of the supervisors, the guards and systemd, and the megabytes of the first two."""
+    """Returns the CPU seconds of the supervisors, the guards and systemd, and the memory of the supervisors
+    and the guards in megabytes."""
     pids = host.run("pgrep", "-f", "raftkvctl singleton").split()
     lines = host.run("cat", *(f"/proc/{pid}/schedstat" for pid in [1, *pids])).splitlines()
     memory = re.findall(r"\nPss: +(\d+)", host.run("cat", *(f"/proc/{pid}/smaps_rollup" for pid in pids)))

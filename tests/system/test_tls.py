@@ -108,7 +108,7 @@ def test_who_does_not_belong_is_refused_with_the_cause(machines, tmp_path):
 
 
 def end_certificate(host, files, directory):
-    """Has the CA sign a certificate for the key in these files that expires at once."""
+    """Replaces the certificate in the directory `files` with one for the same key that expires at once."""
     authority = "/etc/raftkv/authority"
     for place, name in [(authority, "ca.crt"), (authority, "ca.key"), (files, "tls.key")]:
         (directory / name).write_text(host.run("cat", f"{place}/{name}"))

@@ -260,7 +260,7 @@ foreach row : unit_tests
   endforeach
 endforeach
 
-# Tests in Python. Name: folder and arguments.
+# Tests in Python. The table below maps each name to its folder and arguments.
 bus_introspection = executable(
   'test_bus_introspection',
   'api/test_bus_introspection.c',

@@ -66,5 +66,6 @@ def make_scenario(guest):
 
 @pytest.fixture
 def random(request):
-    """Its seed is the test's name. The kernel's timing still differs between two runs."""
+    """A random generator whose seed is the test's name. The kernel's timing still differs between two
+    runs."""
     return Random(request.node.name)

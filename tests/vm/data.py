@@ -92,7 +92,7 @@ class Data(Scenario):
             self.remember(writes=self.known.writes + 1)
 
     def put_filler(self, size):
-        """A large value, which takes new blocks in the log, and is no part of the checked data."""
+        """Puts a large value, so that the log needs new blocks. The value is not part of the checked data."""
         self.call("put", key=b"filler", value=FILLER * (size // len(FILLER)))
 
     def merges(self):
@@ -141,7 +141,8 @@ class Data(Scenario):
         raise AssertionError("n1 merges no files")
 
     def snapshot(self):
-        """The nodes remove a log file. n3 is down meanwhile, and then needs the leader's state."""
+        """Makes the nodes remove a log file. n3 is down meanwhile, and then needs a snapshot from the
+        leader."""
         installed = 0
         if self.size == 3:
             installed = self.journal("n3").count("is installed")
@@ -188,7 +189,8 @@ class Data(Scenario):
         self.write(4)
 
     def check(self):
-        """Each node has all acknowledged writes, each backup is intact, and the cluster works."""
+        """Checks that each node has all acknowledged writes, that each backup is intact, and that the cluster
+        works."""
         if self.known.restoring:
             self.finish_restore()
         self.start_nodes()

@@ -1,4 +1,5 @@
-"""Faults of a running machine's disk. Once created, each strikes at a later write, and lasts until end()."""
+"""Faults of a running machine's disk. After it is created, each fault starts at some later write, and lasts
+until end()."""
 
 import math
 

@@ -76,7 +76,7 @@ def _create_initrd(kernel, directory):
 
 
 class Guest:
-    """`version` is that of Linux. The disk is /dev/vda."""
+    """A virtual machine. `version` is its version of Linux. Its disk is /dev/vda."""
 
     def __init__(self, version):
         self.version, self.directory, self.disk = version, make_directory(), Disk()

@@ -40,7 +40,8 @@ def _download(release, directory):
 
 
 def _copy_module(name, files, directory):
-    """Also copies the modules that it depends on. Returns all their names, in the order for loading them."""
+    """Copies a kernel module and the modules that it depends on. Returns all their names, in the order for
+    loading them."""
     if name not in files:  # it is built into the kernel
         return []
     code = files[name].read_bytes()
@@ -52,7 +53,8 @@ def _copy_module(name, files, directory):
 
 
 def _create(release, directory):
-    """The directory gets vmlinuz and modules. There, NAME.list names the files to load for a module."""
+    """Fills the directory with vmlinuz and the folder "modules". In that folder, NAME.list names the files to
+    load for the module NAME."""
     with tempfile.TemporaryDirectory(prefix="raftkv-kernel-", dir="/var/tmp") as temporary:
         unpacked = Path(temporary) / "unpacked"
         subprocess.run(["dpkg-deb", "--extract", _download(release, Path(temporary)), unpacked], check=True)
@@ -65,7 +67,7 @@ def _create(release, directory):
 
 
 def kernel_directory(version):
-    """The first call for a version needs the network."""
+    """Returns the cached directory with this kernel. The first call for a version needs the network."""
     recipe = hashlib.sha256(Path(__file__).read_bytes()).hexdigest()
     directory = CACHE / f"linux-{version}-{recipe[:12]}"
     CACHE.mkdir(parents=True, exist_ok=True)

@@ -44,7 +44,7 @@ class Scenario:
     # Nodes
 
     def start(self, name, command):
-        """Does nothing if the node was started before, and has not been killed."""
+        """Starts a node, unless it was started before and has not been killed."""
         if name not in self.nodes:
             self.nodes[name] = command
             self._launch(name)
@@ -55,7 +55,7 @@ class Scenario:
              echo $! > {name}.pid; wait $!; echo $? > {name}.new; mv {name}.new {name}.status) &""")
 
     def kill(self, *names):
-        """Without names, it kills all nodes."""
+        """Kills the named nodes, or all nodes if no name is given."""
         names = names or list(self.nodes)
         self.guest.run(f"""cd /run/nodes; for name in {' '.join(names)}; do
             until [ -e $name.status ]; do kill -KILL $(cat $name.pid); usleep 5000; done; done; true""")
@@ -114,7 +114,8 @@ class Scenario:
         return poll_until(what, attempt, LIMIT, NotYet, 0.3, 1)
 
     def run(self, command):
-        """Returns a command's output. It is repeated only if a fault or a slow cluster explains a failure."""
+        """Runs a command and returns its output. A failed command is repeated only if a fault or a slow
+        cluster explains the failure."""
         for _ in range(RESTARTS_FOR_A_FAULT + 3):
             try:
                 return self.guest.run(f"{self.variables} {command}")
@@ -126,7 +127,7 @@ class Scenario:
         raise failure
 
     def run_for_json(self, command):
-        """Returns the output without the warnings around it."""
+        """Runs a command, and parses its JSON output, ignoring the warnings around it."""
         return json.loads(re.search(r"^{.*", self.run(command), re.MULTILINE)[0])
 
     def boot_from(self, image, known):

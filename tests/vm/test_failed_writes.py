@@ -49,8 +49,9 @@ def perform_with_fault(scenario, activity, make_fault, random):
 
 
 def combinations():
-    """To halve the run time, each activity meets only one of the two faults in a combination. It meets the
-    other fault with the other kernel, and with the other number of nodes."""
+    """Generates the test cases. To halve the run time, each activity meets only one of the two faults in each
+    combination. It meets the other fault in the combinations with the other kernel, or with the other number
+    of nodes."""
     for kernel, file_system, size, kind in MATRIX:
         for number, (volume, make_fault) in enumerate([(Volume, write_errors), (ThinVolume, full_pool)]):
             first = (number + (kernel == "6.1") + (size == 3)) % 2

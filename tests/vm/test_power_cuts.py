@@ -11,7 +11,7 @@ CUTS = {(Data, 1): 2, (Data, 3): 1, (SetUp, 1): 3, (SetUp, 3): 1}
 
 
 def record(scenario, activities):
-    """Performs the activities. Returns the moments for power cuts in each, by its name."""
+    """Performs the activities. Maps each activity's name to the moments at which its power can be cut."""
     history, moments = scenario.volume.disk.history, {}
     for activity in activities:
         for _ in getattr(scenario, activity)():
@@ -55,7 +55,7 @@ def test_a_power_cut_is_found_to_lose_writes_if_syncs_are_turned_off(make_scenar
 
 @each_kernel
 def test_new_keys_and_certificates_survive_a_power_cut_on_btrfs(make_scenario):
-    """btrfs logs a file that is synced without a name as empty, even if it gets a name later."""
+    """If a file is synced while it has no name, btrfs logs it as empty, even if it gets a name later."""
     machine = make_scenario(SetUp, "btrfs")
     contents = "find /mnt/db1/etc -type f | sort | xargs sha256sum"
     machine.guest.run(on_machine("db1", "sync"))

@@ -35,7 +35,8 @@ class Volume:
         self.guest.run(f"dmsetup create volume --table '0 {VOLUME_SIZE} linear /dev/vda 0'")
 
     def attach(self, image):
-        """As at a boot: the kernel has nothing of the image in memory, and recovers its file system."""
+        """Mounts the image as at a boot: the kernel has nothing of it in memory, and recovers its file
+        system."""
         self.disk.load(image)
         self._activate()
         self.guest.run(f"mount -t {self.file_system} {DEVICE} /mnt")
@@ -44,7 +45,8 @@ class Volume:
         self.guest.run("if grep -q ' /mnt ' /proc/mounts; then umount /mnt; fi && dmsetup remove_all")
 
     def has_shut_down(self):
-        """A file system that cannot write its own journal refuses all changes until it is mounted again."""
+        """Whether the file system refuses all changes. It does so after it has failed to write its own
+        journal, until it is mounted again."""
         return not self.guest.succeeds("touch /mnt/probe && rm /mnt/probe")
 
     def remount(self):
@@ -82,7 +84,8 @@ class ThinVolume(Volume):
         return self.guest.run("dmsetup status --noflush pool").split()
 
     def fill_pool(self, blocks_left):
-        """The volume's own writes wait meanwhile, so that exactly this many blocks are left."""
+        """Fills the pool until `blocks_left` blocks are free. The volume's own writes wait meanwhile, so that
+        the number is exact."""
         self.guest.run("dmsetup suspend --nolockfs --noflush volume")
         used, total = map(int, self._pool_status()[5].split("/"))
         size = max(total - used - blocks_left, 0) * self.BLOCK * SECTOR

@@ -4,7 +4,7 @@ export const ROWS = 50;
 
 const PREVIEW_MAX = 1024;
 
-// Reads the values of those items that are small enough for a preview. Takes at most ROWS items.
+// Reads the values of those items that are small enough for a preview. Pass at most ROWS items.
 export async function addValues(node, items) {
     const small = items.filter(item => item.size <= PREVIEW_MAX && item.key.length <= PREVIEW_MAX);
 
@@ -26,7 +26,7 @@ export async function browse(node, prefix, start) {
             const folder = item.key.slice(0, item.key.indexOf("/", prefix.length) + 1);
 
             found.set(folder || item.key, folder ? { key: folder, folder: true } : item);
-            // "0" follows "/", so the next request skips the rest of a folder.
+            // "0" is the character after "/", so the next request skips the rest of the folder.
             from = folder ? `${folder.slice(0, -1)}0` : item.key;
         }
         if (!more)

@@ -83,7 +83,8 @@ export function call({ name, path, method, type = "", args = [], timeout = 25000
     });
 }
 
-// A channel keeps the privileges that it was opened with, so all are closed when administrative access changes.
+// Calls `callback` when administrative access changes. It also closes all channels, because a channel keeps the
+// privileges that it was opened with.
 export function onAccessChanged(callback) {
     const superuser = cockpit.dbus(null, { bus: "internal" }).proxy("cockpit.Superuser", "/superuser");
 

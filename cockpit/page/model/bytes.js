@@ -15,7 +15,8 @@ export function fromText(text) {
     return Array.from(new TextEncoder().encode(text), byte => String.fromCharCode(byte)).join("");
 }
 
-// Returns null for binary data. That includes carriage returns, which a text area would drop.
+// Decodes UTF-8, or returns null for binary data. A value with a carriage return counts as binary, because a text
+// area would drop that character.
 export function toText(bytes) {
     try {
         const text = decoder.decode(toArray(bytes));
@@ -26,7 +27,8 @@ export function toText(bytes) {
     }
 }
 
-// One line, with \xNN for invalid UTF-8 and for characters that are invisible or reorder the text.
+// Returns `bytes` as one line of text, with \xNN for invalid UTF-8 and for characters that are invisible or reorder
+// the text.
 export function toEscaped(bytes) {
     return bytes.replace(SEQUENCE, sequence => {
         const text = toText(sequence);
@@ -53,7 +55,7 @@ export function fromHex(text) {
     return digits.replace(/../g, parseByte);
 }
 
-// At most `size` bytes, without splitting a UTF-8 sequence.
+// Returns the first `size` bytes or slightly fewer, without splitting a UTF-8 sequence.
 export function head(bytes, size) {
     let end = size;
 

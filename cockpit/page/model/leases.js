@@ -15,7 +15,8 @@ export async function readLease(node, id, from = "") {
     return { ...lease, keys: keys.slice(0, ROWS), next: keys[ROWS] || atob(next || "") };
 }
 
-// The keys cost a request for each lease, so they are read less often than the remaining times.
+// Adds its keys to `lease`. Reading them costs one request for each lease, so the keys in `known`, the previous
+// result, are reused for a while. The remaining time is always updated.
 async function withKeys(node, lease, known) {
     const now = performance.now();
 
@@ -39,7 +40,8 @@ export async function listLeases(node, from, known) {
     return { leases: all.filter(Boolean), next };
 }
 
-// raftkv's clients use two fixed prefixes. etcd's use any name, and append the lease ID in hexadecimal.
+// Returns the prefixes below which to look for locks. raftkv's clients use two fixed prefixes. etcd's clients use any
+// name, and end the key with the lease ID in hexadecimal.
 export function lockPrefixes(leases) {
     const etcd = leases.flatMap(({ id, keys }) =>
         keys.filter(key => key.endsWith(`/${BigInt.asIntN(64, BigInt(id)).toString(16)}`)).map(folderOf));

@@ -37,7 +37,7 @@ function toMember(fields) {
     return { name, id, role, state, applied, lag, responds, reason, version, address, alarm };
 }
 
-// A part of a bus name cannot start with a digit, so it gets a dash before it.
+// An element of a bus name cannot start with a digit, so a dash is inserted before such a digit.
 function toBusName(name) {
     return (BUS_PREFIX + name).replace(/\.(\d)/g, ".-$1");
 }
@@ -154,7 +154,8 @@ export class Node {
         return { versions: page.events.map(toVersion), next: page.next, compacted: page.compacted_revision };
     }
 
-    // Writes fail with CompareFailed unless the key is still `base`: an item, or null for a missing key.
+    // put() and delete() fail with CompareFailed if the key has changed since `base` was read. `base` is an item; for
+    // put(), null means that the key must not exist.
     put(key, value, base) {
         const { modified, lease } = base || { modified: 0, lease: 0 };
         // Keep the key's lease. ignore_lease needs protocol 5 on all members, so it is used only for a large lease ID,
@@ -164,7 +165,8 @@ export class Node {
         return this.request("KV.PutWithOptions", { only_if: { modify_revision: modified }, ...keep }, key, value);
     }
 
-    // Fails with CompareFailed if the key has existed since that revision, as far as the cluster can tell.
+    // Creates a deleted key again. Fails with CompareFailed if the key has existed since `revision`. If the cluster
+    // cannot check that, it only checks that the key does not exist now.
     async recreate(key, value, revision) {
         try {
             await this.call("org.raftkv1.KV.Transact", "aa{sv}a(sa{sv})a{sv}",

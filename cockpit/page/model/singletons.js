@@ -10,7 +10,8 @@ const SUFFIX = /\.(service|timer|path|socket)$/;
 
 const unitOf = ({ key }) => (key.match(/^locks\/([^/]+)\/[^/]*$/) || ["", ""])[1];
 
-// The cluster has no trace of a singleton that is stopped on all machines.
+// Lists the singletons that are enabled on this machine. The cluster has no key for a singleton that is
+// stopped on all machines.
 export async function listEnabled() {
     const links = await cockpit.script(`ls -d ${LINKS}`, [], { err: "ignore" }).catch(() => "");
 

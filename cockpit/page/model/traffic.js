@@ -21,7 +21,8 @@ function parse(text) {
     return reading;
 }
 
-// In milliseconds, interpolated within a bucket; null without requests. `buckets` are sorted and cumulative.
+// Returns a quantile of the latency in milliseconds, interpolated within its bucket, or null if there were no
+// requests. `buckets` must be sorted, and their counts cumulative.
 function quantile(buckets, fraction) {
     const rank = buckets[buckets.length - 1][1] * fraction;
 
@@ -58,7 +59,7 @@ export class Traffic {
         return this.last ? this.last.values[name] : undefined;
     }
 
-    // A failed reading or a restart leaves a gap.
+    // Reads the metrics, and adds a point. A failed reading or a restart of the node leaves a gap in the plot.
     async sample() {
         const started = "raftkv_process_start_time_seconds";
         const reading = await this.node.request("Node.GetMetrics", {}).then(({ text }) => parse(text), () => null);

@@ -16,8 +16,8 @@ export function closeDialogs() {
 }
 
 export class Dialog {
-    // `submit` gets the form's controls and the dialog, which closes unless it throws or resolves to false.
-    // Without an `action`, the dialog only shows information.
+    // `submit` is called with the form's controls and the dialog. The dialog then closes, unless `submit` throws or
+    // resolves to false. Without an `action`, the dialog only shows information.
     constructor({ title, body, action, danger, submit }) {
         const onsubmit = event => {
             event.preventDefault();

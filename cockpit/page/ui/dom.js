@@ -5,7 +5,8 @@ const HANDLERS = ["onclick", "onchange", "onsubmit"];
 
 const isPresent = value => value !== null && value !== undefined && value !== false;
 
-// h("td.number", { title }, children...). The attributes are optional. Absent and false values are skipped.
+// Creates an element, as in h("td.number", { title }, children...). The attributes are optional. Absent and
+// false values are skipped.
 export function h(selector, ...children) {
     const [tag, ...classes] = selector.split(".");
     const attributes = children[0] && children[0].constructor === Object ? children.shift() : {};
@@ -43,8 +44,8 @@ function patch(node, wanted) {
     update(node, [...wanted.childNodes]);
 }
 
-// Sets the children of `parent`. Elements with the same tag and data-key are kept, and with them the focus, the
-// selection and typed text.
+// Sets the children of `parent`. An existing element with the same tag and data-key is reused, which preserves
+// the focus, the selection and typed text.
 export function update(parent, ...children) {
     const unused = [...parent.childNodes];
     const nodes = children.flat(Infinity).filter(isPresent).map(wanted => {

@@ -53,7 +53,8 @@ export function table(rows, keyOf, columns, whenEmpty) {
         h("tbody", rows.map(row => h("tr", { "data-key": keyOf(row) }, cells(row)))));
 }
 
-// Pages of the current view, which starts at its option "from".
+// Returns the links to the first and the next page of the current view. The view's option "from" says where a page
+// starts, and `next` is its value for the next page.
 export function pager(next) {
     const { path: [view], options } = cockpit.location;
 

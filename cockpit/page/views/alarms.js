@@ -34,7 +34,8 @@ export function isInRepair(status) {
     return (status.Alarms || []).some(([kind]) => kind === "repairing" || kind === "repair-blocked");
 }
 
-// Other members and older nodes report only their most severe alarm. A node in repair may know no members.
+// Returns an alert for each alarm. The selected node lists all of its own alarms, unless it is an older version.
+// Otherwise only a member's most severe alarm is known. A node in repair may know no members.
 export function alarms(status, members = []) {
     return [
         (status.Alarms || []).map(([kind, message]) => alarmOn(status.Name, kind, message)),

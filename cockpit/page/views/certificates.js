@@ -5,7 +5,7 @@ import { card, details } from "../ui/widgets.js";
 
 const KINDS = { node: "Node expires", issuing_ca: "CA expires", other_ca: "Other CA expires", crl: "CRL expires" };
 
-// Nothing for a node without TLS.
+// Shows nothing for a node without TLS.
 export function certificates({ status, traffic }) {
     const entries = Object.entries(KINDS)
         .map(([kind, label]) => [label, traffic.value(`raftkv_certificate_expiry_timestamp_seconds{kind="${kind}"}`)])

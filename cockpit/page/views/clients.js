@@ -1,4 +1,4 @@
-// The users who load the cluster, and the node's busiest connections.
+// The users who cause load on the cluster, and the node's busiest connections.
 
 import { h } from "../ui/dom.js";
 import { NONE, count, size } from "../ui/format.js";

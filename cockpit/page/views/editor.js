@@ -77,7 +77,8 @@ export function editKey(context, name, item, initial = "") {
     });
 }
 
-// `item` is the key's current version. If that is null, `modified` is the revision of its delete.
+// Opens a dialog that writes the value of `version` back to the key. `item` is the key's current version. If `item` is
+// null, `modified` is the revision at which the key was deleted.
 export function restoreVersion({ node }, { key, item, modified }, version) {
     let base = item;
     let write = item ? () => node.put(key, version.value, base) : () => node.recreate(key, version.value, modified);

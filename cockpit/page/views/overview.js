@@ -34,7 +34,7 @@ function verdict(health) {
     ];
 }
 
-// Older nodes lack the property.
+// `time` is undefined on older nodes, which do not report the time of the last backup.
 function backupAge(time) {
     if (time === undefined)
         return NONE;

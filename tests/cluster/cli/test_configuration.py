@@ -23,7 +23,7 @@ def answer(result, member):
     return json.loads(result.stdout)[member]
 
 
-# A file that is named
+# A configuration file that the user names
 
 
 def with_file(file, *words, **variables):

@@ -1,4 +1,4 @@
-"""Command lines and input files are understood as meant, or the user is told."""
+"""raftkvctl interprets command lines and input files as the user meant them, or reports the problem."""
 
 import base64
 import json

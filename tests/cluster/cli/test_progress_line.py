@@ -19,7 +19,8 @@ ERASE = "\r\033[K"
 
 @pytest.fixture
 def start():
-    """Runs raftkvctl on a terminal, in place of the {} of a shell command."""
+    """Yields a function that runs raftkvctl on a terminal. Its argument `shell` is a shell command, in which
+    {} stands for the raftkvctl command."""
     with contextlib.ExitStack() as stack:
 
         def on_terminal(*words, shell="exec {}"):
@@ -39,7 +40,7 @@ def interfaces(node):
 
 
 class SlowNode(FakeNode):
-    """Responds at once only with the members and the first page of a list."""
+    """A fake node that delays all responses, except for the member list and the first page of a list."""
 
     def __init__(self):
         self.resume = threading.Event()

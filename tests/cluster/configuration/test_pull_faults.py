@@ -20,7 +20,8 @@ ODD_KEYS = ["../x", "version/x", "d//x", ""]
 
 
 class Model:
-    """Each version has its number in the file "version". --prepare copies that, and the command logs it."""
+    """Each version has its number in the file "version". The --prepare command copies that file, and pull's
+    main command logs it."""
 
     def __init__(self, site, seed, defect=""):
         self.site, self.random, self.variables = site, random.Random(seed), {**FAULTS, "PULL_DEFECT": defect}
@@ -61,7 +62,7 @@ class Model:
         return self.site.runs()[-1:] == [str(max(self.accepted))]
 
     def settle(self):
-        """Without faults, the last version arrives, durably."""
+        """Pulls without faults, and checks that the last version arrives and is synced to disk."""
         target = self.site.target
         old = {path.stat().st_ino for path in target.rglob("*")}
         assert self.pull(PULL_TRACE=self.trace).returncode == 0

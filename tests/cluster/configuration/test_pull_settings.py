@@ -9,7 +9,8 @@ USAGE = 2
 
 @pytest.fixture
 def start(cluster, directory):
-    """`variables` are what systemd makes of the text. Returns the messages."""
+    """Returns a function that runs pull with `text` as the unit's settings file, and returns pull's messages.
+    Its `variables` are the environment that systemd would parse from `text`."""
     site, path = Site(cluster, directory), directory / "unit.conf"
     site.push({"a": "1"})
 

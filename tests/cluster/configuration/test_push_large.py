@@ -40,7 +40,8 @@ def undo_words(output):
 
 @contextmanager
 def halted(site, *words, files_read=0):
-    """A command that writes LARGE, stopped in the middle. Yields a function that signals and resumes it."""
+    """Starts a command that writes LARGE, and stops it halfway. Yields a function that sends the command a
+    signal and resumes it."""
 
     def resume(number, status):
         process.send_signal(number)

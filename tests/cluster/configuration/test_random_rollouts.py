@@ -1,5 +1,6 @@
-"""Whatever happens during rollouts, no two machines take a version that has failed or was interrupted.
-Only --retry or another version ends a stop. After all other faults, the fleet recovers without a command."""
+"""Whatever happens during rollouts, no two machines take a version that has failed or was interrupted. A
+stopped rollout continues only after --retry or another version. After all other faults, the fleet recovers
+without a command."""
 
 import itertools
 import random
@@ -61,7 +62,7 @@ class Model:
         self.fleet.ctl("revert", f"--to={self.good_revision}", *selection, "--yes")
 
     def settle(self, version):
-        """All running machines get the version and the backends."""
+        """Deploys `version`, and waits until all running machines have it and the backends."""
 
         def has_arrived():
             files = set(self.fleet.keys())
@@ -96,7 +97,8 @@ class Model:
             self.settle(self.push("good"))
 
     def hold_turn(self):
-        """Returns a machine that is in its command, while all others wait."""
+        """Pushes a version whose command blocks. Returns the version, and the machine that is running the
+        command while all others wait."""
         version = self.push("slow")
         self.wait("all want their turn", lambda: len(self.fleet.records("queue/")) == len(self.running()))
         return version, self.wait("one has it", lambda: self.fleet.takers(version))[0]
@@ -168,8 +170,8 @@ class Model:
         self.wait_for_stop()
 
     def interrupted_check(self):
-        """The machine that has the turn is stopped last, so that no other machine can write a trial key after
-        it."""
+        """Stops all machines while one is checking a version. The machine that has the turn is stopped last,
+        so that no other machine can write a trial key after it."""
         version = self.push("unchecked")
         self.wait("one checks it", (self.fleet.directory / f"checking-{version}").exists)
         (trial,) = self.fleet.records("trial/")
@@ -183,7 +185,7 @@ class Model:
         assert not self.fleet.takers(version)
 
     def reboots(self):
-        """A version works on one machine only, and the others reboot while it is stopped."""
+        """A version works on one machine only, and the others reboot while the rollout is stopped."""
         completed = self.fleet.completed()
         version, lucky = self.hold_turn()
         others = [machine for machine in self.machines if machine is not lucky]
@@ -211,7 +213,8 @@ class Model:
         self.settle(version)
 
     def turmoil(self):
-        """Events that do not wait for each other. They may also stop a good version."""
+        """Causes random events without waiting for their effects. They may also stop the rollout of a good
+        version."""
         cluster = self.fleet.cluster
         events = ["good", "bad", "bad", "typo", "revert", "backend", "kill", "kill", "node", "outage"]
         for event in self.random.sample(events, 7):
@@ -253,7 +256,8 @@ class Model:
     # ---- faults from which the fleet must recover by itself ----
 
     def expect_recovery(self, version, but=None):
-        """Only waits, until the files and the services have the version and exactly the live backends."""
+        """Waits, without intervening, until the machines' files and services have `version` and exactly the
+        live backends."""
         live = {key.removeprefix("backends/") for key in self.fleet.keys()} - {"version"}
         deadline = time.monotonic() + self.recovery_seconds
         machines = [machine for machine in self.running() if machine is not but]

@@ -43,7 +43,8 @@ def first_taker(fleet, version):
 
 @contextmanager
 def waiting_push(fleet, version):
-    """Yields the process once it has read the reports, and a function that returns its output."""
+    """Starts "push --wait". Once it has read the machines' reports, yields its process and a function that
+    returns its output."""
     source, output = write_tree(fleet.source, {"version": f"{version}\n"}), fleet.directory / "push.output"
     command = [RAFTKVCTL, *fleet.ctl.where, "push", source, fleet.prefix, "--yes", "--wait"]
     with output.open("w") as file, start_child(command, env=environment(), stdout=file, stderr=file) as push:

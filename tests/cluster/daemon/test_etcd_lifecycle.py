@@ -42,7 +42,8 @@ def form(cluster):
 
 
 def first_answer(member, request):
-    """The port must listen. Returns None if it stays silent, and b"" if it closes the connection."""
+    """Sends `request` to the client port, which must be listening. Returns the first byte of the answer, None
+    if the port stays silent, or b"" if it closes the connection."""
     with socket.create_connection(("127.0.0.1", member.client_port), 0.3) as probe:
         try:
             probe.sendall(request)

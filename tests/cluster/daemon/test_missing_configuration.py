@@ -1,4 +1,5 @@
-"""A node that has run with a configuration does not fall back to the defaults when that is gone."""
+"""A node that has run with a configuration does not fall back to the defaults when the configuration is
+missing."""
 
 import shutil
 import signal

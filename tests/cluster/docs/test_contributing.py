@@ -29,7 +29,7 @@ def apply_block(file, block):
 
 
 def apply_steps(tree):
-    """Returns the paths of the changed files, relative to the tree."""
+    """Applies the example's diffs. Returns the paths of the changed files, relative to the tree."""
     steps = STEP.findall(EXAMPLE)
     assert sum(len(blocks(text, "diff")) for _, text in steps) == len(blocks(EXAMPLE, "diff"))
     for path, text in steps:

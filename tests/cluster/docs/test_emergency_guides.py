@@ -20,7 +20,8 @@ def await_health(machine):
 
 
 def recover(machine):
-    """Without systemd, the command asks for the node to be stopped, and then started. Returns the tokens."""
+    """Runs the guide's command for a lost majority, and returns the invitation tokens. Without systemd, the
+    command asks for the node to be stopped, and later started."""
     [(_, command, _)] = steps(first_steps("lost-majority"))
     words = [*command.split()[1:], "--yes"]
     wait_until("it has no leader", lambda: machine.ctl("health", "--timeout=1").returncode != 0)

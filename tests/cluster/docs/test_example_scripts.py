@@ -76,7 +76,7 @@ def test_send_backup_stores_and_expires_copies(cluster, tmp_path, place):
 
 @pytest.mark.parametrize("failing", ["backup.age", ".."])
 def test_send_backup_expires_nothing_after_a_failed_sync(cluster, tmp_path, failing):
-    """This sync reports a disk's error only with certain options, like that of uutils."""
+    """Like sync(1) of uutils, the fake sync here reports a disk error only with certain options."""
     refusal(send_backup(cluster, tmp_path, "copies"), 0)
     older = (tmp_path / "copies/latest").resolve()
     with_programs(cluster, tmp_path, sync=f'[[ $* != --@(data|file-system)*" {failing}"* ]]')

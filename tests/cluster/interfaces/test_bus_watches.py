@@ -150,7 +150,8 @@ def test_signals_from_another_connection_do_not_affect_a_watch(cluster, bus, dir
 
 
 def drop_signals(bus, drops):
-    """The broker drops a signal that its policy denies as silently as one that exceeds a quota."""
+    """Makes the bus drop watch signals, or stop dropping them. It uses a policy, because the broker drops a
+    denied signal just as silently as one that exceeds a quota."""
     deny = '<policy context="mandatory"><deny send_interface="org.raftkv1.Watch" send_type="signal"/>'
     deny += "</policy>"
     new, driver = bus.directory / "new", "org.freedesktop.DBus"

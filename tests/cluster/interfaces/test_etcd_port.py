@@ -53,7 +53,8 @@ def change(node, *settings):
 
 
 def issue(directory, file, algorithm, subject, *extensions):
-    """Like kubeadm and cfssl: keys in PKCS #1 or SEC 1 format, and here no key identifiers at all."""
+    """Creates a key and its certificate. As with kubeadm and cfssl, the key is in PKCS #1 or SEC 1 format.
+    The certificate has no key identifiers at all."""
     key = directory / f"{file}.key"
     if algorithm == "rsa":
         openssl("genrsa", "-traditional", "-out", key, 2048)

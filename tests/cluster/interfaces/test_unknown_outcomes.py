@@ -218,7 +218,8 @@ BODIES_WITH_EFFECT = {
 
 
 def kinds_in_doubt(node, bodies):
-    """Sends these requests through libraftkv, and lets them time out."""
+    """Sends these requests through libraftkv, and lets them time out. Returns the kinds for which the library
+    reports an unknown outcome."""
     for seconds in 1, 4, 16, LIMIT:
         encoded = {
             kind: raftkv.Request(timeout_ms=seconds * 1000, **{kind: body}).SerializeToString().hex()
@@ -289,7 +290,7 @@ class WithoutSessions(Relay):
 
 
 def prepare_revert(node, key):
-    """Returns the arguments of a revert that restores this key."""
+    """Puts and deletes `key`. Returns the arguments of a revert that restores this key."""
     revision = over_tcp(node).json("put", key, "old")["revision"]
     over_tcp(node)("delete", key)
     return "revert", key, f"--to={revision}", "--yes"
@@ -375,7 +376,8 @@ def claims_refusal(report):
 
 
 def write_through_faults(cluster, node, first, number):
-    """Returns what the library reports for a write that meets both faults, and for one after them."""
+    """Sends a write that meets the relay's fault `first`, and then fault `number` of second_faults(). Returns
+    what the library reports for that write, and for a later one."""
     with Relay(node.client_port, first, PASS) as relay, Console(relay.address) as program:
         name, strike = list(second_faults(cluster, node, relay).items())[number]
         key, pending, striking = f"pair/{first}/{name}".replace(" ", "-"), [strike], threading.Lock()

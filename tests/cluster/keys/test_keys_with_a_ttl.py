@@ -17,7 +17,7 @@ HOUR = 3600
 
 
 class Site:
-    """One node with the users shop and other, and agent, who may only write."""
+    """One node with the users "shop", "other" and "agent". The user "agent" may only write."""
 
     def __init__(self, cluster, stack):
         self.node, self.stack = cluster.leader(), stack
@@ -263,7 +263,7 @@ def test_python_puts_and_updates_on_a_node_that_chooses_all_ids_itself(make_clus
 
 
 def use_up_leases(site, client):
-    """Logs in as the user roleless, whose limit is low."""
+    """Logs in as the user "roleless", whose limit of leases is low, and grants leases up to that limit."""
     site.admin.call("set_user", user=dict(name="roleless"), password=TOKEN)
     client.call("authenticate", user="roleless", password=TOKEN)
     for _ in range(1000):

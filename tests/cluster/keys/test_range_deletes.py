@@ -90,7 +90,7 @@ def test_a_new_leader_goes_on_with_a_delete(make_cluster: Callable[..., Cluster]
     cluster, count = make_cluster(settings=PATIENT), 50000
     leader, follower = cluster.leader(), cluster.followers()[0]
     fill(leader, b"many/", count)
-    # The follower may still apply some of the puts.
+    # Leave out puts, because the follower may still be applying some of them.
     with Watch(follower.client_port, ranges=[below(b"many/")], without_puts=True) as watch:
         with leader.client() as client:
             client.send("delete", range=below(b"many/"), timeout_ms=LONG)

@@ -48,7 +48,7 @@ def create_users(stack, node, users):
 
 
 def leak(connect):
-    """Returns the connections that were opened before the first refusal."""
+    """Opens connections until one is refused, and returns those that were accepted."""
     opened = []
     with pytest.raises(Refused, match="BUSY.*Nothing happened"):
         for _ in range(CONNECTIONS + 1):

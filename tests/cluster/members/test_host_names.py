@@ -72,7 +72,8 @@ class Machine:
         return listed.stdout.split().count("voter")
 
     def wait_for_hellos(self, endpoint, count):
-        """Until a node without links has sent at least that many more."""
+        """Waits until the node at `endpoint` has sent at least `count` more hellos. The node must have no
+        links."""
         totals = set()
 
         def has_sent_them():
@@ -156,7 +157,8 @@ def test_members_that_start_without_their_names_give_nobody_up(machine, make_nod
         node.kill()
     machine.add_names()
     start_all()
-    # The search for moved members asks the address in Join= again once it has judged the last answer.
+    # A node that searches for moved members contacts the address in Join= again only after it has processed
+    # the previous answer.
     for host in (second, third):
         machine.wait_for_hellos(f"{host}:4711", 3)
     machine.add_names(*names)

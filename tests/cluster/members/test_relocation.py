@@ -39,7 +39,8 @@ def stopped_cluster(make_cluster):
 
 
 def write_redirections(node, redirections):
-    """Each is a member's id, its configured address, and the address in use or "-"."""
+    """Writes the node's file "addresses". Each redirection is a member's id, its configured address, and the
+    address in use or "-"."""
     lines = "".join("%016x=%s %s\n" % redirection for redirection in redirections).encode()
     (node.data / "addresses").write_bytes(lines + b"checksum=%08x\n" % crc32c(lines))
 

@@ -1,4 +1,5 @@
-"""Every long-lived thing against every fault. docs/reference/outages.md has the measured table.
+"""Tests every long-lived object ("thing"), such as a lock or a watch, against every fault.
+docs/reference/outages.md has the measured table.
 
 All things run at once, so each fault is injected once for each of its lengths."""
 
@@ -41,7 +42,8 @@ def site(directory):
 
 
 def write_and_list_events(site):
-    """Returns None if the cluster does not serve."""
+    """Writes an event, and returns all events in the order of their revisions. Returns None if the cluster
+    does not serve."""
     listed = site.write_event() and site.attempt("list", prefix=b"events/")
     return listed and sorted(listed.items, key=lambda item: item.modify_revision)
 
@@ -86,7 +88,7 @@ def fair_clock():
 
 
 def judge(site, things, fault, seconds):
-    """Returns for each thing after how many seconds it was seen to work, or ENDED or STUCK."""
+    """Maps each thing's name to the seconds until it was seen to work again, or to ENDED or STUCK."""
     results, events, began = {}, None, time.monotonic()
     with fair_clock() as elapsed:
         while waiting := [thing for thing in things if thing.name not in results]:

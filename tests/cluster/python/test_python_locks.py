@@ -1,4 +1,4 @@
-"""The ready values of on_lost=, and why a lock of the Python package was not acquired."""
+"""The predefined values of on_lost=, and why a lock of the Python package was not acquired."""
 
 import asyncio
 import os

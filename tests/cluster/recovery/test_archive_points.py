@@ -35,7 +35,8 @@ def restored_revision(node, place, *until):
 
 
 def assert_refused(node, place, point, cause, nearest):
-    """Checks that the point is refused, and that the nearest revisions and times in the error restore."""
+    """Checks that the point is refused, and that the nearest revisions and times that the error suggests can
+    be restored."""
     said = raftkvd(node, f"--restore={place}", *([f"--until={point}"] if point else []), status=1)
     assert f"cannot be restored: {cause}." in said and not node.data.exists()
     named = re.findall(r"revision (\d+)(?: \((.*?)\))?", said.partition("The nearest")[2])

@@ -109,7 +109,8 @@ class Writer:
         return wait_until(f"{kind} is answered", partial(self.attempt, kind, fields, numbered))
 
     def write(self, kind, **fields):
-        """Returns the revision or the ID of a new lease, or 0 if a lease has expired."""
+        """Sends a write and records it. Returns its revision or, for a grant, the lease's ID. Returns 0 if
+        the write's lease has expired."""
         sent = time.time()
         response = self.call(kind, fields, numbered=True)
         if response.HasField("error"):
@@ -177,7 +178,8 @@ class Writer:
             self.write("put", key=self.key(), value=b"expires", lease=lease)
 
     def change_access(self):
-        """These requests cannot be in a session, so an attempt that failed may have had the effect."""
+        """Sets or removes a user or a role. These requests cannot be in a session, so a failed attempt may
+        have taken effect."""
         kind, name = self.random.choice(["user", "role"]), f"{self.name}{self.random.randrange(3)}"
         permission = {"range": {"prefix": self.key()}, "read": True}
         roles = [f"role{self.random.randrange(99)}"]

@@ -1,4 +1,4 @@
-"""raftkvctl archive and the request changes: outages, gaps, bases and retention."""
+"""raftkvctl archive and the "changes" request: outages, gaps, bases and retention."""
 
 import os
 import resource

@@ -1,4 +1,4 @@
-"""A backup counts unless it has failed on its way."""
+"""A node records a backup as its last one, unless the delivery of the backup has failed."""
 
 from lib.cluster import RAFTKVCTL, run
 from lib.processes import start_child

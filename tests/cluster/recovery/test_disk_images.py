@@ -67,7 +67,8 @@ def assert_all_have(cluster, value):
 
 
 def restore_with_one_later_image(cluster, elections=1, writes=5):
-    """The last member's image has writes and terms that the others lack."""
+    """Restores all members from disk images. The last member's image has writes and terms that the others
+    lack."""
     *older, newer = cluster.nodes
     write(cluster, b"first")
     for node in older:
@@ -272,8 +273,9 @@ def test_a_voter_with_a_damaged_state_is_not_outvoted(make_cluster):
 
 
 def crash_after_one_write(cluster, flushes=False):
-    """Leaves one write that only the last member has, from the same term as the others' images. The write is
-    only in that member's log or, with `flushes`, also in its state's files."""
+    """Restores all members but the last from images, so that only the last member has one write. That write
+    is from the same term as the images. The write is only in that member's log or, with `flushes`, also in
+    its state's files."""
     *older, newer = cluster.nodes
     write(cluster, b"first")
     for node in older:

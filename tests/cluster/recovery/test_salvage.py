@@ -31,7 +31,8 @@ def fingerprint(node):
 
 
 def salvage(node, **keywords):
-    """Returns the report, and starts the node from the backup."""
+    """Salvages the node's data, restores the node from the resulting backup, and returns the salvage
+    report."""
     backup = node.data.parent / "salvaged"
     before = fingerprint(node)
     report = raftkvd(node, f"--salvage={backup}", **keywords)

@@ -272,7 +272,8 @@ def test_an_incomplete_or_ambiguous_command_is_refused(cluster, words):
 
 
 def lose_keys_around_much_output(client):
-    """The names of the skipped keys fill a pipe, which stops the revert between two transactions."""
+    """Puts and deletes keys, including some with long names that a revert will skip. Printing those names
+    fills a pipe, which blocks the revert between two transactions."""
     old = {b"%s/%03d" % (folder, i): b"old" for folder in (b"a", b"z") for i in range(600)}
     put_all(client, {b"m/%04000d" % i: b"" for i in range(50)}, lease=(lease := grant(client)))
     point = put_all(client, old)

@@ -115,7 +115,8 @@ class Visitors(ExitStack):
 
     @contextmanager
     def leaving(self):
-        """Half of the clients leave before the block, and half after it. The paused node sees all at once."""
+        """Pauses the node. Half of the clients disconnect before the with block, and half after it, so the
+        node sees all of that at once when it resumes."""
         with paused(self.node):
             self.leave(self.waiting[::2])
             yield
@@ -155,7 +156,7 @@ def is_refused(node, files):
 
 
 def call(node, kind, **fields):
-    """Repeats the request, because the leader can change on a slow machine."""
+    """Repeats the request until it succeeds, because the leader can change on a slow machine."""
 
     def succeeds():
         with node.client() as client:
@@ -177,7 +178,8 @@ def wait_until_stored(node, before):
 
 
 def revoke_in_the_cluster(secured, visitors, files):
-    """The reply that commits the revocation arrives together with the departures."""
+    """Revokes the user. The follower's reply that commits the revocation reaches the node together with the
+    clients' disconnections."""
     node, revocation = visitors.node, {"user": files.name, "revoke_until": 1}
     [other] = set(secured.cluster.nodes) - {node}
     with node.client() as client, paused(other):

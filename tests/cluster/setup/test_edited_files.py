@@ -1,4 +1,4 @@
-"""Set-up commands go by what a file means, however an editor or a tool has spelled it."""
+"""Set-up commands understand a file by its meaning, however an editor or a tool has formatted it."""
 
 import re
 

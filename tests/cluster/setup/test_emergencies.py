@@ -29,7 +29,8 @@ def assert_old_data_is_sound(machine):
 
 
 def interrupt(machine, *words):
-    """Kills the command repeatedly. Each run gets one child process further than the one before."""
+    """Kills the command repeatedly. Each run is killed while it waits for a child process, one child later
+    than the previous run."""
     for number in itertools.count(1):
         if not killed_at(machine, "wait4", number, *words):
             assert number > 3

@@ -26,7 +26,8 @@ def files(machine):
 
 
 def refused(machine, *words, status=ALREADY_EXISTS):
-    """Returns the names of the hazards."""
+    """Checks that the command is refused and changes no file. Returns the names of the hazards that it
+    lists."""
     before = files(machine)
     message = refusal(machine.ctl(*words), status)
     assert files(machine) == before and "nothing was changed" in message

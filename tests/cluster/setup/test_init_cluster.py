@@ -12,14 +12,14 @@ pytestmark = needs_mounts
 
 
 def set_up(machine, *command):
-    """Without systemd, the command is repeated once the node runs."""
+    """Runs a set-up command, starts the node, and repeats the command, as is needed without systemd."""
     machine.ok(*command)
     machine.launch(machine.name)
     assert machine.ok(*command)["finished"]
 
 
 def follow(block, **machines):
-    """A line without a prompt runs on nodeA."""
+    """Runs the commands of a block of the page. A line without a prompt runs on nodeA."""
     for prompt, line in re.findall(r"^(?:(\w+)# )?(.+)$", block, re.MULTILINE):
         machine = machines[prompt or "nodeA"]
         line = re.sub(r"node[AC]", lambda name: machines[name[0]].name, line)

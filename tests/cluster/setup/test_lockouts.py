@@ -25,7 +25,8 @@ def revoke(member, user, ahead=0):
 
 
 def replace_certificate(member, defect):
-    """Root works without its certificate, and gets a new one with the command that is printed."""
+    """Checks that root can work without its certificate, and gets a new one with the command that the
+    messages suggest."""
     messages = refusal(member.ctl("user", "list"), 0), refusal(member.ctl("certificate", "renew"), 1)
     assert all(f"Root's certificate {defect}" in message for message in messages)
     [command] = set(re.findall('"(raftkvctl invite .*?)"', "".join(messages)))

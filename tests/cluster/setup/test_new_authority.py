@@ -103,7 +103,8 @@ def files_of(machine):
 
 
 def begin_rotation(member, *options):
-    """Returns a rotation that the command has saved, but not sent."""
+    """Kills "certificate rotate" after it has saved a rotation, but before it has sent it. Returns that
+    rotation."""
     saved = member.etc / "authority/rotation"
     for number in itertools.count(1):
         assert killed_at(member, "fsync", number, *ROTATE, *options)
@@ -112,7 +113,8 @@ def begin_rotation(member, *options):
 
 
 def send(member, rotation, **changes):
-    """Returns the node's stage in this rotation, or the message of its refusal."""
+    """Sends the rotation to the member. Returns the node's stage in that rotation, or the message of its
+    refusal. Returns False if the node is busy, or is not in that rotation."""
     fields = {field.name: value for field, value in rotation.ListFields()} | changes
     try:
         with member.client(client_context(member.etc / member.name)) as client:
@@ -514,7 +516,8 @@ def test_a_crl_that_was_never_loaded_is_found_before_anything_changes(network):
 
 
 def test_a_crl_may_be_deleted_while_a_command_looks_for_it(network):
-    """A rotation deletes the CRL. This test simulates that by letting only access() find the file."""
+    """A rotation deletes the CRL. To simulate that, this test lets access() find the file, but makes open()
+    and stat() fail."""
 
     def losing(path):
         fault = "--inject=openat,%lstat,%fstat:error=ENOENT"

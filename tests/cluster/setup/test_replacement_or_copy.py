@@ -1,4 +1,5 @@
-"""A restore replaces the original or is a copy. The user says which, or is told of the choice."""
+"""A restored cluster either replaces the original or is a copy of it. The user specifies which, or else the
+command points out the choice."""
 
 import re
 import shutil

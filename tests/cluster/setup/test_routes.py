@@ -54,7 +54,8 @@ FILES = f"--cacert={SHOP}/ca.crt --cert={SHOP}/tls.crt --key={SHOP}/tls.key"
 BOB = "--user=bob --password-file=/etc/password"
 MEMBER = "db-[123]"
 
-# The machine, the settings, and the node and user that result, or the exit status.
+# Each row has the machine, the variables and options, and the expected result: either the node and the user,
+# or an exit status.
 ROUTES = [
     ("first", "", ("db-1", "admin")),
     ("first", f"--endpoints={THREE}", ("db-3", "admin")),
@@ -254,7 +255,7 @@ def test_what_a_child_names_overrides_what_it_inherits(machines, lines, node, us
     ],
 )
 def test_a_variable_that_selects_another_target_is_refused(machines, command, line, is_refused):
-    """A command that is not refused gets as far as its confirmation."""
+    """A command that is not refused gets as far as asking for confirmation."""
     variables = dict(word.split("=") for word in line.split())
     words = command.split() + ["--yes"] * is_refused
     message = refusal(machines["joined"].ctl(*words, input="", **variables), USAGE)

@@ -63,7 +63,8 @@ def change(machine, *lines):
 
 
 def differences(machine):
-    """The settings that differ between members. health --strict must pass, so a rolling restart goes on."""
+    """The settings that differ between members. health --strict must pass despite them, so that they do not
+    stop a rolling restart."""
     result = wait_until("it passes", lambda: (r := machine.ctl("health", "--strict")).returncode == 0 and r)
     return dict(re.findall(r"different values of (\w+)= \((.*)\)", result.stderr))
 

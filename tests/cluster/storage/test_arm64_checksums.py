@@ -10,7 +10,7 @@ from lib.cluster import run
 ROOT = Path(__file__).resolve().parents[3]
 SOURCES = [ROOT / name for name in ("tests/unit/base/test_crc32c.c", "src/base/crc32c.c", "src/base/check.c")]
 COMPILER, EMULATOR = "aarch64-linux-gnu-gcc", "qemu-aarch64"
-# Every processor of the emulator has the instruction, so this hides it.
+# Every processor of the emulator has the CRC instruction, so this wrapper hides it from the program.
 NO_FEATURES = "unsigned long __wrap_getauxval(unsigned long type) { return 0; }"
 
 

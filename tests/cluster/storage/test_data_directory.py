@@ -34,7 +34,8 @@ def start_and_repair(node):
 
 
 def point(link, target):
-    """For the node, this is the same as a mount: the path leads elsewhere from one moment to the next."""
+    """Points the symbolic link at `target`. To the node, this looks like a mount: the path suddenly leads to
+    another directory."""
     target.mkdir(mode=0o700, exist_ok=True)
     link.with_suffix(".link").symlink_to(target)
     link.with_suffix(".link").rename(link)

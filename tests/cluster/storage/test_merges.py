@@ -1,4 +1,4 @@
-"""A node returns the space of old values by itself."""
+"""A node frees the disk space of old values by itself."""
 
 import contextlib
 

@@ -32,7 +32,8 @@ def damage_value(node, files="state/*/*.values"):
 
 
 def fill_a_log_file(cluster):
-    """Writes more than a log file, as compaction removes only whole files, and more than the entry cache."""
+    """Writes more data than a log file holds, because compaction removes only whole files. It is also more
+    than the entry cache holds."""
     cluster.put_each(cluster.leader(), ((b"filler", random_value(MIB)) for _ in range(10)))
 
 

@@ -19,7 +19,8 @@ def wait_for_ballast(path):
 
 
 def make_image(node):
-    """Returns a directory with the node's data, and the ballast of a large disk."""
+    """Returns a directory that holds the node's data, including a ballast file of the size for a large
+    disk."""
     lower = node.data.with_name("lower")
     node.start()
     node.stop()

@@ -1,4 +1,4 @@
-"""Earlier releases restore backups and archives, although those have fields that they do not know."""
+"""Earlier releases restore backups and archives, even with fields that those releases do not know."""
 
 import shutil
 

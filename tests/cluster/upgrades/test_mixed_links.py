@@ -13,7 +13,7 @@ def test_idle_links_stay_and_an_old_member_returns_behind_a_proxy(make_cluster):
     old = cluster.make_node()
     with Proxied(cluster) as proxied:
         before = {node: len(node.said()) for node in cluster.nodes}
-        # They are 2 s apart, so a link without receipts would count as dead by then.
+        # Receipts are 2 s apart, so after four of them a link without receipts would count as dead.
         proxied.wait_for_receipts(new, 4)
         assert not any("link" in node.said()[start:] for node, start in before.items())
         proxied.cut_power(old)

@@ -30,7 +30,7 @@ def test_pushes_and_pulls_of_both_releases_work_together(cluster, directory):
         push_with_release("second")
         fleet.wait_for_states(a="current", b="current")
 
-        # Each release continues in a directory of the other.
+        # Each release continues in a directory that the other release has pulled into.
         failed.stop()
         old.stop()
         fleet.add(failed.name, program=released)

@@ -1,4 +1,5 @@
-"""Pulls of this version take turns with those of 0.9.0, and of 0.8.0, for which every failure is a stop."""
+"""Pulls of this version take turns with those of 0.9.0, and with those of 0.8.0, in which every failure stops
+the rollout."""
 
 import pytest
 

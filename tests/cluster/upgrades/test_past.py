@@ -1,4 +1,5 @@
-"""Features in sequence: what one has left in a directory or a cluster must not surprise the next."""
+"""Uses features one after another. What one feature leaves in a directory or a cluster must not break the
+next."""
 
 import pytest
 

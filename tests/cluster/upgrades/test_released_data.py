@@ -1,4 +1,4 @@
-"""What the programs of each release have stored opens whole."""
+"""The current programs open the data that each release has stored, and lose none of it."""
 
 import pytest
 

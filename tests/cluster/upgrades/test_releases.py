@@ -327,7 +327,7 @@ def test_a_released_node_without_a_leader_still_gets_stale_reads_with_options(re
 
 
 def messages_of(sources):
-    """Message name -> field number -> field, of all schemas."""
+    """The fields of all schemas, by message name and then by field number."""
     command = ["protoc", f"--proto_path={sources}/proto", "-o/dev/stdout", *sources.glob("proto/*.proto")]
     files = FileDescriptorSet.FromString(subprocess.check_output(command)).file
     return {m.name: {field.number: field for field in m.field} for file in files for m in file.message_type}

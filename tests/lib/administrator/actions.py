@@ -14,7 +14,7 @@ from lib.waiting import GaveUp, wait_until
 
 Backup = namedtuple("Backup", "path contents is_of_rotation cluster")
 
-# The weight of each action while a cluster serves, and while none does.
+# Each action has two weights: the first applies while a cluster serves, and the second while none does.
 WEIGHTS = {
     "init": (2, 2), "restore": (5, 6), "join": (14, 2), "leave": (5, 2), "recover": (4, 8), "rotate": (4, 1),
     "two_at_once": (3, 6), "repeat": (6, 6), "revoke": (3, 0), "add_application": (6, 0),
@@ -374,7 +374,8 @@ class Administrator:
         server.file.write_text("# Managed by Ansible\n" + server.file.read_text())
 
     def give_up_key(self):
-        """The guide's steps to keep the CA's key off machines. One member keeps it."""
+        """Follows the guide's steps that remove the CA's key from machines. At least one member keeps the
+        key."""
         signers = [each for each in self.members if each.runs and each.ca_key and not each.is_unfinished]
         if len(signers) < 2 or any(each.is_rotating for each in self.site.servers):
             return False

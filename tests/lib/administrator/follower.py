@@ -8,7 +8,7 @@ from lib.administrator.model import USAGE, Fault, require
 from lib.administrator.site import TIMEOUT, Command, text_of
 from lib.waiting import GaveUp, wait_until
 
-# Hazards that a hint cannot foresee. They have hints of their own.
+# Hazards that a hint cannot foresee. These hazards have hints of their own.
 INTERRUPTED = {"unfinished", "node-key", "ca-incomplete", "private-ca", "other-backup"}
 OF_OTHER_CA = {"other-ca", "unrelated-data", "unrelated-files"}
 OF_OTHER_NODES = {"leader", "majority", "called", "other-cluster", "second-cluster", "unverified-member"}

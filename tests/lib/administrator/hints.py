@@ -124,7 +124,7 @@ OTHERS = [
     "while raftkvctl is not used", "raftkvctl with this one", "--authority= takes a copy",
     "With --force, ", "Assuming --replace", "Assuming --copy",
     "--etcd-port= (", "--metrics-port= (", "--lifetime= (",
-    # These only show more about a node that does not run.
+    # These commands only show more information about a node that does not run.
     'See "journalctl --unit=*"', '"busctl list" shows it', '"raftkvd --check-config *" shows them',
 ]  # fmt: skip
 
@@ -160,7 +160,7 @@ class Hint:
 
 
 def parse(output, suspect=f"{COMMAND}|{OPTION}"):
-    """Returns the hints, and the lines with a command that is part of no known hint."""
+    """Returns the hints in `output`, and the lines that mention a command outside any known hint."""
     hints, unknown = [], []
     for line in output.splitlines():
         rest = line

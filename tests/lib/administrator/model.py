@@ -146,7 +146,8 @@ class Model:
             cluster.said += re.findall(r"\[(?:second-cluster|vanished-member)\]", command.result.stderr)
 
     def is_rival(self, other, command, contents, old):
-        """On a machine that is no member, init creates an unrelated cluster, and a restore is a rehearsal."""
+        """Whether the cluster that `command` creates competes with the cluster `other`. On a machine that is
+        not a member of `other`, init creates an unrelated cluster, and a restore is only a rehearsal."""
         is_related = other.contents.origin == contents.origin
         if command.words[0] == "recover":
             return is_related and not (old and self.are_strangers(old, other))
@@ -187,7 +188,7 @@ class Model:
         return len(running & cluster.members) * 2 > len(cluster.members) if cluster.members else running
 
     def check(self):
-        """Returns the clusters that serve, with their leaders."""
+        """Checks all invariants. Returns the clusters that serve, with their leaders."""
         leaders = {}
         unknown, self.site.unknown_hints = self.site.unknown_hints, []
         require(not unknown or self.site.is_other_build, "unknown hint", unknown)

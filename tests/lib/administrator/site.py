@@ -97,7 +97,8 @@ class Server:
         return self.machine.bus.busctl(*words).stdout[3:-2]
 
     def ask(self, *words):
-        """The JSON output of a command over D-Bus, which needs no certificate. None: it has failed."""
+        """The JSON output of a command over D-Bus, which needs no certificate. Returns None if the command
+        fails."""
         result = self.machine.ctl("--bus=system", f"--node={self.name}", "--timeout=2", *words)
         return json.loads(result.stdout) if result.returncode == 0 else None
 
@@ -113,7 +114,8 @@ class Server:
         return contents | {"data": (self.cluster_id, sorted(self.machine.data.glob("*/former/*")))}
 
     def admits(self, context):
-        """Whether a client can write. None: the node has neither accepted nor refused it."""
+        """Whether a client can write. Returns None if the node has neither accepted nor refused the
+        client."""
         try:
             with self.machine.client(context) as client:
                 return bool(client.put(b"app/probe", b"", timeout_ms=1000))

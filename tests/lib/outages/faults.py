@@ -18,7 +18,8 @@ LOWEST_LIMIT = 4  # not lower, because poll() fails if it gets more entries than
 
 
 def fault(name, leader=1):
-    """`leader` is the index of the node that leads before the fault. The clients use node 0."""
+    """A decorator that registers a fault. `leader` is the index of the node that leads before the fault. The
+    clients use node 0."""
 
     def add(function):
         FAULTS[name] = contextmanager(function)
@@ -149,7 +150,7 @@ def no_certificate(site):
 
 @contextmanager
 def full(site, disk):
-    """Shrinks a file system to what it holds."""
+    """Makes a file system full, by shrinking it to the size of its contents."""
 
     def shrink():
         status = os.statvfs(site.path(disk))

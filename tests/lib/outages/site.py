@@ -68,8 +68,8 @@ class NameServer:
 
 
 class Program:
-    """A client's process, with its output in a file. With `unit`, it restarts as that template in systemd/
-    says."""
+    """A client's process, with its output in a file. With `unit`, the name of a unit template in systemd/,
+    the process is restarted as that template specifies."""
 
     def __init__(self, site, name, words, unit=None, **variables):
         self.command = [str(word) for word in (*site.machine.enter, *words)]
@@ -142,7 +142,7 @@ class Site(ExitStack):
         self.variables = self.machine.variables | {"RAFTKV_TLS": self.tls, "RAFTKV_ENDPOINTS": self.endpoints}
 
     def path(self, path):
-        """How the test reaches a file of the site."""
+        """Translates a path in the site's mount namespace into one that the test can open."""
         return Path(f"/proc/{self.machine.holder.pid}/root{path}")
 
     def _mount(self, *words):

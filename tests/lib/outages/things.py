@@ -19,8 +19,8 @@ EVENT = re.compile(r"events/\d+")
 
 
 class Thing:
-    """A long-lived object, which the constructor starts. The methods' argument `events` has the items below
-    events/, in the order in which they were written."""
+    """A long-lived object, which the constructor starts. Where a method takes `events`, that is the list of
+    items below events/, in the order in which they were written."""
 
     name = None
     program = None

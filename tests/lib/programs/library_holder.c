@@ -273,8 +273,8 @@ static void lost_in_backlog(void) {
 
 /* ---- many locks ---- */
 
-/* The CPU time of idle turns of the client. It is the least of several rounds, which leaves out the
- * turns that have work. */
+/* Returns the CPU time of 500 idle turns of the client. It takes the minimum of several rounds, to
+ * exclude rounds in which the client had work. */
 static clock_t cost_of_turns(void) {
     clock_t least = 0;
 

@@ -260,7 +260,7 @@ static void on_put(void *data, const struct raftkv_answer *answer) {
     begin_puts(load, 2);
 }
 
-/* Each answer begins two further puts. */
+/* Sends many puts. Each answer starts two more. */
 static void run_many(char **words) {
     struct load load = {.wanted = atoi(words[0])};
 
@@ -408,7 +408,8 @@ static void run_count(char **words) {
     raftkv_session_free(session);
 }
 
-/* Sends one write that has to wait for its session to start, and one after the start is decided. */
+/* Sends one write that has to wait for its session to start, and another once the start has
+ * succeeded or failed. */
 static void run_early_writes(char **words) {
     struct raftkv_request *put = raftkv_put(raftkv_text("early"), raftkv_text(""));
     struct raftkv_request *delete = raftkv_delete(raftkv_text("early"));
@@ -527,7 +528,7 @@ static void check_time(uint64_t revision, uint64_t time) {
     raftkv_answer_free(answer);
 }
 
-/* Prints the values of a key, one a page, and compacts them away. */
+/* Prints the history of a key's values, reading one value per page. Then compacts the history. */
 static void run_history(char **words) {
     struct raftkv_answer *page = NULL, *compacted = NULL;
 
@@ -565,7 +566,7 @@ static void print_encoded(void *data, const struct raftkv_answer *answer) {
     *(int *)data = !raftkv_answer_has_more(answer);
 }
 
-/* Takes and prints messages as hexadecimal digits. */
+/* Sends a request that is given in hexadecimal, and prints the response in hexadecimal. */
 static void run_encoded(char **words) {
     size_t size = strlen(words[0]) / 2;
     unsigned char message[256];
@@ -578,7 +579,7 @@ static void run_encoded(char **words) {
     serve_until(&done);
 }
 
-/* For valgrind, which is slow to start. */
+/* Runs several commands in one process, because valgrind is slow to start. */
 static void run_everything(char **words) {
     char *many[] = {"300", NULL}, *count[] = {"counted", "100", NULL};
 

@@ -45,7 +45,7 @@ static void change(bool active, const char *line) {
                             active_state(active), "SubState", "s", sub_state(active), 0));
 }
 
-/* The singleton's drop-in keeps the unit from starting on a standby. */
+/* Starts the unit, except on a standby, where the singleton's drop-in would prevent that. */
 static void start(void) {
     FILE *variables = fopen(RUN_DIRECTORY "/" UNIT ".env", "re");
     char token[32];

@@ -197,7 +197,8 @@ static void make_leader(struct machine *machine) {
     }
 }
 
-/* Every leader's clock is right here, so no time may be lost. */
+/* Makes a follower the leader after NTP has corrected its clock. Every leader's clock is right in
+ * this case, so the cluster must not refuse any time. */
 static void lead_after_slewing(void) {
     struct machine *follower = &machines[2];
     uint64_t time;

@@ -145,7 +145,8 @@ static void replace(struct machine *machine) {
     scenario_ask(oracle_leader(), &request, changed);
 }
 
-/* As the administrator, replaces the members whose disks were wiped. */
+/* Whether all machines are voters and agree. While they are not, it acts as the administrator, and
+ * replaces the members whose disks were wiped. */
 static bool all_are_voters(void) {
     for (unsigned i = 1; i <= machine_count; i++) {
         if (!oracle_leader() || story.changing)

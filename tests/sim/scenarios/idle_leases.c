@@ -24,7 +24,7 @@ static bool has_leader(void) {
     return oracle_leader();
 }
 
-/* Returns the time without a leader. */
+/* Crashes the leader or, with `all`, every member. Returns how long there was no leader. */
 static uint64_t crash(bool all) {
     const struct machine *leader = oracle_leader();
     uint64_t start = world_now();

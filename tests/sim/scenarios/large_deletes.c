@@ -1,6 +1,7 @@
 /*
- * The deleted values exceed the default size of the history. Crashes, pauses and partitions follow.
- * Every member must keep the values for HistorySec=, and then shrink its history to that size.
+ * Deletes values whose total size exceeds the default size of the history. Crashes, pauses and
+ * partitions follow. Every member must keep the deleted values for HistorySec=, and then shrink its
+ * history to the default size.
  */
 #include "node/storage/storage.h"
 #include "oracle.h"

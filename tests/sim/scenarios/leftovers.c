@@ -191,7 +191,8 @@ static void restore_last_member(void) {
     must(figures.count[FIGURE_EXCUSED_REMOVALS], "the removed majority is not the excuse");
 }
 
-/* One follower keeps running. The ledger checks that the next leader has its writes. */
+/* Restores a majority from images, while one follower keeps running. The ledger checks that the
+ * next leader has that follower's writes. */
 static void restore_majority(void) {
     struct disk *images[VOTERS - 1];
     struct machine *restored[VOTERS - 1];

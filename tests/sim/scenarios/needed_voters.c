@@ -195,7 +195,8 @@ void needed_voter_loses_its_state(void) {
     repair_with_all();
 }
 
-/* n1 returns and is needed, but an entry that it lacks is damaged in all other logs. */
+/* n1 returns and is needed, but an entry that it lacks is damaged in the logs of all other running
+ * members. */
 void leader_loads_a_damaged_entry(void) {
     restart_all();
     keep_down(&machines[1]);

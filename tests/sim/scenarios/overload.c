@@ -98,7 +98,8 @@ static void offer(uint64_t lists_per_phase, unsigned settle_seconds) {
             story.completed = story.failed = 0;
         start_list();
         machine_turn(machine);
-        if (i % 16 == 0) /* beyond the listed keys, whose cost must stay as it was measured */
+        /* Put only keys outside the listed range, so that a list keeps its measured cost. */
+        if (i % 16 == 0)
             ask(requests_put(++story.small_requests,
                              (unsigned)chance_between(KEYS, MODEL_KEYS_MAX - 1), 1000));
         if (i % 16 == 8)

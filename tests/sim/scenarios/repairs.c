@@ -437,8 +437,8 @@ static void skip_a_day(void) {
     run_for(1); /* until the leader has heard from all */
 }
 
-/* With `keeps_entries`, the logs keep their entries, because an intact state is of no use once it
- * is older than the beginning of every log. */
+/* Forms the cluster. With `keeps_entries`, the logs keep their entries, because an intact state is
+ * of no use once it is older than the beginning of every log. */
 static void form_cluster(bool keeps_entries) {
     bool compacts = !chance_one_in(4);
 

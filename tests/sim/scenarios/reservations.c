@@ -2,7 +2,8 @@
  * A cluster grows from one member to at most five, by reservations as etcd's MemberAdd makes them,
  * with crashes, pauses and partitions. Nodes also start too early, die while they are added, and
  * lose their disks. Each reservation must admit one data directory, and must never make the cluster
- * lose its quorum. In some runs, nodes change their names at each start, and take those of others.
+ * lose its quorum. In some runs, nodes change their names at each start, and take the names of
+ * other nodes.
  */
 #include "network.h"
 #include "oracle.h"
@@ -81,7 +82,8 @@ static void change(Raftkv__V1__MemberAction action, uint64_t id) {
         scenario_ask(machine, &request, answered);
 }
 
-/* This condition and the next two also send the request that makes them true. */
+/* This function and the next two are conditions to wait for. While one is false, it also sends the
+ * request that makes it true. */
 static bool is_reserved(void) {
     if (newcomer_at_leader())
         return true;

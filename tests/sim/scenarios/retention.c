@@ -74,7 +74,8 @@ static void write_with_faults(void (*write)(void)) {
     }
 }
 
-/* A node that starts has to find the last change in its state. */
+/* Crashes all machines, so that each node has to find the last change in its state when it
+ * starts. */
 static void crash_all(void) {
     for (unsigned i = 1; i <= VOTERS; i++)
         if (machines[i].node)

@@ -22,7 +22,7 @@ struct question {
     unsigned user;
     uint64_t lease;
     uint64_t operation; /* of a put */
-    uint64_t begun;     /* the last revision at that time */
+    uint64_t begun;     /* the last revision when the request was sent */
 };
 
 static char *const names[USERS + 1] = {"admin", "user1", "user2", "user3"};
@@ -247,7 +247,8 @@ static void set_role(unsigned user) {
     ask_as_administrator(&request);
 }
 
-/* The renewal arrives while the leader is still checking the leases against the new role. */
+/* Changes the user's role and then renews a lease. The renewal arrives while the leader is still
+ * checking the leases against the new role. */
 static void set_role_and_renew(unsigned user) {
     struct question *question;
 

@@ -18,7 +18,7 @@ static struct {
     bool noisy, leading_slows, may_fail;
     uint64_t puts, answers;
     uint64_t pause_max;
-    uint64_t stall; /* of each sync of a leader; 0: none */
+    uint64_t stall; /* if not 0, the duration of each sync of a leader */
 } story;
 
 void scenario_check(void) {
@@ -72,7 +72,7 @@ static void wait_for_answers(void) {
         must(world_step(), "nothing is left to happen");
 }
 
-/* Sends puts for this time. They are sent most often while leadership is being transferred. */
+/* Sends puts for `seconds` seconds, at a higher rate while leadership is being transferred. */
 static void write_for(unsigned seconds) {
     uint64_t end = world_now() + seconds * (uint64_t)SECOND, due = 0;
 

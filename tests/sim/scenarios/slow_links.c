@@ -92,7 +92,7 @@ static void note_lease(void *data, const Raftkv__V1__Response *response) {
     story.awaits_lease = false;
 }
 
-/* Like a client that has one renewal in flight at most. */
+/* Grants or renews the lease, like a client that has at most one request in flight. */
 static void hold_lease(void) {
     Raftkv__V1__Request *request;
 
@@ -110,7 +110,8 @@ static void pass_with_lease(void) {
     scenario_pass(SMALL_EVERY);
 }
 
-/* Writes small values until `done`, which needs `bytes` to cross `hops` links in turn. */
+/* Writes small values until done() is true. That requires `bytes` bytes to cross `hops` links, one
+ * after the other. */
 static void transfer(bool (*done)(void), const struct machine *to, uint64_t bytes, unsigned hops) {
     uint64_t start = world_now(), before = network_sent(story.leader->number, to->number), sent;
     uint64_t needed = hops * bytes * SECOND / story.bandwidth;
@@ -179,7 +180,7 @@ static void narrow_all_links(void) {
     scenario_pass(SECOND);
 }
 
-/* Returns the bytes of the values. Each takes 2 to 8 s on a link. */
+/* Writes the large values, and returns their total size. Each takes 2 to 8 s to cross a link. */
 static uint64_t write_large_values(void) {
     struct machine *follower = follower_after(absent());
     uint64_t total = 0;

@@ -1,7 +1,8 @@
 /*
- * A later incarnation answers at a member's address, while links to the earlier one are open. If
- * the member has lost power behind a proxy, the later one must be admitted within seconds. If the
- * member still answers on a link, the later one is a clone with its host name, and must be refused.
+ * A later incarnation answers at a member's address, while links to the earlier incarnation are
+ * open. If the member has lost power behind a proxy, the later incarnation must be admitted within
+ * seconds. If the member still answers on a link, the later incarnation is a clone with the
+ * member's host name, and must be refused.
  */
 #include "copies.h"
 #include "network.h"

@@ -46,7 +46,8 @@ def hide_journal():
 
 
 def open_dummy_journal():
-    """The broker would block on a full socket, so a filter discards every datagram."""
+    """Creates a dummy socket for the journal. A filter discards every datagram, because the broker would
+    block once the socket is full."""
     os.makedirs("/run/systemd/journal")
     journal = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     journal.bind("/run/systemd/journal/socket")

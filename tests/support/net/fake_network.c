@@ -12,7 +12,7 @@
 enum {
     ARP_TIMEOUT_MS = 3000,
     UNANSWERED_MS = 600,
-    WINDOW_FRAMES = 64, /* a sender times out when the receiver has left so many unread */
+    WINDOW_FRAMES = 64, /* a sender times out when the receiver has this many unread frames */
     HOUR_MS = 3600 * 1000,
     FIRST_ADDRESS = 0x0a000000,
 };
@@ -26,7 +26,7 @@ struct packet {
 struct end {
     struct fake_machine *machine;
     struct end *other;
-    const struct fake_machine *neighbour; /* whose kernel acknowledges what this end sends */
+    const struct fake_machine *neighbour; /* its kernel acknowledges what this end sends */
     struct connection *connection;
     uint64_t dead_after;
     STAILQ_HEAD(, packet) unread;
@@ -47,7 +47,8 @@ struct path {
     struct end dialler, acceptor;
 };
 
-/* Something that happens later: one of the handle and the query is set. */
+/* Something that happens later: either a callback of a libuv handle, or the result of a name
+ * lookup. */
 struct event {
     TAILQ_ENTRY(event) entry;
     uint64_t time;
@@ -450,7 +451,7 @@ static struct packet *take_packet(struct end *end) {
     return packet;
 }
 
-/* Each event may close the connection. */
+/* Delivers the pending events of this end. Each callback may close the connection. */
 static void advance_end(struct end *end) {
     if (!end->connection || end->machine->is_paused)
         return;
@@ -565,7 +566,8 @@ void fake_network_restart_proxies(void) {
     }
 }
 
-/* The time runs on, so that the results that lookup.c has kept expire. */
+/* The time moves ahead instead of being reset, so that the results that lookup.c has cached
+ * expire. */
 void fake_network_start(uint64_t seed) {
     uint64_t now = (fake_network.now / HOUR_MS + 2) * HOUR_MS;
 

@@ -18,7 +18,7 @@ enum {
 /* Machine N has the address "10.0.0.N", and the name "machineN". */
 struct fake_machine {
     uv_loop_t loop; /* for links_open() */
-    bool is_paused; /* the process; its kernel still works */
+    bool is_paused; /* the process is paused, but its kernel still works */
 
     /* Private. */
     struct network *network;
@@ -44,7 +44,7 @@ struct fake_network {
     uint64_t dns_timeout;
     enum fake_proxies proxies;
     uint64_t proxy_connect_timeout;
-    uint64_t proxy_keepalive; /* until a proxy notices a machine without power; 0: never */
+    uint64_t proxy_keepalive; /* the time until a proxy notices a machine without power; 0: never */
 };
 
 extern struct fake_network fake_network;
@@ -55,7 +55,7 @@ void fake_network_start(uint64_t seed);
 void fake_network_stop(void);
 void fake_network_step(void);
 
-/* The machine sends nothing any more. Call links_close() next. */
+/* Cuts the machine's power, so that it sends nothing more. Call links_close() next. */
 void fake_network_power_off(struct fake_machine *machine);
 void fake_network_restart_proxies(void);
 bool fake_network_backlog_is_full(const struct fake_machine *machine);

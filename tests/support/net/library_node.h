@@ -29,7 +29,8 @@ void disconnect(struct stand *stand);
 Request *receive_any(struct stand *stand);
 /* Answers the request if it is a probe for a leader, which the client sends on a slow machine. */
 bool answer_question(struct stand *stand, const Request *request);
-/* The next request other than such a probe. Asserts that it has this kind. */
+/* Returns the next request that is not a probe for a leader. Asserts that it is of the kind
+ * `kind`. */
 Request *receive(struct stand *stand, Raftkv__V1__Request__BodyCase kind);
 #define RECEIVE(stand, KIND) receive(stand, RAFTKV__V1__REQUEST__BODY_##KIND)
 void drop(Request *request);

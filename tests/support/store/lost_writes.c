@@ -22,7 +22,7 @@ static struct unsynced {
     off_t from, to;
 } files[FILES_MAX];
 
-/* Returns NULL if the descriptor is not a regular file. */
+/* Returns the file's entry in `files`, or NULL if the descriptor is not a regular file. */
 static struct unsynced *unsynced_of(int fd) {
     struct unsynced *file = files;
     struct stat status;

@@ -9,7 +9,8 @@
 
 #include "system_calls.h"
 
-/* The blocks of the failed sync. This is in memory that both processes share. */
+/* The blocks of the failed sync. This struct is in memory shared by the process whose sync fails
+ * and the process that follows it. */
 struct lost_blocks {
     char path[256]; /* empty: no sync of a file has failed */
     off_t from, to;

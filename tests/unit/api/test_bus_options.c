@@ -283,7 +283,7 @@ static void fill(ProtobufCMessage *message) {
     }
 }
 
-/* The message with a body of this kind whose fields all have values; malloc'd. */
+/* Allocates a message with a body of the kind `body`, and gives all fields of the body a value. */
 static ProtobufCMessage *filled(const ProtobufCMessageDescriptor *type, unsigned body) {
     const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field(type, body);
     ProtobufCMessage *message = xmalloc(type->sizeof_message);

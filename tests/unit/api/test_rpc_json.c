@@ -24,7 +24,7 @@ static void assert_text(struct buffer *actual, const char *expected) {
     buffer_deinit(actual);
 }
 
-/* Returns the Compare encoded again, or the error. */
+/* Decodes a Compare from JSON. Returns it encoded as JSON again, or the error message. */
 static struct buffer decode(const char *given) {
     _cleanup_free_ char *json = with_quotes(given);
     struct bytes input = {(uint8_t *)json, strlen(json)}, text;

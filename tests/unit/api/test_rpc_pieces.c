@@ -79,7 +79,8 @@ static bool exchange(void) {
     return output->size > 0;
 }
 
-/* Each piece is queued while the previous ones are partly sent. Returns the call's status. */
+/* Sends a response in pieces, with an announced size that is wrong by `difference`. Each piece is
+ * queued while the previous ones are partly sent. Returns the call's status. */
 static unsigned respond_with_size_off_by(int difference) {
     static uint8_t value[VALUE_SIZE];
     _cleanup_(buffer_deinit) struct buffer expected = BUFFER_NULL;

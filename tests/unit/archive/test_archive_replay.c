@@ -31,7 +31,8 @@ static int list_shared(void *stream, const struct snapshot_shared *record,
     return 0;
 }
 
-/* The shared records and then "KEY=VALUE " for each key, or else the message of the failure. */
+/* Replays the archive up to `point`. Returns the shared records followed by "KEY=VALUE " for each
+ * key, or the message of the failure. */
 static char *replay(struct fixture *f, struct point point, struct archive_point *ret) {
     _cleanup_close_ int fd = memfd_create("backup", MFD_CLOEXEC);
     _cleanup_(backup_keys_deinit) struct backup_keys keys = {
@@ -83,7 +84,8 @@ static void describe_model(const uint64_t *written, char *text) {
             text += sprintf(text, "%c=%" PRIu64 " ", 'a' + key, written[key]);
 }
 
-/* Puts some keys, and deletes one key or a range, which spares the puts of its own revision. */
+/* Puts some keys, and deletes one key or a range. The delete does not affect the puts of the same
+ * revision. */
 static void write_revision(struct fixture *f, struct archive_position at, uint64_t *written,
                            unsigned *seed) {
     const uint8_t first = (uint8_t)('a' + rand_r(seed) % KEYS);

@@ -13,7 +13,7 @@
 
 enum { MIB = 1024 * 1024, PIECES = 8 };
 
-/* The bytes that malloc has from the system at each point. */
+/* The bytes that malloc holds from the system after each step of measure(). */
 struct sizes {
     size_t used, freed, trimmed, freed_again;
 };

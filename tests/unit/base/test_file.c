@@ -101,7 +101,8 @@ static void raise_signal(int fd) {
     raise(signal_to_raise);
 }
 
-/* Returns when the signal has ended or stopped the process that saves the file. */
+/* Saves the file in a child process, which raises signal `number` before the sync. Returns the
+ * child's PID once the signal has ended or stopped it. */
 static pid_t save_until_signal(const char *path, int number) {
     pid_t child = fork();
     int status;

@@ -10,7 +10,8 @@
 
 enum { ITEMS = 4096, SMALL_SET = 60, VERSIONS = 4 };
 
-/* An item is its count of references. Items are ordered by their addresses. */
+/* Each item is just an int that counts the references to it. Items are ordered by their
+ * addresses. */
 static int items[ITEMS];
 static size_t comparisons, copies;
 

@@ -1,5 +1,6 @@
-/* When raftkv-bench starts operations at a steady rate. Latency counts from the time at which an
- * operation is due, so a late start would be reported as a slow cluster. */
+/* Tests the times at which raftkv-bench starts operations when it runs at a steady rate. Latency
+ * counts from the time at which an operation is due, so a late start would be reported as a slow
+ * cluster. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -49,7 +49,8 @@ static bool has_signal(void *data) {
     return listener->signals > 0;
 }
 
-/* Returns when the bus has passed the signal on. Without a destination, it is a broadcast. */
+/* Emits PropertiesChanged, and returns once the bus has passed the signal on. If `destination` is
+ * NULL, the signal is a broadcast. */
 static void emit_change(sd_bus *from, const char *destination) {
     _cleanup_message_ sd_bus_message *signal = NULL;
 

@@ -83,7 +83,8 @@ static const char *outcome(struct run run) {
     return text;
 }
 
-/* A text that starts with "!" must be absent. */
+/* Checks that the outcome contains each of `texts`. A text that starts with "!" must be absent
+ * instead. */
 static void expect(struct run run, bool is_error, const char *const *texts) {
     const char *said = outcome(run);
 

@@ -646,7 +646,8 @@ static void a_role_or_user_that_cannot_be_decoded_is_an_error(void **data) {
     }
 }
 
-/* A list, or a get of the key, as the first write of a session. */
+/* Applies a transaction as the first write of a session. It lists `prefix` or, with `gets`, gets
+ * that key. */
 static enum error_code read_in_session(struct kv_fixture *fixture, uint64_t session,
                                        const char *prefix, bool gets) {
     Raftkv__V1__TransactionRequest request = RAFTKV__V1__TRANSACTION_REQUEST__INIT;

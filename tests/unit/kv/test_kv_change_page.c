@@ -16,7 +16,7 @@ enum { TIME = 1000, SMALL_PAGE = 4000 };
 
 typedef Raftkv__V1__ChangePosition Position;
 
-/* Returns its revision. A time of 0 is none. */
+/* Applies the command, and returns its revision. If `time` is 0, the command has no time. */
 static uint64_t apply(struct kv_fixture *fixture, struct command command, uint64_t time,
                       enum error_code code) {
     struct kv_result result;

@@ -17,7 +17,8 @@ static struct {
     bool exists;
 } model[KEYS];
 
-/* In key order. Groups of three differ only in their last byte. */
+/* Returns the key with this number. Keys sort in the order of their numbers, and each group of
+ * three differs only in the last byte. */
 static struct bytes key_of(unsigned key) {
     static const size_t sizes[] = {5, 95, 96, 97, KEY_MAX};
     static uint8_t names[KEYS + 1][KEY_MAX];

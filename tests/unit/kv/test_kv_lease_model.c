@@ -481,7 +481,8 @@ static void send_state(struct state *from, struct state *to, const char *directo
     stage_discard(stage);
 }
 
-/* Another member gets the state and goes on with it; its history begins there. */
+/* Transfers the state to another member, with which the test continues. That member's history
+ * starts at the transfer. */
 static void move_to_another_member(struct world *world) {
     char *directory = make_directory();
     struct state *state = open_state(directory, 0);

@@ -31,7 +31,8 @@ static struct command put(const char *key, size_t value_size) {
 
 enum { PUTS_MAX = OPERATIONS_OF_TRANSACTION_MAX };
 
-/* `count` keys, the names of which begin with `key` and end with a number from `first` on. */
+/* Encodes a transaction that puts `count` keys. Each name is `key` followed by a number, counting
+ * from `first`. */
 static struct command put_many(const char *key, unsigned first, unsigned count, size_t value_size,
                                uint64_t lease, bool previous) {
     static const uint8_t value[VALUE_SIZE_MAX];
@@ -65,7 +66,7 @@ static struct command put_with(const char *key, size_t value_size, uint64_t leas
     return put_many(key, 0, 1, value_size, lease, false);
 }
 
-/* Reads the keys in every possible way, and deletes them. */
+/* Encodes a transaction that reads the keys in every possible way, and deletes them. */
 static struct command take(const char *prefix) {
     Raftkv__V1__TransactionRequest request = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
     Raftkv__V1__TransactionOperation operations[3], *pointers[3];

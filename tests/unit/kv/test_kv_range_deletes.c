@@ -120,7 +120,7 @@ static uint64_t delete_whole(struct kv_fixture *fixture) {
     return apply(fixture, command).revision;
 }
 
-/* The history has these deletes at the revision, and no later ones. */
+/* Asserts that the history has the deletes of all keys at `revision`, and no later deletes. */
 static void assert_deleted_at(struct kv_fixture *fixture, uint64_t revision, uint64_t lease) {
     Raftkv__V1__HistoryRequest request = RAFTKV__V1__HISTORY_REQUEST__INIT;
     struct kv_interest all = {.parts = KV_PREVIOUS_LEASE};
@@ -279,7 +279,8 @@ static void a_step_of_a_finished_delete_removes_nothing(void **state) {
     assert_int_equal(count_keys_of(fixture, lease), KEYS);
 }
 
-/* One transaction. A word that ends with "*" deletes a prefix, and any other puts a key. */
+/* Applies a transaction of `first` and `second`. A word that ends with "*" deletes a prefix, and
+ * any other word puts a key. */
 static struct kv_result transact(struct kv_fixture *fixture, const char *first,
                                  const char *second) {
     Raftkv__V1__TransactionRequest request = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
@@ -414,7 +415,8 @@ static void a_key_is_absent_since_its_delete_even_before_it_is_removed(void **st
 
 enum { FIRST_KEY = 100000, LARGE_RANGE = 9000 };
 
-/* A revision takes several slices, which together delete every `interval`th key once, in order. */
+/* Asserts that reading `revision` takes several slices, which together report the delete of every
+ * `interval`th key once, in order. */
 static void assert_read_in_slices(struct kv_fixture *fixture, uint64_t revision,
                                   struct kv_interests interests, unsigned interval) {
     struct kv_event_slice previous = {.next.revision = revision};

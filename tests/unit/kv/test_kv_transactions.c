@@ -70,7 +70,8 @@ static int teardown(void **state) {
     return 0;
 }
 
-/* The delete of this revision, or a free slot for revision 0. NULL if there is none. */
+/* Returns the delete of `revision`, or a free slot if `revision` is 0. Returns NULL if there is
+ * none. */
 static struct delete *find_delete(struct world *world, uint64_t revision) {
     for (size_t i = 0; i < DELETES; i++)
         if (world->deletes[i].revision == revision)
@@ -127,7 +128,8 @@ static bool model_holds(struct world *world, const Raftkv__V1__Compare *compare)
     }
 }
 
-/* Follows the description in the schema, and uses none of the functions under test. */
+/* Whether the key is in the range. This follows the description in the schema, and uses none of the
+ * functions under test. */
 static bool is_in(const char *key, ProtobufCBinaryData prefix, ProtobufCBinaryData from,
                   ProtobufCBinaryData to) {
     return strncmp(key, (char *)prefix.data, prefix.len) == 0 &&
@@ -329,7 +331,8 @@ static void make_compare(struct world *world, Raftkv__V1__Compare *compare) {
     }
 }
 
-/* A follower builds no response, but must come to the same outcome. */
+/* Applies the entry on the leader and on the follower. The follower builds no response, but must
+ * come to the same outcome. */
 static void apply_on_both(struct world *world, const struct log_entry *entry,
                           struct kv_result *ret) {
     struct kv_result unawaited;

@@ -29,7 +29,8 @@ static void fill_keys(struct keys *keys, const char *letters, uint64_t revision)
     }
 }
 
-/* A page of keys that were changed at revision `changed`, read at `revision`. */
+/* Answers a list with a page that is read at `revision`. Its keys were changed at the revision
+ * `changed`. */
 static void answer_list(struct stand *stand, const char *letters, uint64_t changed,
                         uint64_t revision, const char *continuation) {
     Raftkv__V1__ListResponse list = RAFTKV__V1__LIST_RESPONSE__INIT;
@@ -48,7 +49,7 @@ static void answer_list(struct stand *stand, const char *letters, uint64_t chang
     drop(request);
 }
 
-/* With `more`, the revision has further changes. */
+/* Sends a watch response. With `more`, the revision has further changes. */
 static void answer_part(struct stand *stand, uint64_t id, Raftkv__V1__EventKind kind,
                         const char *letters, uint64_t revision, bool more) {
     Raftkv__V1__WatchResponse watch = RAFTKV__V1__WATCH_RESPONSE__INIT;

@@ -232,7 +232,8 @@ static void a_copy_elects_nobody_before_a_leader_has_moved_it(void **state) {
     }
 }
 
-/* Node 3 meets a member that it does not list, with other writes and a later member list. */
+/* Lets node 3 meet a member that is not in its list, and that has other writes and a later member
+ * list. Returns whether node 3 then suspects a rollback. */
 static bool is_stopped_by_stranger(bool others_have_moved) {
     static const uint8_t term_99_from_30[] = {0, 99, 2, 30, 30};
     struct identity stranger = *node_identity(world_node(1));

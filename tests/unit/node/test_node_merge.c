@@ -126,7 +126,7 @@ static void a_stopping_node_merges_only_to_keep_up_with_flushes(void **state) {
     node->stopping = false;
 }
 
-/* The largest size that the table was allowed while the keys were written once. */
+/* Writes each key once, and returns the largest size limit that the table had meanwhile. */
 static uint64_t table_size_while_writing(unsigned keys, size_t value_size) {
     uint64_t largest = 0;
 

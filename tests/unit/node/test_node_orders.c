@@ -146,7 +146,7 @@ static bool links_close(void) {
 
 /* ---- all orders ---- */
 
-/* Returns false, and changes nothing, if the event cannot happen now. */
+/* Plays an event. Returns false, and changes nothing, if the event cannot happen now. */
 typedef bool (*event)(void);
 
 struct play {
@@ -193,7 +193,8 @@ static void restore(const struct moment *moment) {
     peers->relocation = moment->relocation;
 }
 
-/* Plays each order of so many events, and finishes each. Returns their number. */
+/* Plays every sequence of `length` events, and calls finish() after each. Returns the number of
+ * sequences. */
 static unsigned explore(const struct play *play, unsigned length) {
     struct moment before;
     unsigned count = 0;
@@ -510,7 +511,8 @@ static bool observer_has_abandoned_all(void) {
     return true;
 }
 
-/* A leader does not search: a member that has moved announces itself to it. */
+/* Lets the search finish, and checks which addresses the observer dials. A leader does not search:
+ * a member that has moved announces itself to it. */
 static void finish_relocation(void) {
     bool is_at_home = is_at(&story.running, home_of(SUBJECT));
 

@@ -24,7 +24,7 @@ struct copy {
     /* The copy is complete up to `revision`. Its watch resumes at `resume`; 0: list again first. */
     uint64_t revision, resume;
     bool takes, previous;
-    bool pauses;            /* after each response with events */
+    bool pauses;            /* it stops reading after each response with events */
     bool shares_connection; /* its pause stops all copies */
     struct item items[KEYS];
 };
@@ -438,7 +438,8 @@ static bool has_no_slices(void) {
     return watches_of_node()->slices.count == 0;
 }
 
-/* Lets the copies that pause read on, and returns whether all that read have caught up. */
+/* Lets the paused copies continue to read. Returns whether all copies that are reading have caught
+ * up. */
 static bool have_caught_up(void) {
     bool result = true;
 

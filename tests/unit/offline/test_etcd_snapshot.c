@@ -1,5 +1,5 @@
-/* Files of etcd that a real one does not readily produce. tests/etcd/test_snapshot_files.py has the
- * real ones. */
+/* Database files that a real etcd does not readily produce. tests/etcd/test_snapshot_files.py tests
+ * the files of a real etcd. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -27,7 +27,7 @@ int __wrap_getaddrinfo(const char *host, const char *service, const struct addri
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
 static unsigned hanging;       /* look-ups of names that begin with "silent" */
-static bool silence_ends;      /* they answer now */
+static bool silence_ends;      /* the hanging look-ups now return */
 static atomic_bool is_deleted; /* names that begin with "deleted" do not resolve */
 
 static void wait_for_answer(void) {
@@ -58,7 +58,7 @@ static void await_hanging(unsigned count) {
     pthread_mutex_unlock(&mutex);
 }
 
-/* Names are lists: "N.2-3-1" has the addresses 127.0.0.2, 127.0.0.3 and 127.0.0.1. */
+/* A name encodes its addresses: "N.2-3-1" has the addresses 127.0.0.2, 127.0.0.3 and 127.0.0.1. */
 int __wrap_getaddrinfo(const char *host, const char *service, const struct addrinfo *hints,
                        struct addrinfo **ret) {
     const char *digits = host && host[0] != '1' ? strchr(host, '.') : NULL;
@@ -202,7 +202,8 @@ static void on_announced(void *data, const struct announce_reply *reply,
     answer->given = true;
 }
 
-/* It asks several names in turn, so a late answer would have expired at its next attempt. */
+/* A joining node tries several names in turn. If it did not wait for a slow lookup, the late answer
+ * would have expired before its next attempt with that name. */
 static void a_joining_node_waits_for_a_slow_name(void **state) {
     struct world *world = *state;
     struct node *node = &world->nodes[0];
@@ -241,7 +242,8 @@ static void a_node_listens_at_all_addresses_of_a_name(void **state) {
     }
 }
 
-/* Opens a link from this member that stays silent, as one does that a proxy has kept open. */
+/* Opens a link from the member `from` that stays silent, like a dead link that a proxy has kept
+ * open. */
 static void open_silent_link(struct wire *wire, struct node *to, struct peer *from) {
     struct hello hello;
 

@@ -1,7 +1,8 @@
 /*
- * The probes by which a node tells a paused member from a lost one, on the real links and a fake
- * network. Each seed chooses the proxies, their timeouts, the listen backlog, the length of the
- * pause, and when and how DNS fails. The simulator cannot test this, as it has links of its own.
+ * Tests the probes with which a node distinguishes a paused member from a lost one, using the real
+ * links on a fake network. Each seed chooses the proxies, their timeouts, the listen backlog, the
+ * length of the pause, and when and how DNS fails. The simulator cannot test this, as it has links
+ * of its own.
  *
  * A node admits another incarnation of a member as soon as it has no link to or from that member
  * (node/peers/copies.c). That must never happen while the member is paused, and must happen soon
@@ -38,7 +39,7 @@ struct node {
 
 static struct node observer, member;
 static unsigned seed, random_state;
-static bool sends_heartbeats; /* the observer, as a leader does */
+static bool sends_heartbeats; /* the observer sends heartbeats, as a leader does */
 static enum fake_dns dns_failure;
 static uint64_t dns_fails_at;
 
@@ -202,7 +203,8 @@ static int tear_down(void **state) {
 
 /* ---- faults ---- */
 
-/* Such a proxy closes every dial to a member with a full backlog, as it does if the member is lost.
+/* Avoids combining a full listen backlog with a proxy that has a short connect timeout. Such a
+ * proxy closes every dial to a member whose backlog is full, just as if the member were lost.
  * docs/reference/copies.md names this limit. */
 static void avoid_impatient_proxy_with_full_backlog(void) {
     if (fake_network.proxies != PROXIES_NONE &&
@@ -310,7 +312,8 @@ static void a_member_can_be_removed_while_it_is_probed(void **state) {
     run_seeds(lose_power_and_be_removed);
 }
 
-/* The member stops dialling, so it gets only pings, and the observer only receipts. */
+/* The member stops dialling. It then receives only pings, and the observer receives only
+ * receipts. */
 static void idle_in_one_direction(void) {
     sends_heartbeats = false;
     links_set_peers(member.links, NULL, 0);

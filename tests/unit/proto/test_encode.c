@@ -37,7 +37,7 @@ static ProtobufCBinaryData random_text(struct arena *arena) {
 static ProtobufCMessage *random_message(struct arena *arena, const ProtobufCMessageDescriptor *type,
                                         unsigned levels);
 
-/* Returns the size of the value in memory. */
+/* Stores a random value at `place`, and returns the size of that value in memory. */
 static size_t set_value(struct arena *arena, const ProtobufCFieldDescriptor *field, void *place,
                         unsigned levels) {
     switch (field->type) {

@@ -9,7 +9,8 @@
 
 enum { MS = 1000, START = 1000 * MS };
 
-/* These writers have shared a submission, and have just received their responses. */
+/* Returns the state just after `count` writers, whose proposals were submitted together, have
+ * received their responses. */
 static struct group_commit after_writers(size_t count) {
     struct group_commit group = {0};
 

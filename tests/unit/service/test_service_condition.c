@@ -1,8 +1,9 @@
-/* What a node serves in each of its states. A change of this record should be deliberate. */
+/* What a node serves in each of its states. Any change to these expectations should be
+ * deliberate. */
 #include "service/condition.h"
 #include "tests/support/worlds/service_world.h"
 
-/* `expected` names the uses that are allowed. */
+/* Asserts that the service allows exactly the uses that `expected` names. */
 static void assert_serves(const char *expected) {
     static const struct {
         enum use use;

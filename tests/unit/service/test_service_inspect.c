@@ -38,7 +38,7 @@ static void the_majority_decides_which_member_differs(void **state) {
     assert_verdicts("aaA", "r--", "==?");
 }
 
-/* Returns how many hash requests were sent so far. */
+/* Lets the leader compute its hash. Returns how many hash requests were sent so far. */
 static size_t let_leader_hash(void) {
     service_flush(world.service);
     while (world.proposed_count > 0 && world.proposed[0]->type == ENTRY_BARRIER)

@@ -382,7 +382,8 @@ static bool apply_checkpoint(void) {
     return true;
 }
 
-/* Returns the number of checkpoints that were written in this time. */
+/* Lets `ms` milliseconds pass, and returns the number of checkpoints that were written
+ * meanwhile. */
 static unsigned run_for(uint64_t ms) {
     unsigned count = apply_checkpoint();
 
@@ -400,7 +401,8 @@ static void assert_ends_after(uint64_t ms) {
     assert_end_proposed(1);
 }
 
-/* Lease 1 has just been granted. */
+/* Makes the node the leader of a cluster whose protocol has lease checkpoints, and grants lease
+ * 1. */
 static void lead_with_checkpoints(void) {
     uint8_t *data;
     size_t size;
@@ -420,7 +422,7 @@ static void change_leader(uint64_t outage_ms) {
     become_leader();
 }
 
-/* Returns whether the renewal had to wait for a checkpoint. */
+/* Renews lease 1. Returns whether the renewal had to wait for a checkpoint. */
 static bool renew(void) {
     struct caller caller = {0};
     bool waited;

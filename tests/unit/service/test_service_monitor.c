@@ -153,7 +153,7 @@ static void a_node_is_ready_while_it_keeps_up_with_a_growing_log(void **state) {
     }
 }
 
-/* The client gives up after that time. */
+/* Sends a put, and cancels it after `ms` milliseconds, like a client that gives up. */
 static void abandon_put(uint64_t ms) {
     struct service_client client = {0};
     struct caller caller = {0};

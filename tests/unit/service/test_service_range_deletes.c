@@ -1,5 +1,5 @@
-/* Deletes of ranges with many keys: the leader removes the keys entry by entry, and answers in the
- * end. */
+/* Deletes of ranges with many keys: the leader removes the keys entry by entry, and answers when
+ * all are removed. */
 #include "base/limits.h"
 #include "proto/bytes.h"
 #include "service/watch/watcher.h"

@@ -146,7 +146,7 @@ static bool is_refusal(const Raftkv__V1__Response *response) {
 
 /* ---- the table ---- */
 
-/* The request of each row. */
+/* For each row of the table in permissions.md, a request that tests it. */
 static const struct {
     const char *row, *request;
 } requests[] = {
@@ -992,7 +992,8 @@ static void a_password_to_check_is_not_forwarded(void **state) {
     caller_clear(&caller);
 }
 
-/* Leaves the first password on the lane, and the others in the queue. */
+/* Starts `count` logins. The first password is left on the lane that hashes it, and the others in
+ * the queue. */
 static void start_logins(struct caller *callers, size_t count) {
     world.skips_passwords = true;
     become_leader();
@@ -1166,7 +1167,7 @@ static void count_busy(void *data, const Raftkv__V1__Response *response) {
     *(size_t *)data += response->error && (int)response->error->code == ERROR_BUSY;
 }
 
-/* Without a leader, all requests wait. Returns how many were refused. */
+/* Sends `count` puts, which all wait because there is no leader. Returns how many were refused. */
 static size_t put_many(uint32_t user, size_t count, size_t size) {
     static size_t busy;
     const struct service_caller caller = {

@@ -149,7 +149,8 @@ static void the_holes_of_a_copied_ballast_count_for_nothing_until_they_are_fille
     assert_true(status.st_blocks * 512 >= MIB);
 }
 
-/* XFS refuses a call whose range is larger than the free space, even if most is allocated. */
+/* XFS refuses a call whose range is larger than the free space, even if most of that range is
+ * already allocated. */
 static void the_ballast_grows_in_small_steps(void **state) {
     const struct test *test = *state;
 

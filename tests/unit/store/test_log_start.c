@@ -1,4 +1,5 @@
-/* A start gives up the blocks of the log whose write may have failed, also on a full disk. */
+/* When it starts, a node stops using the log's blocks whose write may have failed, even on a full
+ * disk. */
 #include "tests/support/store/log_bytes.h"
 
 #include <errno.h>
@@ -25,7 +26,8 @@ static int refuse_new_files(const struct system_call *call) {
     return is_new && system_call_writes(call) ? ENOSPC : SYSTEM_CALL_IS_MADE;
 }
 
-/* The second entry is in the file, but nothing says that its sync has succeeded. */
+/* Writes two entries and crashes. The second entry is in the file, but there is no record that its
+ * sync has succeeded. */
 static void end_during_a_flush(struct test_log *test) {
     test_log_open(test);
     test_write(test, 1, 1, 1, SIZE);

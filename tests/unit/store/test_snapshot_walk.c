@@ -51,7 +51,8 @@ static int order(const void *left, const void *right) {
     return a->size < b->size ? -1 : a->size > b->size;
 }
 
-/* Keys of all lengths from few letters, so that many are prefixes of others. */
+/* Fills the pool with keys of all lengths. They consist of only a few letters, so that many are
+ * prefixes of others. */
 static void fill_pool(void) {
     for (size_t i = 0; i < POOL; i++) {
         char number[8];

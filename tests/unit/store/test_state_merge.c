@@ -72,7 +72,8 @@ static int step(bool flush, enum merge_mode mode) {
     return state_take_step(test.state, &(struct state_step_options){flush, mode, UINT64_MAX});
 }
 
-/* Flushes, and merges until nothing is due. Returns the most that was on the disk. */
+/* Flushes, and merges until nothing is due. With MERGE_TIGHT, returns the peak number of bytes on
+ * the disk, and otherwise 0. */
 static uint64_t settle(enum merge_mode mode) {
     uint64_t most = 0;
 

@@ -18,7 +18,7 @@ static int fail_writes(const struct system_call *call) {
     return system_call_writes(call) ? ENOSPC : SYSTEM_CALL_IS_MADE;
 }
 
-/* The library sleeps for seconds before it gives up on evicting a page. */
+/* Berkeley DB sleeps for seconds before it gives up on evicting a page. */
 static int do_not_sleep(unsigned long seconds, unsigned long microseconds) {
     (void)seconds;
     (void)microseconds;
@@ -178,7 +178,8 @@ static void assert_raw_read_succeeds(const struct sample *sample) {
     assert_memory_equal(data, sample->content, sizeof data);
 }
 
-/* Inverts each bit, then all of them, then clears the byte. */
+/* Damages the byte at `at` in each of several ways, and checks that the damage is detected: it
+ * flips each single bit, flips all bits, and clears the byte. */
 static void damage_byte(struct sample *sample, off_t at) {
     uint8_t intact;
 

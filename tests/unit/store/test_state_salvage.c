@@ -1,5 +1,5 @@
-/* What can be read of a damaged state or log: never an outdated version, and all that is lost lies
- * in a reported gap. */
+/* Tests what a salvage reads from a damaged state or log. It must never return an outdated version,
+ * and everything that is lost must lie in a reported gap. */
 #include "tests/support/store/state_fixture.h"
 
 #include <fcntl.h>
@@ -99,7 +99,7 @@ static bool is_in_gap(const struct gaps *gaps, size_t number) {
     return false;
 }
 
-/* Returns how many keys are lost. */
+/* Salvages the state, and returns how many keys are lost. */
 static size_t salvage(const char *directory) {
     struct damaged_state *damaged;
     struct found found = {0};
@@ -224,7 +224,7 @@ static void damaged_history_proves_nothing(void **fixture) {
 
 /* ---- the log ---- */
 
-/* Each batch is one record. Returns the offset of its data. */
+/* Appends `count` entries as one record. Returns the offset of the record's last byte. */
 static off_t append(struct log_store *log, uint64_t first, size_t count, uint64_t term) {
     const struct log_entry entry = {
         .term = term, .type = ENTRY_COMMAND, .data = (const uint8_t *)"data", .size = 4};

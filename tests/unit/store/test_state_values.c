@@ -193,7 +193,8 @@ static bool request_value(void *data, const uint8_t *key, size_t size,
     return true;
 }
 
-/* Requests one in `step` of the values in files, and checks them. Returns the percentage read. */
+/* Requests one in `step` of the values in files, and checks them. Returns the bytes read, in
+ * percent of the bytes requested. */
 static uint64_t scan_with_requests(struct state_scan scan, unsigned step) {
     struct requests requests = {.step = step, .values = xcalloc(2, DATA_SIZE)};
     const uint8_t *value = requests.values;

@@ -69,7 +69,7 @@ static void a_node_is_always_reached_at_localhost(void **state) {
     assert_string_equal(identity.addresses, "::1,db1.localhost,localhost,127.0.0.1");
 }
 
-/* Asserts that each step succeeds. */
+/* Checks the subject and creates its certificate. Asserts that both steps succeed. */
 static X509 *make(struct subject identity, const struct authority *authority, EVP_PKEY *key,
                   unsigned days) {
     struct failure failure;

@@ -175,7 +175,8 @@ static void a_session_outlives_its_credentials(void **state) {
     close_side(&b);
 }
 
-/* The side that refuses reports the reason, and sends the other side a TLS alert if one fits. */
+/* Asserts that the handshake fails on both sides with these reasons. The side that refuses reports
+ * the reason, and sends the other side a TLS alert if one fits. */
 static void refuses(const struct authority *dialler, const struct wanted *shown,
                     enum tls_role dials, const char *host, enum tls_role accepts,
                     const char *said_by_dialler, const char *said_by_accepter) {
@@ -322,7 +323,7 @@ static void what_is_not_tls_is_refused(void **state) {
 
 /* ---- files ---- */
 
-/* The message contains the path of one of the files, and this text. */
+/* Asserts that loading the files fails with a message that contains both `path` and `part`. */
 static void expect_failure(const struct tls_files *files, const char *path, const char *part) {
     struct tls_credentials *credentials;
     struct failure failure;
@@ -393,7 +394,8 @@ static void a_ca_with_the_name_of_a_trusted_one_is_not_trusted(void **state) {
     authority_free(namesake);
 }
 
-/* The guest expects the CA `expected`. The server has a certificate of ours. */
+/* Runs a handshake between a guest that expects the CA `expected`, and a server whose certificate
+ * is from the CA `ours`. */
 static void meet_guest(struct side *guest, struct side *server, const struct authority *expected,
                        const struct wanted *wanted, bool admits_guests) {
     const struct tls_options options = {.role = TLS_ACCEPTS_CLIENT,
