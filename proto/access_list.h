@@ -1,10 +1,11 @@
-/* Asks for users and roles, and searches the response. A node of an earlier release lists all. */
+/* Builds requests for users and roles, and searches their responses. A node before release 0.7.0
+ * always lists all users and roles, whatever the request names. */
 #pragma once
 
 #include "proto/unpack.h"
 
 Raftkv__V1__AccessRequest access_request_for_all(void);
-/* Asks only for this user with its roles, and for this role. Each may be "". */
+/* Returns a request for only `user`, that user's roles, and `role`. Either name may be "". */
 Raftkv__V1__AccessRequest access_request_for(const char *user, const char *role);
 
 /* These return NULL if the list has no such name. */

@@ -1,4 +1,5 @@
-/* Converts between bytes and the fields of a message that is only read, without copying them. */
+/* Converts between plain bytes and protobuf-c's bytes fields, without copying the data. A message
+ * that is given such a field may only be read. */
 #pragma once
 
 #include <protobuf-c/protobuf-c.h>

@@ -15,7 +15,9 @@ ProtobufCBinaryData bytes_copy_into(struct arena *arena, ProtobufCBinaryData byt
     return (ProtobufCBinaryData){.data = duplicate(arena, bytes.data, bytes.len), .len = bytes.len};
 }
 
-/* protobuf-c frees every element of an array, but not a single string that is the default. */
+/* Copies a string. A non-repeated field that has its default value keeps pointing to the default,
+ * which protobuf-c does not free. It frees every element of an array, so those are always copied.
+ */
 static char *copy_string(struct arena *arena, const ProtobufCFieldDescriptor *field,
                          const char *text) {
     if (field->label != PROTOBUF_C_LABEL_REPEATED && (!text || text == field->default_value))
@@ -24,7 +26,7 @@ static char *copy_string(struct arena *arena, const ProtobufCFieldDescriptor *fi
     return duplicate(arena, text, strlen(text) + 1);
 }
 
-/* Replaces what one value points to with a copy. */
+/* If `value` refers to bytes, a string or a message, makes it refer to a new copy of them. */
 static void detach_value(struct arena *arena, const ProtobufCFieldDescriptor *field, void *value) {
     void **pointer = value;
 

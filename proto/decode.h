@@ -1,6 +1,6 @@
 /* Decodes bytes into protobuf-c's structures. protobuf-c visits every field of the schema for each
- * message, and Request has dozens. Nearly all messages are plain, and get a faster decoder that
- * visits only the fields that are present. */
+ * message, and Request has dozens of fields. Nearly all messages are plain (see decode_plain()),
+ * and for those a faster decoder visits only the fields that are present. */
 #pragma once
 
 #include <protobuf-c/protobuf-c.h>
@@ -14,8 +14,9 @@ struct decode_memory {
     bool borrows;        /* with an arena: bytes fields point into the input */
 };
 
-/* Accepts untrusted input. Returns NULL unless it is a plain message: well formed, without unknown,
- * duplicate or packed fields, with only ASCII strings, and within the limits. */
+/* Decodes a plain message, and returns NULL for any other input, which may be untrusted. A message
+ * is plain if it is well formed, is within the limits, has only ASCII strings, and has no unknown,
+ * duplicate or packed fields. */
 ProtobufCMessage *decode_plain(const ProtobufCMessageDescriptor *type, struct bytes bytes,
                                struct decode_memory memory, size_t fields_max, size_t repeated_max,
                                unsigned depth_max);

@@ -8,12 +8,12 @@
 
 enum {
     MASK_FIELDS = 64,
-    MANY_FIELDS = 12, /* with this many fields, skipping those of a oneof saves time */
+    MANY_FIELDS = 12, /* from this many fields on, skipping unset oneof fields saves time */
     CACHED_TYPES = 64,
 };
 
-/* All steps for one message are compiled into two functions: one that counts, and one that writes.
- * Calls between them would take longer than most fields do. */
+/* All steps of encoding a message are inlined into two functions: one that counts the bytes, and
+ * one that writes them. A function call would take longer than encoding most fields. */
 #define STEP __attribute__((always_inline)) static inline
 
 /* The output grows backwards: it is the `size` bytes before `end`. Without `writes`, the bytes are
@@ -135,7 +135,7 @@ STEP void prepend_if_set(struct output *output, const ProtobufCFieldDescriptor *
 struct oneof {
     const ProtobufCMessageDescriptor *type;
     unsigned case_offset; /* 0: the type has none */
-    uint64_t others;      /* a bit for each field outside it */
+    uint64_t others;      /* a bit for each field that is not in the oneof */
 };
 
 static struct oneof find_oneof(const ProtobufCMessageDescriptor *type) {
@@ -153,8 +153,9 @@ static struct oneof find_oneof(const ProtobufCMessageDescriptor *type) {
     return oneof;
 }
 
-/* A bit for each of the first MASK_FIELDS fields that may be set. A request has dozens of bodies,
- * and looking at each would take longer than encoding the one that it has. */
+/* Returns a bit mask that says which of the first MASK_FIELDS fields may be set. The oneof of a
+ * request has dozens of bodies. Examining each would take longer than encoding the one that is set.
+ */
 STEP uint64_t possible_fields(const ProtobufCMessage *message) {
     static _Thread_local struct oneof cache[CACHED_TYPES];
     const ProtobufCMessageDescriptor *type = message->descriptor;

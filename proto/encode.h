@@ -1,8 +1,8 @@
 /*
- * encode: from protobuf-c's structures to bytes, with the same result as protobuf-c. That library
- * makes several calls for each absent field, and moves a nested message once for each level when
- * its length turns out to need a second byte. This encoder writes backwards instead, so it knows
- * each length when it gets there.
+ * encode: converts protobuf-c's structures to bytes, with the same result as protobuf-c, but
+ * faster. protobuf-c makes several calls for each absent field. It also has to move a nested
+ * message, once for each level, when the length prefix turns out to need a second byte. This
+ * encoder writes backwards instead, so it knows each length before it writes the prefix.
  */
 #pragma once
 

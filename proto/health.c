@@ -35,7 +35,7 @@ void health_add_problem(Raftkv__V1__Health *health, const char *format, ...) {
     health->problems[health->n_problems++] = text;
 }
 
-/* Takes over the text. */
+/* Appends a warning. Takes ownership of `text`. */
 static void add_warning(Raftkv__V1__Health *health, char *text) {
     health->warnings =
         xrealloc(health->warnings, (health->n_warnings + 1) * sizeof *health->warnings);
@@ -76,7 +76,7 @@ bool health_lacks_space(const Raftkv__V1__StatusResponse *status) {
 
 /* A summary of the members' responses. The counts are of voters. */
 struct survey {
-    const Raftkv__V1__MemberStatus *leader; /* NULL: none answers */
+    const Raftkv__V1__MemberStatus *leader; /* NULL if no leader has answered */
     uint64_t due_index;
     size_t voters, answering, following;
 };
@@ -204,8 +204,8 @@ static bool may_lead(const Raftkv__V1__StatusResponse *status, const struct surv
     return is_followed && votes > survey->voters / 2;
 }
 
-/* Whether the missing answers leave it open if a leader has a majority. On a slow network, answers
- * may be missing although the cluster works. */
+/* Whether too many answers are missing to tell if a leader has a majority. On a slow network,
+ * answers may be missing although the cluster works. */
 static bool is_undecided(const Raftkv__V1__StatusResponse *status, const struct survey *survey) {
     if (survey->leader)
         return survey->following <= survey->voters / 2 && may_lead(status, survey, survey->leader);
@@ -296,8 +296,9 @@ static void add_link_problems(Raftkv__V1__Health *health, const Raftkv__V1__Stat
     }
 }
 
-/* Returns the member's value of a shared setting, or without a key, the summary of its CRLs. NULL:
- * it reports none, because it is silent or runs an earlier release. */
+/* Returns the member's value of the shared setting `key`, or the summary of its CRLs if `key` is
+ * NULL. Returns NULL if the member reports no value, because it has not answered or runs an earlier
+ * release. */
 static const char *reported_value(const Raftkv__V1__StatusResponse *status,
                                   const Raftkv__V1__MemberStatus *member, const char *key,
                                   struct shared_setting *buffer) {
@@ -332,7 +333,8 @@ static char *list_if_different(const Raftkv__V1__StatusResponse *status, const c
     return differs ? TAKE(list) : NULL;
 }
 
-/* The keys to compare are those of the first member that reports any. */
+/* Returns the settings of the first member that reports any, or "". The keys in that text are the
+ * ones that are compared among the members. */
 static const char *first_settings(const Raftkv__V1__StatusResponse *status) {
     for (size_t i = 0; i < status->n_members; i++) {
         const char *settings = status->members[i]->settings;
@@ -343,9 +345,9 @@ static const char *first_settings(const Raftkv__V1__StatusResponse *status) {
     return "";
 }
 
-/* Reports CRLs and shared settings in which the members differ. A setting gives only a warning. As
- * a problem, it would hold up the rolling restart that changes it, or the upgrade that first
- * reveals it. */
+/* Reports CRLs and shared settings in which the members differ. A differing setting is only a
+ * warning. If it were a problem, it would hold up the rolling restart that changes the setting, or
+ * the upgrade that first reveals the difference. */
 static void add_differences(Raftkv__V1__Health *health, const Raftkv__V1__StatusResponse *status) {
     _cleanup_free_ char *crls = list_if_different(status, NULL);
     struct shared_setting setting;
@@ -391,7 +393,7 @@ static void add_unenforced_revocations(Raftkv__V1__Health *health,
             old->name);
 }
 
-/* The votes of sound voters that a member could get, including its own. */
+/* Returns how many votes `candidate` could get from sound voters, including its own vote. */
 static size_t count_votes(const Raftkv__V1__StatusResponse *status, const struct survey *survey,
                           const Raftkv__V1__MemberStatus *candidate) {
     size_t votes = 0;
@@ -407,9 +409,9 @@ static size_t count_votes(const Raftkv__V1__StatusResponse *status, const struct
     return votes;
 }
 
-/* Whether the cluster survives the loss of any `failures` voters. It does if more than that number
- * of voters could each get a majority with `failures` votes to spare, because one of them then
- * survives and can lead. */
+/* Whether the cluster survives the loss of any `failures` voters. A voter counts as a candidate if
+ * it could get a majority with `failures` votes to spare. With more than `failures` candidates, at
+ * least one of them survives and can lead. */
 static bool tolerates(const Raftkv__V1__StatusResponse *status, const struct survey *survey,
                       size_t failures) {
     size_t majority = survey->voters / 2 + 1, candidates = 0;

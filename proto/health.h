@@ -11,12 +11,12 @@
 #include "proto/unpack.h"
 
 /*
- * Takes a response to a status request with `cluster`. A member counts as behind if it has not
- * applied `min_index`, or the highest due_index among the members that follow the leader. Free the
- * result with raftkv__v1__health__free_unpacked().
+ * Computes the cluster's health from the response to a status request that had `cluster` set. A
+ * member counts as behind unless it has applied both `min_index` and the highest due_index among
+ * the members that follow the leader. Free the result with raftkv__v1__health__free_unpacked().
  */
 Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint64_t min_index);
-/* In how many shared settings the members differ. Their CRLs count as one. */
+/* Returns the number of shared settings in which the members differ, plus 1 if their CRLs do. */
 size_t health_count_differences(const Raftkv__V1__StatusResponse *status);
 /* Returns the state "unknown", for a node that is not a current member. The problem in the result
  * starts with "<name> is <standing>". */
@@ -28,12 +28,12 @@ void health_add_problem(Raftkv__V1__Health *health, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 bool health_has_alarm(const Raftkv__V1__MemberStatus *member, enum alarm alarm);
-/* The leader's rule for refusing writes: a voter is full, and those that answer and have space are
- * no majority. */
+/* Whether the leader refuses writes for lack of disk space. It does if at least one voter's disk is
+ * full, and the voters that answer and have space are not a majority. */
 bool health_lacks_space(const Raftkv__V1__StatusResponse *status);
 
-/* MemberStatus.repair_reason, or what follows from the alarms of a member that is too old for it.
- */
+/* Returns MemberStatus.repair_reason. If the member's release is too old to report that field, the
+ * reason is derived from its alarms. */
 Raftkv__V1__RepairReason health_repair_reason(const Raftkv__V1__MemberStatus *member);
-/* Whether it runs with a damaged file of keys or values. */
+/* Whether the member is running with a damaged file of keys or values. */
 bool health_has_unreadable_keys(const Raftkv__V1__MemberStatus *member);

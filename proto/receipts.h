@@ -1,12 +1,12 @@
 /*
- * receipts: how a node shows libraftkv that a large request is still arriving.
+ * receipts: messages by which a node confirms to libraftkv that a large request is still arriving.
  *
- * A proxy acknowledges data long before it has passed it on, and any question waits behind that
- * data. Without receipts, a slow link would look like a hung node.
+ * A proxy acknowledges data long before it has passed it on. A request that checks whether the node
+ * is alive would wait behind that data. Without receipts, a slow link would look like a hung node.
  *
- * A request asks for them by starting with an explicit `progress = false`. Encoders never write
- * that, and decoders ignore it, so other clients get no receipts and older nodes send none. A
- * receipt is a response with RECEIPT_ID and nothing else.
+ * A request asks for receipts by starting with an explicit `progress = false` (RECEIPT_MARK).
+ * Protobuf encoders never write that field, so other clients get no receipts. Decoders ignore it,
+ * so older nodes send none. A receipt is a response with RECEIPT_ID and nothing else.
  */
 #pragma once
 
@@ -17,6 +17,6 @@
 
 enum {
     RECEIPT_MARK_SIZE = 2,
-    RECEIPT_REQUEST_MIN = 4096, /* bytes; smaller requests do not ask */
-    RECEIPT_INTERVAL_MS = 250,  /* at least, on one connection */
+    RECEIPT_REQUEST_MIN = 4096, /* bytes; smaller requests ask for no receipts */
+    RECEIPT_INTERVAL_MS = 250,  /* the minimum time between receipts on one connection */
 };

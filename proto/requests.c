@@ -24,7 +24,7 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
     [REQUEST(REVISION_TIME)] = {"revision-time", 6, RESPONSE(REVISION_TIME), REQUEST_LEADER},
     [REQUEST(COMPACT)] = {"compact", 5, RESPONSE(COMPACT), REQUEST_WRITES | REQUEST_LEADER},
 
-    /* A grant may be repeated: if the first attempt has created a lease, that lease expires. */
+    /* Repeating a grant is harmless: a lease that the first attempt has created simply expires. */
     [REQUEST(GRANT_LEASE)] = {"grant-lease", 2, RESPONSE(GRANT_LEASE),
                               REQUEST_WRITES | REQUEST_GROWS | REQUEST_LEADER | REQUEST_SESSION |
                                   REQUEST_REPEATABLE},

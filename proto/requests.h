@@ -11,7 +11,8 @@
 #include "proto/unpack.h"
 
 /*
- * A pointer to a request or response that lasts until the end of the enclosing block:
+ * These build a request or response that is valid until the end of the enclosing block, and yield a
+ * pointer to it. For example:
  * REQUEST_OF(PUT, put, &put), or REQUEST_OF(PUT, put, &put, .timeout_ms = 9).
  */
 #define REQUEST_OF(KIND, member, ...)                                                          \
@@ -47,8 +48,8 @@ enum {
     REQUEST_SESSION = 1 << 4,
     /* Writes, but a client may repeat it without harm. */
     REQUEST_REPEATABLE = 1 << 5,
-    /* Is not moved to another node if the first one is slow, because it is about that node or is
-     * expected to take long. */
+    /* A client does not try another node when the first node is slow to answer, because the request
+     * is about that node or is expected to take long. */
     REQUEST_PINNED = 1 << 6,
     /* Is answered for every caller, so it need not wait for a slow login. */
     REQUEST_PUBLIC = 1 << 7,
@@ -60,7 +61,7 @@ enum {
 /* Returns NULL for a body that this version does not know. */
 const struct request_kind *request_kind(Raftkv__V1__Request__BodyCase body);
 
-/* The body, whatever its kind, or NULL. The pointers to all kinds of body share one union. */
+/* Returns the request's body, whatever its kind, or NULL. All body pointers are in one union. */
 static inline ProtobufCMessage *request_body(const Raftkv__V1__Request *request) {
     return (ProtobufCMessage *)request->put;
 }
@@ -70,34 +71,34 @@ static inline void request_set_body(Raftkv__V1__Request *request, void *body) {
     request->put = body;
 }
 
-/* A deep copy on the heap, of a request that has a body and no unknown fields. */
+/* Returns a deep copy on the heap. The request must have a body and no unknown fields. */
 Raftkv__V1__Request *request_duplicate(const Raftkv__V1__Request *request);
 
 /* Whether neither branch of the transaction has a put or a delete. */
 bool transaction_only_reads(const Raftkv__V1__TransactionRequest *transaction);
-/* REQUEST_WRITES, except for a transaction that only reads. */
+/* Whether the request's kind has REQUEST_WRITES. False for a transaction that only reads. */
 bool request_writes(const Raftkv__V1__Request *request);
 /* Whether the outcome is unknown if the response is lost: the request writes, has
  * REQUEST_SIDE_EFFECT, advances a rotation of the CA, or cancels an operation. */
 bool request_has_effect(const Raftkv__V1__Request *request);
-/* REQUEST_GROWS, except for a transaction without a put. */
+/* Whether the request's kind has REQUEST_GROWS. False for a transaction without a put. */
 bool request_grows(const Raftkv__V1__Request *request);
-/* REQUEST_LEADER, except for a stale read. */
+/* Whether the request's kind has REQUEST_LEADER. False for a stale read. */
 bool request_needs_leader(const Raftkv__V1__Request *request);
 bool request_is_operation(Raftkv__V1__Request__BodyCase body);
 bool request_is_public(Raftkv__V1__Request__BodyCase body);
-/* Whether it contains a password or a token. */
+/* Whether the request contains a password or a token. */
 bool request_has_password(const Raftkv__V1__Request *request);
-/* Whether it presents the token of an invitation. */
+/* Whether the request presents an invitation token. */
 bool request_has_proof(const Raftkv__V1__Request *request);
 
-/* Whether a client may send it again, outside a session, when its outcome is unknown. */
+/* Whether a client may repeat the request, outside a session, when its outcome is unknown. */
 bool request_may_repeat(const Raftkv__V1__Request *request);
 /* Whether a client should try another node when the first one is slow to answer. */
 bool request_may_move(const Raftkv__V1__Request *request);
-/* Whether it awaits an operation, so that the response must hold that operation's result. */
+/* Whether the request awaits an operation. Its response must then hold the operation's result. */
 bool request_awaits(const Raftkv__V1__Request *request);
-/* Whether the client allows its response to wait for another write. */
+/* Whether the client allows the request to be delayed until another write is synced to disk. */
 bool request_is_deferrable(const Raftkv__V1__Request *request);
 
 /* Whether a successful response has the right body for the request, with all required parts. */

@@ -36,7 +36,7 @@ struct revision_span {
     uint64_t oldest, newest;
 };
 
-/* Ignores the revision 0. */
+/* Extends the span to include `revision`, unless that is 0. */
 void revision_span_add(struct revision_span *span, uint64_t revision);
-/* The revisions that comparisons with absent_since name, on any level. */
+/* Returns the span of the revisions in all absent_since comparisons, at any level of nesting. */
 struct revision_span transaction_compared_revisions(const Raftkv__V1__TransactionRequest *request);

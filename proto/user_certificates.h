@@ -6,18 +6,19 @@
 
 enum { CERTIFICATE_ORIGIN_MAX = 64 }; /* bytes of UserCertificate.host and .address */
 
-/* The result points into `id`. */
+/* Converts a certificate's ID to a UserCertificate, which points into `id`. */
 Raftkv__V1__UserCertificate user_certificate_of(const struct certificate_id *id);
-/* For a user's invitation that has been used. The serial is unknown. */
+/* Describes the certificate that a user has obtained with this invitation, which must have been
+ * used. The serial is left empty. */
 Raftkv__V1__UserCertificate
 user_certificate_of_invitation(const Raftkv__V1__Invitation *invitation);
-/* The order of User.certificates. Returns 0 for the same certificate. */
+/* Compares in the order of User.certificates. Returns 0 if both are the same certificate. */
 int user_certificate_compare(const Raftkv__V1__UserCertificate *a,
                              const Raftkv__V1__UserCertificate *b);
 /* Returns the user's record of this certificate, or NULL. */
 Raftkv__V1__UserCertificate *user_certificate_find(const Raftkv__V1__User *user,
                                                    const Raftkv__V1__UserCertificate *wanted);
-/* Whether it is revoked, by itself or together with all others of the user. */
+/* Whether the certificate is revoked, either individually or through User.revoked_until. */
 bool user_certificate_is_revoked(const Raftkv__V1__User *user,
                                  const Raftkv__V1__UserCertificate *certificate);
 bool user_has_revocations(const Raftkv__V1__User *user);

@@ -8,11 +8,12 @@
 #include "proto/requests.h"
 
 /*
- * The protocol version that a node must speak to be sent a request field. A field that no row
- * covers needs PROTOCOL_MAX. That keeps it from older nodes only if no release speaks PROTOCOL_MAX
- * yet. So when you add a field, either raise PROTOCOL_MAX or, if older nodes may ignore the field,
- * add a row at the end. test_releases.py checks that, and compares the rows with the released
- * schemas. The kinds of request are not listed here: requests.c has their versions.
+ * For each request field, the protocol version that a node must speak before the field may be sent
+ * to it. A field that no row covers needs PROTOCOL_MAX. This default protects older nodes only
+ * while no release speaks PROTOCOL_MAX yet. So when you add a field, either raise PROTOCOL_MAX or,
+ * if older nodes may ignore the field, add a row at the end. test_releases.py checks this rule, and
+ * compares the rows with the released schemas. The kinds of request are not listed here: requests.c
+ * has their versions.
  */
 static const struct {
     const ProtobufCMessageDescriptor *message;

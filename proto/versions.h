@@ -20,8 +20,9 @@ struct request_option {
 /* The first protocol version that has this field of a request, or of a message inside one. */
 uint32_t field_protocol(const ProtobufCMessageDescriptor *message, uint32_t number);
 
-/* Returns the newest field that is set in the request, at any depth. Its `protocol` is 0 if every
- * node that knows this kind of request also knows all fields that are set. */
+/* Of the fields that are set in the request, at any depth, returns the one that needs the highest
+ * protocol version. The result's `protocol` is 0 if every node that knows this kind of request also
+ * knows all those fields. */
 struct request_option request_newest_option(const Raftkv__V1__Request *request);
 
 /* Explains that a node is too old for the option. Returns ERROR_UNSUPPORTED. */

@@ -14,8 +14,9 @@ static inline bool wire_take_bytes(struct bytes *rest, uint64_t size, struct byt
     return true;
 }
 
-/* These two take a field number below 16, and return the position after what they have written.
- * wire_put_number() writes nothing for the value 0. */
+/* wire_put_number() writes a varint field, or nothing if `number` is 0. wire_put_size() writes the
+ * tag and length of a length-prefixed field. `field` must be below 16. Both return the position
+ * after the written bytes. */
 static inline uint8_t *wire_put_number(uint8_t *to, unsigned field, uint64_t number) {
     if (number == 0)
         return to;
@@ -47,7 +48,7 @@ static inline unsigned wire_type_of(ProtobufCType type) {
     }
 }
 
-/* For the types that raftkv's schemas use. */
+/* The size of one value in protobuf-c's structures. Handles only the types in raftkv's schemas. */
 static inline size_t size_in_memory(ProtobufCType type) {
     switch (type) {
     case PROTOBUF_C_TYPE_BOOL:

@@ -34,32 +34,35 @@ struct tuple {
 #define MEMBER_STATUS_TYPES "stsststtttbssssttstttta(stttut)a(stttut)"
 extern const struct tuple member_status_tuple;
 
-/* Returns NULL if the message has another form. */
+/* Returns the tuple for this type of message, or NULL if the type is not sent as a tuple. */
 const struct tuple *tuple_of(const ProtobufCMessageDescriptor *type);
-/* Whether all its fields are alternative messages. */
+/* Whether every field of `type` is a message that belongs to a oneof. */
 bool message_is_choice(const ProtobufCMessageDescriptor *type);
 /* Allocates an empty message. */
 ProtobufCMessage *message_new(const ProtobufCMessageDescriptor *type);
-/* The body of a request or response, which must be of this kind. */
+/* Returns the body of a request or response. `body` must be the field number of the body that is
+ * set. */
 ProtobufCMessage *message_body(const ProtobufCMessage *message, unsigned body);
 
 bool names_contain(const char *const *names, const char *name);
 /* Returns NULL if there is no such field, or if `allowed` is given and does not list it. */
 const ProtobufCFieldDescriptor *field_find(const ProtobufCMessageDescriptor *type, const char *name,
                                            const char *const *allowed);
-/* Finds "name" or "parent.name", which must exist. The parent is NULL in the first case. */
+/* Returns the field at `path`, which must exist. A path is "name" or "parent.name". *ret_parent
+ * becomes the field "parent", or NULL if the path has none. */
 const ProtobufCFieldDescriptor *field_at_path(const ProtobufCMessageDescriptor *type,
                                               const char *path,
                                               const ProtobufCFieldDescriptor **ret_parent);
 
 /*
- * The lease and the value size of a KeyValue are not part of its tuple. The lease of the field
- * "item" follows it as the entry "item_lease" (t), and those of "items" as "items_leases" (at). The
- * entry is omitted if all are 0. "value_size" works in the same way.
+ * Writes the name of an extra entry to `ret`. The lease and the value size of a KeyValue are not
+ * part of its tuple, so they follow the tuple as extra entries of the dictionary. The field "item"
+ * is followed by "item_lease" (t), and the repeated field "items" by "items_leases" (at). An entry
+ * is omitted if all its values are 0. "value_size" works in the same way as "lease".
  */
 void extra_entry_name(const ProtobufCFieldDescriptor *field, unsigned extra,
                       char ret[static EXTRA_ENTRY_MAX]);
-/* The lease or value size in a KeyValue; `extra` is below ITEM_EXTRAS. */
+/* Returns a pointer to the lease (`extra` 0) or the value size (`extra` 1) of a KeyValue. */
 uint64_t *item_extra(const ProtobufCMessage *item, unsigned extra);
 /* The field that an extra entry belongs to, or NULL if the name is not that of an extra entry. */
 const ProtobufCFieldDescriptor *field_find_by_extra_entry(const ProtobufCMessageDescriptor *type,
@@ -74,7 +77,7 @@ size_t field_size(const ProtobufCFieldDescriptor *field);
 bool field_is_item(const ProtobufCFieldDescriptor *field);
 bool field_is_repeated(const ProtobufCFieldDescriptor *field);
 bool field_is_one_of(const ProtobufCFieldDescriptor *field);
-/* Whether it is a tuple that may be absent, and is therefore an array of at most one. */
+/* Whether the field is a tuple that may be absent. It is sent as an array of 0 or 1 tuples. */
 bool field_is_optional_tuple(const ProtobufCFieldDescriptor *field);
 bool field_is_array(const ProtobufCFieldDescriptor *field);
 
@@ -84,11 +87,13 @@ void *field_value(const ProtobufCFieldDescriptor *field, const ProtobufCMessage 
 size_t *field_count(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message);
 int *field_case(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message);
 
-/* The word for a value: RELATION_NOT_EQUAL of the enum Relation is "not-equal". */
+/* Writes the D-Bus string for the enum value at `index` to `ret`. For example, RELATION_NOT_EQUAL
+ * of the enum Relation becomes "not-equal". */
 void enum_word(const ProtobufCEnumDescriptor *type, unsigned index, char ret[static ENUM_WORD_MAX]);
-/* Whether values and words that this version does not know are taken as the value 0. */
+/* Whether unknown numbers and strings of this enum are treated as its value 0. */
 bool enum_has_fallback(const ProtobufCEnumDescriptor *type);
 
-/* Lists for error messages, such as "previous (b), key (s or ay)". The caller frees them. */
+/* These list the fields of a message or the strings of an enum, for use in error messages. An
+ * example is "previous (b), key (s or ay)". The caller frees the result. */
 char *fields_describe(const ProtobufCMessageDescriptor *type, const char *const *allowed);
 char *words_describe(const ProtobufCEnumDescriptor *type);

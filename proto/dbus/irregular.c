@@ -9,7 +9,7 @@
 
 #define HISTOGRAM_TYPE "(ttttttt)"
 
-enum { STATISTICS_MAX = 4096 }; /* more than a node has */
+enum { STATISTICS_MAX = 4096 }; /* more statistics than any node reports */
 
 /* ---- text ---- */
 
@@ -35,7 +35,8 @@ static const ProtobufCBinaryData *next_page(const Raftkv__V1__ListResponse *list
     return list->next.len > 0 ? &list->next : &list->continuation;
 }
 
-/* Sets a failure that names the key, and the key from which the caller can continue. */
+/* Reports that a key or value of the list is not text. The failure names the affected key and, if
+ * possible, the key from which the caller can continue. */
 static int list_is_not_text(const Raftkv__V1__ListResponse *list, size_t item, const char *what,
                             const struct mapped_method *method, struct failure *failure) {
     bool is_last = item + 1 >= list->n_items;

@@ -1,4 +1,5 @@
-/* The results that the table of methods cannot describe. See struct mapped_method. */
+/* Converts the results of the D-Bus methods whose replies the table of methods cannot describe. See
+ * `append` and `read` in struct mapped_method. */
 #pragma once
 
 #include "proto/dbus/mapping.h"
@@ -14,7 +15,8 @@ int append_statuses(sd_bus_message *reply, const struct mapped_method *method,
                     const Raftkv__V1__Response *response, struct failure *failure);
 int read_statuses(sd_bus_message *reply, Raftkv__V1__Response *response);
 
-/* An a{sv} keyed by the names of the statistics, without their units and descriptions. */
+/* These convert statistics to and from an a{sv} that is keyed by their names. Units and
+ * descriptions are not sent. */
 int append_statistics(sd_bus_message *reply, const struct mapped_method *method,
                       const Raftkv__V1__Response *response, struct failure *failure);
 int read_statistics(sd_bus_message *reply, Raftkv__V1__Response *response);

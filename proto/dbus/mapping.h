@@ -33,21 +33,21 @@ struct mapped_method {
     enum bus_permission permission;
     /* The fields of the request's body that are arguments, in their order. */
     const char *const *arguments;
-    /* The fields that the last argument, an a{sv}, may set, besides those of a session. A method
-     * with this list takes bytes as variants ("s" or "ay"), and returns the response as an a{sv}.
-     */
+    /* The fields that callers may set through the last argument, an a{sv}, in addition to the
+     * fields of a session. A method that has options takes bytes as variants ("s" or "ay"), and
+     * returns its response as an a{sv}. */
     const char *const *options;
     /* The request's timeout; 0: the default. Slow methods set it, because callers cannot. */
     uint32_t timeout_ms;
-    bool text; /* bytes are strings: in a fixed signature, or in the events of a watch */
+    bool text; /* send bytes as strings, in a fixed signature or in the events of a watch */
 
     /* For methods without options, whose signatures are fixed: */
     const char *flag; /* a boolean field of the request that the method sets */
-    /* The fields of the response's body that are results. "item.value" is the field "value" of
-     * "item", and gives the result "value". */
+    /* The fields of the response's body that the method returns. A path such as "item.value"
+     * selects the field "value" of the field "item"; that result is named "value". */
     const char *const *results;
 
-    /* For irregular methods, what replaces the defaults: */
+    /* For methods with irregular results (irregular.h), these replace the default conversion: */
     const char *const *result_names;
     const char *result_signature;
     int (*append)(sd_bus_message *reply, const struct mapped_method *method,
@@ -55,26 +55,28 @@ struct mapped_method {
     int (*read)(sd_bus_message *reply, Raftkv__V1__Response *response);
 };
 
-/* In the order of introspection. Ends with a NULL name. */
+/* All methods, in the order in which introspection lists them. Ends with a NULL name. */
 extern const struct mapped_method mapped_methods[];
-/* These three return NULL if there is no such method. The last never returns a text method. */
+/* These three return NULL if there is no such method. mapped_method_without_options() never returns
+ * a method that has `text` set. */
 const struct mapped_method *mapped_method_find(const char *name);
 const struct mapped_method *mapped_method_with_options(Raftkv__V1__Request__BodyCase body);
 const struct mapped_method *mapped_method_without_options(const Raftkv__V1__Request *request);
 
-/* What a vtable needs. The caller frees each. The names are those of the arguments and then of the
- * results, each followed by NUL, and end with an empty one. */
+/* These return the strings for a method's sd-bus vtable entry; the caller frees them.
+ * mapping_names() lists the names of the arguments and then of the results. Each name is followed
+ * by NUL, and an empty name ends the list. */
 char *mapping_argument_signature(const struct mapped_method *method);
 char *mapping_result_signature(const struct mapped_method *method);
 char *mapping_names(const struct mapped_method *method);
 
 /*
- * The functions below return a negative errno on failure. Those that read allocate as unpack()
- * does, and the caller frees the message even if they fail.
+ * The functions below return a negative errno on failure. The mapping_read functions allocate
+ * memory as unpack() does. The caller must free the protobuf message even if they fail.
  */
 
-/* For the node. Returns ERROR_INVALID_ARGUMENT for an unknown option or one of the wrong type; the
- * failure lists what is allowed. */
+/* Reads a method call into `request`, on the node. Returns ERROR_INVALID_ARGUMENT if an option is
+ * unknown or has the wrong type; the failure then lists what is allowed. */
 int mapping_read_request(sd_bus_message *message, const struct mapped_method *method,
                          Raftkv__V1__Request *request, struct failure *failure);
 /* Returns 0, or ERROR_INVALID_ARGUMENT if a text method would have to return binary data. */
@@ -84,10 +86,10 @@ int mapping_append_response(sd_bus_message *message, const struct mapped_method 
 int mapping_append_field(sd_bus_message *message, const ProtobufCMessage *from, const char *name);
 int mapping_append_enum(sd_bus_message *message, const ProtobufCEnumDescriptor *type, int value);
 
-/* For clients. Options that are 0, false or empty are omitted. */
+/* Appends a request to a client's method call. Options that are 0, false or empty are omitted. */
 int mapping_append_request(sd_bus_message *message, const struct mapped_method *method,
                            const Raftkv__V1__Request *request);
-/* Skips results that newer nodes have added. */
+/* Reads a reply into `response`. Skips unknown results, which a newer node may send. */
 int mapping_read_response(sd_bus_message *message, const struct mapped_method *method,
                           Raftkv__V1__Response *response);
 
@@ -95,8 +97,8 @@ int mapping_read_response(sd_bus_message *message, const struct mapped_method *m
 int mapping_append_awaited(sd_bus_message *message, const Raftkv__V1__Response *result);
 int mapping_read_awaited(sd_bus_message *message, Raftkv__V1__Response *result);
 
-/* The arguments of a watch's signal Changed: aa{sv}, t, b. With `as_text`, an item whose key and
- * value are text is (ssttt). */
+/* These convert the arguments of a watch's signal Changed, whose types are aa{sv}, t and b. With
+ * `as_text`, an item is sent as (ssttt) if both its key and its value are text. */
 int mapping_append_changes(sd_bus_message *signal, const Raftkv__V1__WatchResponse *changes,
                            bool as_text);
 int mapping_read_changes(sd_bus_message *signal, Raftkv__V1__WatchResponse *ret);

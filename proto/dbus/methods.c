@@ -173,7 +173,8 @@ static bool has_flag(const ProtobufCMessage *body, const char *flag) {
            *(protobuf_c_boolean *)field_value(field_find(body->descriptor, flag, NULL), body);
 }
 
-/* The first method whose flag the request has, or else the first one for its body. */
+/* Among the methods for the request's body, returns the first whose `flag` is set in the request.
+ * If no flag is set, returns the first of those methods. */
 const struct mapped_method *mapped_method_without_options(const Raftkv__V1__Request *request) {
     const struct mapped_method *first = NULL;
 

@@ -25,8 +25,8 @@ struct target {
 
 struct reader {
     sd_bus_message *message;
-    /* Set for requests. Without it, unknown entries are skipped: a newer node may have sent them.
-     */
+    /* Set only when reading a request. If it is NULL, unknown entries are skipped, because a newer
+     * node may have sent them. */
     struct failure *failure;
     size_t *parts;    /* counts the messages in all arrays of a request, including nested ones */
     unsigned nesting; /* of transactions */
@@ -319,7 +319,8 @@ static int refuse_name(const struct reader *reader, const char *where, const cha
                        *known || *others ? known : "none", *known && *others ? ", " : "", others);
 }
 
-/* Checks the type of an entry, and that neither it nor an alternative was given before. */
+/* Checks that a dictionary entry has the right type, and that neither its field nor another field
+ * of the same oneof has already been given. */
 static int check_entry(const struct reader *reader, const char *where,
                        const ProtobufCFieldDescriptor *field, const char *type,
                        struct target *target) {
@@ -345,7 +346,8 @@ static int check_entry(const struct reader *reader, const char *where,
     return 0;
 }
 
-/* Reads leases or value sizes into the items that were read before. Skips what does not match. */
+/* Reads an extra entry (leases or value sizes) into the items of `field`, which have already been
+ * read. Skips the entry if it has the wrong type, or if there are no items. */
 static int read_extra(sd_bus_message *message, unsigned extra,
                       const ProtobufCFieldDescriptor *field, const char *type,
                       const ProtobufCMessage *from) {
@@ -509,7 +511,7 @@ int mapping_read_response(sd_bus_message *message, const struct mapped_method *m
     return r > 0 ? -EBADMSG : r;
 }
 
-/* Tries each kind of result in turn, because only the names of the entries show the kind. */
+/* Tries each kind of result in turn, because only the entries' names identify the kind. */
 int mapping_read_awaited(sd_bus_message *message, Raftkv__V1__Response *result) {
     const struct reader reader = {.message = message};
 

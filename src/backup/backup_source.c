@@ -57,7 +57,7 @@ static int copy_to_temporary_file(struct backup_source *source, struct failure *
     return r;
 }
 
-/* Whether it is a regular file of which exactly the head has been read. */
+/* Whether the source is a regular file, and nothing but `head` has been read from it. */
 static bool is_whole_file(const struct backup_source *source) {
     struct stat found;
 

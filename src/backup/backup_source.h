@@ -1,10 +1,10 @@
 /*
- * backup: anything that can be restored, checked, imported or compared, presented as a
- * backup. This is the one place that recognises what a path is. Other kinds than a raftkv backup
- * are converted into one, in an unnamed temporary file. It never prints. May use base, proto and
- * its subfolders.
+ * backup: opens any source that can be restored, checked, imported or compared, and presents it as
+ * a backup. This is the only place that recognises which kind of source a path is. Any other kind
+ * of source is converted into a raftkv backup, in an unnamed temporary file. This folder never
+ * prints. May use base, proto and its subfolders.
  *
- * All errors come with a message in `failure`. A negative errno is that of a file.
+ * All errors come with a message in `failure`. A negative errno reports a failed file operation.
  */
 #pragma once
 
@@ -23,7 +23,9 @@ struct backup_source_options {
     /* Only verify the source. A backup in a pipe then needs no temporary copy. An archive is only
      * recognised, and is left to archive_check(). */
     bool only_verify;
-    struct point until; /* of an archive; without one, its end. Other kinds refuse it */
+    /* The point to restore from an archive; if empty, the archive's end. Other kinds of source fail
+     * if it is set. */
+    struct point until;
     enum digest_policy etcd_digest;
     bool keep_etcd_file; /* do not convert etcd's file; only source->etcd is usable then */
 };

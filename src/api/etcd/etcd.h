@@ -13,15 +13,16 @@
 
 struct etcd;
 
-/* Adds all methods to `rpc`. */
+/* Creates the adapter, and adds all of etcd's methods to `rpc`. */
 struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_server *rpc,
                       struct http_server *http);
 
-/* Applies to the calls that start afterwards. */
+/* Replaces the settings. They apply to the calls that start afterwards. */
 void etcd_configure(struct etcd *etcd, const struct etcd_settings *settings);
 /* Whether the links between members use TLS, which decides the scheme of their peer URLs. */
 void etcd_set_peer_tls(struct etcd *etcd, bool peer_tls);
-/* Passes the node's condition on. Call it at the end of each turn of the loop. */
+/* Updates the adapter with the node's current condition. Call it at the end of each iteration of
+ * the event loop. */
 void etcd_follow(struct etcd *etcd, struct node_condition condition);
 
 /* Adds the member's ID and the versions, and selects etcd's names for the metrics. */

@@ -38,7 +38,7 @@ static int size_limit(const struct rpc_call *call) {
     return call->size_limit > 0 ? (int)call->size_limit : RPC_MESSAGE_SIZE_MAX;
 }
 
-/* Sets call->expected once the prefix is there and acceptable. */
+/* Sets call->expected once the message's prefix has arrived, or `error` if it is unacceptable. */
 static void read_prefix(struct rpc_call *call, struct bytes input, struct rpc_error *error) {
     uint32_t size;
 
@@ -134,7 +134,7 @@ static void begin_response(struct rpc_call *call) {
     call->responding = true;
 }
 
-/* Announces a message of `size` bytes, and returns a buffer for the first `now` of them. */
+/* Writes the prefix for a message of `size` bytes. Returns a buffer for its first `now` bytes. */
 static uint8_t *begin_message(struct rpc_call *call, size_t size, size_t now) {
     uint32_t length = htobe32((uint32_t)size);
     uint8_t *to;
@@ -169,9 +169,9 @@ static void begin_pieces(struct rpc_call *call, size_t size) {
 }
 
 /*
- * Returns false from the first piece on that does not fit the announced size, and logs that once.
- * This is not an assertion: a list is measured and sent by different reads, so damaged data can
- * cause a difference.
+ * Whether a piece may be sent. The first piece that does not fit the announced size is logged, and
+ * it and all later pieces are refused. This is not an assertion: a list is measured and sent by
+ * different reads, so damaged data can cause a difference.
  */
 static bool may_send(struct rpc_call *call, bool fits) {
     if (!fits && !call->has_wrong_size)

@@ -1,4 +1,4 @@
-/* gzip (RFC 1952), for compressed gRPC requests. Data must have exactly one member. */
+/* gzip (RFC 1952), for compressed gRPC requests. The data must be a single gzip member. */
 #pragma once
 
 #include "base/memory.h"

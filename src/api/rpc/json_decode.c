@@ -247,7 +247,7 @@ int json_to_message(const ProtobufCMessageDescriptor *type, struct bytes text, s
         object = json_parse_piece(tokener, JSON_TOKENER_STRICT, text.data + end, text.size - end);
         end += json_tokener_get_parse_end(tokener);
     } while (end < text.size && json_tokener_get_error(tokener) == json_tokener_continue);
-    /* json-c takes NUL for the end of the text, and may then return an inner value. */
+    /* json-c treats NUL as the end of the text, and may then return a nested value. */
     if (json_object_is_type(object, json_type_object) && end == text.size)
         r = decode_message(&decoder, type, object, ret);
     else

@@ -1,5 +1,5 @@
-/* Writes the text directly. A tree of json-c objects would take several times the memory, and could
- * not be sent in pieces. */
+/* Encodes messages as JSON by writing the text directly. A tree of json-c objects would take
+ * several times the memory, and could not be sent in pieces. */
 #include <stdio.h>
 
 #include "api/rpc/field_types.h"
@@ -124,7 +124,7 @@ static void end_object(struct buffer *to, const struct json_writer *writer) {
     buffer_append_text(to, writer->open_array ? "]}" : "}");
 }
 
-/* Leaves an array open, so that the next piece can continue it. */
+/* Writes one field. If it is an array, leaves it open, so that the next piece can continue it. */
 static void put_field(struct buffer *to, struct json_writer *writer,
                       const ProtobufCMessage *message, const ProtobufCFieldDescriptor *field) {
     const void *place = (const char *)message + field->offset;

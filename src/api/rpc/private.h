@@ -47,13 +47,13 @@ struct rpc_server {
     uint32_t size_limit; /* of a gRPC message; 0: RPC_MESSAGE_SIZE_MAX */
 };
 
-enum { RPC_CALL_SIZE = 1120 }; /* with space for a small request */
+enum { RPC_CALL_SIZE = 1120 }; /* bytes per call, including arena space for a small request */
 
 struct rpc_call {
     const struct rpc_method *method;
     struct rpc_served *served;
     const struct rpc_encoding *encoding;
-    const struct rpc_gate *gate; /* NULL once it has allowed uploads */
+    const struct rpc_gate *gate; /* NULL once check_upload() has run for this call */
     struct account *account;
     struct rpc_client *client;
     struct http_stream *stream; /* NULL once the call has ended */
@@ -88,14 +88,15 @@ struct rpc_call {
 struct rpc_encoding {
     /*
      * Decodes the request at the front of `input` into the arena, and consumes it. The request may
-     * point into the input. Returns NULL if it is incomplete or, with an error, invalid.
+     * point into the input. Returns NULL if the request is incomplete. If it is invalid, also
+     * returns NULL, and sets `error`.
      */
     ProtobufCMessage *(*take)(struct rpc_call *call, struct bytes *input, struct arena *arena,
                               struct rpc_error *error);
-    /* Examines the request of a call that has only one, before all of it has arrived. */
+    /* For a call with a single request: examines the part of the request that has arrived. */
     void (*preview)(struct rpc_call *call, struct bytes input, struct rpc_error *error);
-    /* Returns the size of a call's only request once all of it has arrived, after inflating if it
-     * is compressed. */
+    /* For a call with a single request: returns the size of the complete request. For a compressed
+     * request, that is the inflated size. */
     size_t (*measure)(struct bytes input);
     void (*send)(struct rpc_call *call, const ProtobufCMessage *message);
     /* Sends the last message and ends the response. */
@@ -142,7 +143,7 @@ struct rpc_call *rpc_call_new(struct rpc_client *client, struct http_stream *str
                               const struct rpc_encoding *encoding, struct rpc_served *served);
 /* call.c: counts the call's outcome and releases it. */
 void rpc_call_end(struct rpc_call *call, enum rpc_code code);
-/* call.c: gives up the stream, and frees the call unless it is in an event. */
+/* call.c: detaches the call from its stream, and frees it unless an event is being delivered. */
 void rpc_call_release(struct rpc_call *call);
 
 /* receive.c: starts to read the requests of a new call. */

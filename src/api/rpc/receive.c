@@ -5,8 +5,8 @@
 #include "api/rpc/private.h"
 
 enum {
-    UNREAD_MAX = 2 * 1024 * 1024, /* unread bytes of responses at which requests are held back */
-    TURN_REQUESTS_MAX = 256,      /* requests of one call before other calls have their turn */
+    UNREAD_MAX = 2 * 1024 * 1024, /* hold back requests above this many unread response bytes */
+    TURN_REQUESTS_MAX = 256,      /* after this many requests, a call yields to other calls */
     /* The server ends a call this long after its deadline, so that the client notices the deadline
      * first. Otherwise etcd's Go client would repeat the call, even a write. */
     TIMEOUT_GRACE_MS = 1000,
@@ -68,7 +68,8 @@ static bool may_execute(struct rpc_call *call, struct rpc_error *error) {
     return error->code == RPC_OK;
 }
 
-/* Waits for the end of the body, so that a request that is broken off has no effect. */
+/* Delivers a call's only request to its method. Waits for the end of the HTTP body first, so that
+ * an aborted request has no effect. */
 static void deliver_single(struct rpc_call *call, struct rpc_error *error) {
     struct bytes input = buffer_bytes(&call->input);
     const ProtobufCMessage *request;
@@ -153,7 +154,8 @@ static void deliver(struct rpc_call *call) {
 
 /* ---- events ---- */
 
-/* A large request gets its exact size in one step. Doubling would overshoot, and leave holes. */
+/* Grows the input buffer of a large request to its exact size in one step. Repeated doubling would
+ * allocate too much, and fragment the heap. */
 static void reserve_input(struct rpc_call *call, size_t needed) {
     struct buffer *input = &call->input;
 
@@ -196,7 +198,7 @@ static void on_timed_out(void *data) {
     cancel(data, RPC_DEADLINE_EXCEEDED, "context deadline exceeded");
 }
 
-/* Ends a call that the client can safely repeat on another node. */
+/* Ends the call if the client can safely repeat it on another node. Otherwise the call goes on. */
 static void turn_away(struct rpc_call *call, const char *text) {
     if (call->open_ended) {
         _cleanup_free_ char *whole =

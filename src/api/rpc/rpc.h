@@ -57,7 +57,8 @@ struct rpc_method {
 
     /* Bidirectional only, optional: the call has started, and no request has been delivered. */
     void (*open)(struct rpc_call *call);
-    /* The request is valid until the call ends; if bidirectional, until this returns. */
+    /* Delivers a request. It is valid until the call ends, but in a bidirectional call only until
+     * this callback returns. */
     void (*message)(struct rpc_call *call, const ProtobufCMessage *request);
     /* Bidirectional only, optional: no more requests follow. The call stays open. */
     void (*half_closed)(struct rpc_call *call);
@@ -78,14 +79,14 @@ struct rpc_gate {
     /* Runs after identify(), on a port that keeps some connection slots in reserve (net/port.h).
      * Returns the caller who claims such a slot. */
     struct port_claimant (*claimant)(struct rpc_call *call);
-    /* Sets the error if the caller may send no request above RPC_SMALL_SIZE_MAX. */
+    /* Sets `error` if the caller is not allowed to send requests above RPC_SMALL_SIZE_MAX. */
     void (*check_upload)(struct rpc_call *call, struct rpc_error *error);
 };
 
 /* ---- the server ---- */
 
-/* Creates a server, which becomes the fallback of `http`. With `plain_passwords`, no asker counts
- * as exposed. */
+/* Creates a server, which becomes the fallback handler of `http`. With `plain_passwords`, callers
+ * may send passwords even on connections that others could read: asker.exposed is never set. */
 struct rpc_server *rpc_server_new(struct http_server *http, struct service *service,
                                   bool plain_passwords);
 /* Adds a static table of methods. A method that is in no table is answered with Unimplemented, or
@@ -94,7 +95,7 @@ void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods,
                     void *context);
 /* Sets the gate, which must be static. Without a gate, all callers share one account. */
 void rpc_server_set_gate(struct rpc_server *server, const struct rpc_gate *gate);
-/* Refuses larger gRPC messages in later calls. RPC_MESSAGE_SIZE_MAX applies in any case. */
+/* Limits the gRPC messages of later calls to `size` bytes. RPC_MESSAGE_SIZE_MAX always applies. */
 void rpc_server_limit_messages(struct rpc_server *server, size_t size);
 /* Adds the counts of each method's calls. */
 void rpc_server_add_statistics(const struct rpc_server *server, struct statistics *statistics);
@@ -106,8 +107,8 @@ struct rpc_server *rpc_server_free(struct rpc_server *server);
 const struct rpc_method *rpc_method(const struct rpc_call *call);
 /* Returns the context that was passed to rpc_server_add(). */
 void *rpc_context(const struct rpc_call *call);
-/* A unary call may wait indefinitely from now on. Like a stream, it is cancelled when its
- * connection is drained. */
+/* Marks a unary call as one that may wait indefinitely. Like a stream, the call is then cancelled
+ * when its connection is drained. */
 void rpc_set_open_ended(struct rpc_call *call);
 void rpc_set_data(struct rpc_call *call, void *data);
 void *rpc_data(const struct rpc_call *call);
@@ -120,12 +121,13 @@ void rpc_unref_memory(void *call);
 /* Returns the metadata with this lower-case name, or NULL. With JSON, that is the header NAME or
  * Grpc-Metadata-NAME. */
 const char *rpc_metadata(const struct rpc_call *call, const char *name);
-/* The client's grpc-timeout, rounded up; 0 if there is none. A second after it expires, the call is
- * cancelled with DeadlineExceeded. */
+/* Returns the client's grpc-timeout, rounded up, or 0 if there is none. The call is cancelled with
+ * DeadlineExceeded one second after that timeout expires. */
 uint64_t rpc_timeout_ms(const struct rpc_call *call);
 bool rpc_is_json(const struct rpc_call *call);
 
-/* The connection's address and exposure, and the user in its certificate. */
+/* Returns the caller's identity as far as the connection determines it: the address, the user in
+ * the certificate, and whether others could read the connection. */
 const struct asker *rpc_asker(const struct rpc_call *call);
 /* The connection's flow, for service_caller. It outlives the calls. */
 struct flow *rpc_flow(struct rpc_call *call);
@@ -144,7 +146,8 @@ void rpc_resume(struct rpc_call *call);
 
 /* Sends the message and ends the call. */
 void rpc_reply(struct rpc_call *call, const ProtobufCMessage *message);
-/* Always accepts the message. Ask rpc_has_capacity() before producing unrequested or large ones. */
+/* Sends the message, even if the output is full. Check rpc_has_capacity() before producing messages
+ * that are large or that the client has not requested. */
 void rpc_send(struct rpc_call *call, const ProtobufCMessage *message);
 /* Not for JSON: sends a message together with more of its fields, which are already encoded. */
 void rpc_send_with(struct rpc_call *call, const ProtobufCMessage *message, struct bytes fields);
@@ -155,14 +158,14 @@ void rpc_fail(struct rpc_call *call, enum rpc_code code, const char *text);
 /*
  * Sends one large message in pieces, which are messages of its type. gRPC announces the length
  * first, so `size` must be the exact sum of the pieces' packed sizes, at most UINT32_MAX; JSON
- * ignores it. The pieces may share one repeated field. Any other field may be set in either the
- * first or the last piece. rpc_fail() before the last piece aborts the response, and so does
- * rpc_finish() if the size was wrong.
+ * ignores it. One repeated field may be spread over all pieces. Any other field may be set in
+ * either the first or the last piece. rpc_fail() before the last piece aborts the response, and so
+ * does rpc_finish() if the size was wrong.
  */
 void rpc_begin_pieces(struct rpc_call *call, size_t size);
 void rpc_send_piece(struct rpc_call *call, const ProtobufCMessage *piece, bool last);
-/* After the first piece: starts a message of `size` bytes in this field. Until rpc_leave_field(),
- * pieces and fields are those of that message, and no piece is `last`. The size of the enclosing
- * message includes the field's tag and length. */
+/* Starts a nested message of `size` bytes in `field`. Call it only after the first piece. Until
+ * rpc_leave_field(), all pieces and entered fields belong to the nested message, and no piece may
+ * be `last`. The size of the enclosing message includes the field's tag and length. */
 void rpc_enter_field(struct rpc_call *call, const ProtobufCFieldDescriptor *field, size_t size);
 void rpc_leave_field(struct rpc_call *call, const ProtobufCFieldDescriptor *field);

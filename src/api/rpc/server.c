@@ -41,18 +41,18 @@ static bool is_grpc(const struct http_stream *stream) {
 }
 
 /*
- * Every call is a POST, to which a browser adds Origin, even for the same origin. A page cannot
- * prevent that, so this also defeats DNS rebinding without a list of host names. The other two
- * headers cover browsers that omit Origin from forms.
+ * Every call is a POST, and a browser adds the header Origin to a POST even for the same origin. A
+ * web page cannot suppress that header, so this check also defeats DNS rebinding, and needs no list
+ * of host names. The other two headers identify browsers that omit Origin from forms.
  */
 static bool is_from_browser(const struct http_stream *stream) {
     return http_request_header(stream, "origin") || http_request_header(stream, "sec-fetch-site") ||
            http_request_header(stream, "referer");
 }
 
-/* Unavailable is the only code with which clients try another node. gRPC clients ignore the code
- * unless the HTTP status is 200, and Patroni takes an error without a code for the loss of its
- * lock. */
+/* Sends a refusal of the HTTP server as an RPC error. A temporary refusal gets Unavailable, the
+ * only code after which clients try another node. gRPC clients ignore the code unless the HTTP
+ * status is 200. If an error has no code, Patroni concludes that it has lost its lock. */
 static void on_refusal(struct http_stream *stream, unsigned status, const char *text) {
     bool is_temporary = status == 408 || status == 429 || status == 503;
 

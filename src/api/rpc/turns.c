@@ -1,14 +1,15 @@
 /*
- * Executing a request copies it several times: decoded, for the service, and for the log. Large
- * requests of one account therefore take turns, and wait in the form in which they arrived.
+ * Executing a request makes several copies of it: the decoded form, one for the service, and one
+ * for the log. Large requests of one account therefore take turns, and stay undecoded while they
+ * wait.
  */
 #include "api/rpc/private.h"
 #include "net/accounts.h"
 
 enum {
     EXECUTING_MAX = 16 * 1024 * 1024,
-    /* Decoding JSON occupies the event loop for far longer than decoding protobuf, and the timeouts
-     * of the requests that are executing run meanwhile. */
+    /* A JSON request counts as this many times its size. Decoding JSON blocks the event loop for
+     * far longer than decoding protobuf, while the timeouts of executing requests keep running. */
     JSON_WEIGHT = 8,
 };
 

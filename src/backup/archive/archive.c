@@ -72,7 +72,7 @@ struct archive_name archive_name_of(const struct archive_file *file) {
     return name;
 }
 
-/* Returns the rest of the text, or NULL. */
+/* Parses the position at the start of `text`. Returns the rest, or NULL if it is invalid. */
 static const char *parse_position(const char *text, struct archive_position *ret) {
     struct tm utc = {0};
     char *rest = strptime(text, TIME_FORMAT, &utc);
@@ -84,7 +84,7 @@ static const char *parse_position(const char *text, struct archive_position *ret
     return ret->revision < BACKUP_NUMBER_LIMIT && ret->time <= BACKUP_TAKEN_MAX ? rest : NULL;
 }
 
-/* Parses leniently, and accepts only the spelling of archive_name_of(). */
+/* The parsing itself is lenient, but a name is accepted only if archive_name_of() reproduces it. */
 bool archive_name_parse(const char *name, struct archive_file *ret) {
     struct archive_file file = {.kind = ARCHIVE_CHANGES};
     const char *rest;
@@ -205,8 +205,8 @@ size_t archive_timeline_end(const struct archive *archive, size_t index) {
     return end;
 }
 
-/* Takes the files from *index on, as long as they leave no revision out. They form a span only if
- * they include a base. */
+/* Collects the files from *index on, until a revision is missing between two of them, and advances
+ * *index. The result is a valid span only if those files include a base. */
 static struct archive_span take_span(const struct archive *archive, size_t *index, size_t end) {
     const struct archive_file *first = &archive->files[*index];
     struct archive_span span = {

@@ -3,17 +3,17 @@
  * the spans that they cover, and the state at a point. It never talks to a cluster and never
  * prints. May use base, proto and backup/format.
  *
- * This header lists a directory. Functions return 0, or a positive enum error_code with a failure
- * that names the file; a full disk is ERROR_NO_SPACE.
+ * The functions in this header list an archive's directory. They return 0, or a positive enum
+ * error_code with a failure that names the file; a full disk is ERROR_NO_SPACE.
  */
 #pragma once
 
 #include "base/error.h"
 #include "base/memory.h"
 
-/* A place in a cluster's history. No change up to `revision` is later than `time`. At the end of a
- * file, no later change is earlier than `time` either, so all seconds before `time` are
- * complete. */
+/* A place in a cluster's history. All changes up to `revision` were made at or before `time`. If
+ * the position is the end of a file, all further changes were made at or after `time`. The changes
+ * of all seconds before `time` are then complete. */
 struct archive_position {
     uint64_t revision;
     uint64_t time; /* seconds since the epoch, on the cluster's clock */
@@ -24,8 +24,8 @@ int archive_position_compare(struct archive_position a, struct archive_position 
 
 enum archive_kind {
     ARCHIVE_BASE,    /* a backup */
-    ARCHIVE_CHANGES, /* all changes after one position, through another */
-    ARCHIVE_GAP,     /* why no changes follow a position */
+    ARCHIVE_CHANGES, /* all changes between two positions (`after` and `through`) */
+    ARCHIVE_GAP,     /* records why no changes follow a position */
 };
 
 enum archive_health {
@@ -39,11 +39,13 @@ struct archive_file {
     enum archive_kind kind;
     enum archive_health health;
     uint64_t cluster_id;
-    /* Above 0, and higher after each gap. Revisions and times can repeat in another timeline. */
+    /* The number of the file's timeline, a sequence of files without a gap. It is above 0, and
+     * increases after each gap. Revisions and times can repeat in another timeline. */
     uint64_t timeline;
     struct archive_position after, through; /* equal for a base and a gap */
     uint64_t size;                          /* 0: not known yet */
-    uint64_t last_change; /* once it is sound: the revision of its last change; 0: it has none */
+    /* The revision of the file's last change, or 0 if it has none. Set once the file is sound. */
+    uint64_t last_change;
 };
 
 static inline bool archive_same_timeline(const struct archive_file *a,
@@ -64,7 +66,7 @@ bool archive_file_matches(struct bytes head);
 struct archive {
     char *path;
     int fd;
-    /* By timeline, then by `after`, then with the longest first. */
+    /* Sorted by timeline, then by `after`. For equal `after`, the longest file comes first. */
     struct archive_file *files;
     size_t count;
 };
@@ -79,9 +81,10 @@ void archive_deinit(struct archive *archive);
 
 /* The number for a new timeline that starts at this time. */
 uint64_t archive_next_timeline(const struct archive *archive, uint64_t time);
-/* The index after the last file of the timeline that has the file at `index`. */
+/* Finds the timeline of the file at `index`, and returns the index after its last file. */
 size_t archive_timeline_end(const struct archive *archive, size_t index);
-/* Describes the errno of an action, such as "read", on a file. `name` NULL: on the directory. */
+/* Sets a failure which says that `action`, such as "read", has failed with the errno `error`.
+ * `name` is the affected file, or NULL for the directory itself. */
 int archive_fail(const struct archive *archive, const char *action, const char *name, int error,
                  struct failure *failure);
 
@@ -103,8 +106,8 @@ static inline bool archive_span_has_times(const struct archive_span *span) {
     return span->last.time > span->first.time;
 }
 
-/* The first restorable position. It is a second after the base, because the state at a time has
- * only the changes before that second. */
+/* Returns the first restorable position. Its time is one second after that of the base, because the
+ * state at a given time includes only the changes made before that second. */
 static inline struct archive_position archive_span_start(const struct archive_span *span) {
     return (struct archive_position){span->first.revision, span->first.time + 1};
 }

@@ -41,7 +41,7 @@ static void count_work(struct combining *combining, uint64_t bytes) {
 
 /* ---- combining ---- */
 
-/* Whether both times are in one day, hour or minute that is over. */
+/* Whether `a` and `b` are in the same day, hour or minute, and that period ended by `newest`. */
 static bool share_period(uint64_t a, uint64_t b, uint64_t newest) {
     static const uint64_t periods[] = {24 * 3600, 3600, 60};
 
@@ -123,7 +123,8 @@ static int add_to_run(struct combining *combining, size_t index) {
 
 /* ---- removing ---- */
 
-/* Removes a file whose changes are all in `cover`, if that is old enough and can be read. */
+/* Removes `file`, whose changes are all contained in `cover`. Does so only if `cover` is at least
+ * ARCHIVE_COPY_SEC old and can be read. */
 static int remove_covered(struct combining *combining, const struct archive_file *file,
                           struct archive_file *cover) {
     struct stat found;
@@ -141,7 +142,7 @@ static int remove_covered(struct combining *combining, const struct archive_file
 
 static int combine_timeline(struct combining *combining, size_t first, size_t end) {
     struct archive_file *files = combining->archive->files;
-    struct archive_file *cover = NULL; /* the last file that no other one contains */
+    struct archive_file *cover = NULL; /* the latest file not contained in another file */
     int r = 0;
 
     combining->newest = files[end - 1].through.time;

@@ -278,7 +278,7 @@ static int read_header(struct input *input) {
     if (memcmp(header.magic, MAGIC, MAGIC_SIZE) != 0)
         return file_damaged(input->file, input->failure, "it does not start with " MAGIC ".");
     if (le32toh(header.format) > ARCHIVE_FORMAT) {
-        input->file->health = ARCHIVE_DAMAGED; /* so that another way to the point is tried */
+        input->file->health = ARCHIVE_DAMAGED; /* so that the replay tries another route */
         return failure_set(input->failure, ERROR_INVALID_ARGUMENT,
                            "The file %s has format %" PRIu32 ", which needs a newer version of "
                            "raftkv; this one reads only format %d.",

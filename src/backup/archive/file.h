@@ -14,7 +14,8 @@ enum {
     ARCHIVE_RECORD_MAX = VALUE_SIZE_MAX + 3 * KEY_SIZE_MAX,
 };
 
-/* Why a change cannot be in an archive, as the end of a sentence; NULL if it can. */
+/* Returns NULL if the change may be stored in an archive. Otherwise returns the reason why not,
+ * phrased as the end of a sentence. */
 const char *change_fault(const Raftkv__V1__Change *change);
 
 /* A file that is being written. */
@@ -26,11 +27,11 @@ struct file_output {
     struct buffer pending;
 };
 
-/* Starts to write a file, whose `through` is not needed yet. Call file_output_discard() also after
- * an error. */
+/* Starts to write a file. file->through need not be set yet. Call file_output_discard() afterwards,
+ * even after an error. */
 int file_output_begin(struct file_output *output, const struct archive *archive,
                       const struct archive_file *file, struct failure *failure);
-/* The record has 1 to ARCHIVE_RECORD_MAX bytes. */
+/* Appends a record, which must have 1 to ARCHIVE_RECORD_MAX bytes. */
 int file_output_add(struct file_output *output, struct bytes record, struct failure *failure);
 int file_output_finish(struct file_output *output, struct archive_position through,
                        struct failure *failure);
@@ -41,14 +42,14 @@ void file_output_discard(struct file_output *output);
 int file_open(const struct archive *archive, struct archive_file *file, int *ret,
               struct failure *failure);
 
-/* Sets the file's health, and returns ERROR_INVALID_ARGUMENT. */
+/* Marks the file as ARCHIVE_DAMAGED, sets the failure, and returns ERROR_INVALID_ARGUMENT. */
 int file_damaged(struct archive_file *file, struct failure *failure, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 /*
- * Calls `visit` for each record, and returns its first result other than 0. The checksum is
- * verified only at the end. If the file is damaged, unreadable or gone, its health is set
- * accordingly.
+ * Calls `visit` for each record of the file. If `visit` returns nonzero, stops and returns that
+ * result. The checksum is verified only at the end. If the file is damaged, unreadable or gone, its
+ * health is set accordingly.
  */
 typedef int (*file_visit)(void *data, struct bytes record, struct failure *failure);
 int file_read(const struct archive *archive, struct archive_file *file, file_visit visit,

@@ -11,7 +11,7 @@
 
 enum {
     SMALL_SORT_MEMORY = 4 * 1024 * 1024,
-    /* The limit on range deletes that each lie within an earlier one, and all cover one key. */
+    /* The deepest nesting of range deletes around one key, each within an earlier delete. */
     NESTED_RANGES_MAX = 65536,
 };
 
@@ -61,7 +61,7 @@ int merge_add_shared(void *data, const struct snapshot_shared *record, struct fa
     struct merge *merge = data;
 
     switch (record->name.data[0]) {
-    case SHARED_ANSWER: /* sessions end */
+    case SHARED_ANSWER: /* sessions do not survive the replay */
     case SHARED_COUNT:  /* these two are derived from the keys */
     case SHARED_KEY:
     case SHARED_DELETE: /* these two are applied to the keys */
@@ -190,7 +190,8 @@ static bool is_past(struct bytes key, struct bytes end) {
     return end.size > 0 && bytes_compare(key, end) >= 0;
 }
 
-/* The revision of the last range delete that covers the key, or 0. Keys must ascend. */
+/* Sets *ret to the revision of the last range delete that covers `key`, or to 0. Successive calls
+ * must pass the keys in ascending order. */
 static int ranges_find(struct ranges *ranges, struct bytes key, uint64_t *ret,
                        struct failure *failure) {
     struct latest *source = &ranges->source;
@@ -279,9 +280,9 @@ static int write_lease(struct backup_builder *builder, struct bytes name, struct
 
     if (!lease_decode(name, data, &lease))
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "The base has an invalid lease.");
-    /* The answers of a session are not archived, so a write that its client repeats would take
-     * effect twice. The only effect of `chosen` is that the lease is refused as a session
-     * (kv/write/session.c), so it is set although the cluster may have generated the ID. */
+    /* The lease must not serve as a session. A session's stored responses are not archived, so a
+     * repeated write would take effect twice. Setting `chosen` prevents that and has no other
+     * effect (kv/write/session.c), so it is set even if the cluster has generated the ID. */
     lease.chosen = true;
     return backup_builder_add_lease(builder, shared_lease_of(name), &lease, failure);
 }

@@ -9,7 +9,7 @@
 
 struct merge {
     const struct backup_context *context;
-    /* Changes by key, range deletes by their first key, and shared records by name. */
+    /* These sort changes by key, range deletes by their first key, and shared records by name. */
     struct sorter *keys, *ranges, *records;
     struct buffer item;
 };
@@ -17,8 +17,8 @@ struct merge {
 void merge_init(struct merge *merge, const struct backup_context *context);
 void merge_deinit(struct merge *merge);
 
-/* Add the shared records of the base first, and then the changes in their order. `merge` is a
- * struct merge, so that both can be callbacks. */
+/* Add the shared records of the base first, and then the changes in their order. `merge` points to
+ * a struct merge. It is declared as void * so that both functions can be used as callbacks. */
 int merge_add_shared(void *merge, const struct snapshot_shared *record, struct failure *failure);
 int merge_add_change(void *merge, const Raftkv__V1__Change *change, struct failure *failure);
 

@@ -1,6 +1,6 @@
 /*
- * Reads single files of an archive completely, and sets their health. After an error, it is
- * ARCHIVE_DAMAGED if the file is at fault. Errors are as in backup/archive/archive.h.
+ * Reads single files of an archive completely, and sets their health. If an error is caused by the
+ * file itself, its health becomes ARCHIVE_DAMAGED. Errors are as in backup/archive/archive.h.
  */
 #pragma once
 
@@ -11,7 +11,8 @@
 int archive_verify_file(const struct archive *archive, struct archive_file *file,
                         struct failure *failure);
 
-/* Whether a file of changes ends as its name says. Reads nothing else, and sets no health. */
+/* Whether the trailer of a file of changes has the `through` position that is in the file's name.
+ * Reads only the trailer, and does not set the file's health. */
 bool archive_has_trailer(const struct archive *archive, struct archive_file file);
 
 /* Receives valid changes, in the order of their revisions and times. They can be trusted only once
@@ -20,8 +21,9 @@ typedef int (*archive_visit)(void *data, const Raftkv__V1__Change *change, struc
 int archive_read_changes(const struct archive *archive, struct archive_file *file,
                          archive_visit visit, void *data, struct failure *failure);
 
-/* Opens the file as keys->fd, which the caller closes unless it is -1, and calls
- * backup_keys_verify(). keys->shared must not return ERROR_INVALID_ARGUMENT for a sound base. */
+/* Opens a base as keys->fd, and verifies it with backup_keys_verify(). The caller closes keys->fd
+ * unless it is -1. If keys->shared returns ERROR_INVALID_ARGUMENT, the base is marked as damaged,
+ * so that callback must not do so for a sound base. */
 int archive_read_base(const struct archive *archive, struct archive_file *file,
                       struct backup_keys *keys, struct failure *failure);
 

@@ -40,7 +40,7 @@ static int write_backup(struct replay *replay, int fd, struct failure *failure) 
     return merge_write(&replay->merge, &replay->base, &header, fd, failure);
 }
 
-/* Nothing is written to `fd` if the route is blocked. */
+/* Writes the state at the end of the route to `fd`. Writes nothing if the route is blocked. */
 static int replay_route(struct archive *archive, struct route *route, int fd,
                         const struct backup_context *context, struct archive_position *ret,
                         struct failure *failure) {
@@ -87,8 +87,8 @@ static uint64_t last_revision_of(const struct archive *archive, const struct arc
     return last;
 }
 
-/* Warns if the archive has older timelines. The last one may come from a node that has lost its
- * data and created an empty cluster. */
+/* Warns if the archive has timelines before that of `base`. The newest timeline may come from a
+ * node that has lost its data and created an empty cluster. */
 static void warn_of_other_timelines(const struct archive *archive, const struct archive_file *base,
                                     const struct backup_context *context) {
     size_t count;
@@ -169,7 +169,7 @@ static int check_time(const struct archive *archive, const struct route *route, 
 
 /* ---- clocks that disagree ---- */
 
-/* The revisions at two times. */
+/* The revisions that were current at the start (`first`) and end (`last`) of a time interval. */
 struct interval {
     uint64_t from_time;
     uint64_t first, last;
@@ -185,7 +185,8 @@ static int extend_interval(void *data, const Raftkv__V1__Change *change, struct 
     return 0;
 }
 
-/* Returns false if the timeline does not have both times. */
+/* Finds the revisions at the times `from` and `to`. Returns false unless the timeline of `base`
+ * covers both times. */
 static bool find_interval(struct archive *archive, const struct archive_file *base, int64_t from,
                           int64_t to, const struct backup_context *context, struct interval *ret) {
     struct failure ignored;

@@ -1,6 +1,7 @@
 /*
- * The state of an archive at a point, and the check of a whole archive. The directory may be
- * written, pruned or copied meanwhile. Each damaged file is passed to context->warn.
+ * Reconstructs the state at a point (a revision or a time) from an archive, and checks whole
+ * archives. The directory may be written, pruned or copied meanwhile. Each damaged file is reported
+ * to context->warn.
  */
 #pragma once
 
@@ -11,7 +12,8 @@
 /* Describes the state that a point has selected. */
 struct archive_point {
     uint64_t cluster_id;
-    /* The time is the one that was asked for, or else that of the revision or the archive's end. */
+    /* position.time is the requested time. If none was requested, it is the time of the requested
+     * revision, or of the archive's end. */
     struct archive_position position;
     struct archive_position newest; /* the highest revision and the latest time of any file */
     uint64_t last_revision;         /* of this cluster, in the point's timeline or a later one */
@@ -37,11 +39,12 @@ struct archive_totals {
     uint64_t faults; /* damaged files, and places where files are missing */
 };
 
-/* Reads every file, so that archive_spans() then returns what can be restored. Faults are no error.
- * ERROR_NOT_FOUND: the directory has no files of an archive. */
+/* Reads every file, so that archive_spans() then returns what can be restored. Damaged or missing
+ * files are counted in ret->faults, and do not make the function fail. ERROR_NOT_FOUND: the
+ * directory has no files of an archive. */
 int archive_check(struct archive *archive, const struct backup_context *context,
                   struct archive_totals *ret, struct failure *failure);
 
-/* How often to list the directory before a missing file counts as lost. One listing can show a new
- * file and miss the one before it. */
+/* How many times to list the directory before a missing file counts as lost. A single listing can
+ * include a new file, but miss the file that was written before it. */
 enum { ARCHIVE_LISTINGS = 3 };

@@ -41,8 +41,8 @@ static struct point_text describe(struct point point) {
 
 /* ---- finding ---- */
 
-/* Returns the span from the first to the last position in a timeline's file names, with the
- * timeline's first base. */
+/* Returns a span that covers the whole timeline that starts with the file at index `first`, judging
+ * only by file names. The span's `base` is the timeline's first base. */
 static struct archive_span timeline_extent(const struct archive *archive, size_t first) {
     const struct archive_file *files = archive->files;
     struct archive_span extent = {
@@ -78,9 +78,9 @@ static int refuse_ambiguous(struct point point, const struct archive_span *a,
                        point.revision > 0 ? "time" : "revision");
 }
 
-/* Fails if another timeline has the point too. Only the files' names count, so that damage cannot
- * move the point to another timeline. A timeline without a base is what an interrupted start of the
- * archiver leaves. */
+/* Fails if another timeline covers the point too. Only file names are considered, so that damage
+ * cannot move the point to another timeline. A timeline of the same cluster is ignored if it has no
+ * base, because an interrupted start of the archiver leaves such a timeline behind. */
 static int check_unique(const struct archive *archive, const struct archive_span *span,
                         struct point point, struct failure *failure) {
     for (size_t i = 0; i < archive->count; i = archive_timeline_end(archive, i)) {
@@ -93,7 +93,8 @@ static int check_unique(const struct archive *archive, const struct archive_span
     return 0;
 }
 
-/* The span must hold the point. */
+/* Returns a route to the point from the newest usable base of `span`, which must cover the point.
+ */
 static struct route route_in(const struct archive *archive, const struct archive_span *span,
                              struct point point) {
     const struct archive_file *base = span->base, *end = archive->files + archive->count;
@@ -250,7 +251,8 @@ static struct neighbours neighbours_of(const struct archive_span *spans, size_t 
     return found;
 }
 
-/* Adds the routes to a position of a span: by its revision, and by its time if there is one. */
+/* Appends to `routes` a route to the revision of `position`. If the span has restorable times, also
+ * appends a route to the time of `position`. */
 static void add_routes(const struct archive *archive, const struct archive_span *span,
                        struct archive_position position, struct route *routes, size_t *count) {
     routes[(*count)++] = route_in(archive, span, (struct point){.revision = position.revision});
@@ -314,7 +316,8 @@ static void write_refusal(const struct archive *archive, struct point point, str
                 near.before && near.after ? "points that work are" : "point that works is", text);
 }
 
-/* Writes the refusal, and returns the routes on which it relies. */
+/* Sets `failure` to a refusal that names the nearest restorable points. Stores the routes to those
+ * points in `routes`, for the caller to verify, and returns their number. */
 static size_t draft_refusal(const struct archive *archive, struct point point,
                             struct route routes[4], struct failure *failure) {
     size_t spans_count, count = 0;

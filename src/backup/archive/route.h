@@ -4,18 +4,20 @@
 #include "backup/archive/read.h"
 #include "base/moment.h"
 
-/* A route holds no pointers, so it stays valid when the directory is listed again. */
+/* A route leads from a base, through files of changes, to the point `until`. It holds no pointers,
+ * so it stays valid when the directory is listed again. */
 struct route {
     struct point until;
     struct archive_file base;
-    struct archive_position position; /* the position that the files read so far reach */
+    struct archive_position position; /* where the files that have been read so far end */
     bool blocked;                     /* a file is damaged or gone; another route may exist */
 };
 
 /*
- * Finds the newest base that leads to the point, as far as the names and the known damage tell.
- * Without a point, the route leads to the end of the last timeline. ERROR_NOT_FOUND, without a
- * message: there is no route. ERROR_INVALID_ARGUMENT: the point is in two timelines.
+ * Finds a route to the point from the newest possible base. Reads no file: it judges only by file
+ * names and by damage that is already known. If the point is empty, the route leads to the end of
+ * the last timeline. ERROR_NOT_FOUND, without a message: there is no route. ERROR_INVALID_ARGUMENT:
+ * the point is in two timelines.
  */
 int route_find(const struct archive *archive, struct point point, struct route *ret,
                struct failure *failure);

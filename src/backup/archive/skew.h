@@ -1,6 +1,7 @@
 /*
- * How far the cluster's clock was from the archiver's. The archiver records each change of that
- * difference as an empty file. Before the first one of a timeline, the clocks agreed.
+ * The skew is the difference between the cluster's clock and the archiver's. The archiver records
+ * each change of the skew in the name of an empty file. Before the first such file of a timeline,
+ * the clocks agreed.
  */
 #pragma once
 
@@ -8,8 +9,8 @@
 
 struct archive_skew {
     uint64_t timeline;
-    uint64_t after;  /* it applies to later times on the cluster's clock */
-    int64_t seconds; /* by which the cluster's clock is ahead; 0: the clocks agree */
+    uint64_t after;  /* the skew applies after this time on the cluster's clock */
+    int64_t seconds; /* how far the cluster's clock is ahead; 0: the clocks agree */
 };
 
 bool archive_skew_parse(const char *name, struct archive_skew *ret);

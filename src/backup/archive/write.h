@@ -14,28 +14,31 @@
 /* Writes one file of changes after the other. */
 struct archive_writer;
 
-/* The first file starts at this position. Keeps a pointer to the archive. */
+/* Creates a writer whose first file starts at the position `after`. Keeps a pointer to `archive`.
+ */
 struct archive_writer *archive_writer_new(const struct archive *archive, uint64_t cluster_id,
                                           uint64_t timeline, struct archive_position after);
 /* Discards the changes that were not committed. */
 struct archive_writer *archive_writer_free(struct archive_writer *writer);
-/* Returns where the last file ends. A failure discards all later changes, so continue from this
- * position. */
+/* Returns the position at which the last committed file ends. After a failure, the writer has
+ * discarded all later changes, so continue from this position. */
 struct archive_position archive_writer_position(const struct archive_writer *writer);
 
-/* Takes the changes in the order of their revisions. A time that runs backwards is raised. */
+/* Adds a change. Changes must come in the order of their revisions. If a change's time is earlier
+ * than that of the previous change, the previous time is stored instead. */
 int archive_writer_add(struct archive_writer *writer, const Raftkv__V1__Change *change,
                        struct failure *failure);
 /*
- * Makes the added changes durable. They must be all that the cluster has through this position.
- * Call it about once a second. It writes a file also if only the time has advanced, because a
- * reader cannot tell an idle cluster from a stopped archiver otherwise.
+ * Makes the added changes durable. All of the cluster's changes up to `through` must have been
+ * added. Call it about once a second. It writes a file even if only the time has advanced.
+ * Otherwise a reader could not distinguish an idle cluster from a stopped archiver.
  */
 int archive_writer_commit(struct archive_writer *writer, struct archive_position through,
                           struct failure *failure);
 
 enum { ARCHIVE_REASON_MAX = 255 };
-/* Records that no changes follow this position. The reason is a sentence for `check`. */
+/* Records that no changes follow the position `last`. `reason` is a sentence, which the command
+ * `check` reports. */
 int archive_write_gap(const struct archive *archive, uint64_t cluster_id, uint64_t timeline,
                       struct archive_position last, const char *reason, struct failure *failure);
 
@@ -48,7 +51,8 @@ int archive_remove(const struct archive *archive, const struct archive_file *fil
  * work. `now` is this machine's time. A damaged file is reported once, and then left alone.
  */
 int archive_combine(struct archive *archive, uint64_t now, struct failure *failure);
-/* Seconds for which combined files stay, so that a copy or a reader still finds what it listed. */
+/* How many seconds small files are kept after they have been combined. A program that copies or
+ * reads the archive can then still find the files that it has listed. */
 enum { ARCHIVE_COPY_SEC = 15 * 60 };
 
 /* Durably creates an empty file, whose name carries the information. */

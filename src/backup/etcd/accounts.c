@@ -39,7 +39,8 @@ static bool parse_name(struct bytes name, struct account_name *ret) {
     return strlen(ret->text) == name.size && user_name_valid(ret->text);
 }
 
-/* Warns and returns false if the user or role is left out. */
+/* Parses the name of a user or role. If raftkv cannot use the name, warns that the user or role is
+ * left out, and returns false. */
 static bool take_name(const struct accounts *accounts, const char *what, struct bytes name,
                       struct account_name *ret) {
     _cleanup_free_ char *excerpt = NULL;
@@ -93,7 +94,7 @@ struct role {
     uint8_t ends[PERMISSIONS_MAX][KEY_SIZE_MAX + 1];
 };
 
-/* Returns why the permission is left out, or NULL. */
+/* Adds the permission to the role and returns NULL, or returns the reason why it is left out. */
 static const char *add_permission(struct role *role, const Etcd__Permission *given) {
     const size_t i = role->message.n_permissions;
     const bool both = given->permtype == ETCD__PERMISSION__TYPE__READWRITE;
@@ -217,9 +218,9 @@ static int convert_user(void *data, const struct bolt_item *item, struct failure
     record.id = FIRST_USER_ID + accounts->contents->users;
     record.user = &user.message;
     has_password = take_password(accounts, &user, stored);
-    /* Give an administrator without a password one that no login matches. In etcd a certificate is
-     * enough, but raftkv refuses changes of users and roles unless an administrator has a
-     * password. */
+    /* If an administrator has no password, store a password that no login matches. In etcd a
+     * certificate is enough, but raftkv refuses changes of users and roles unless an administrator
+     * has a password. */
     if (user.is_root && !has_password)
         bcrypt_store_locked(&user.password);
     if (user.is_root || has_password) {

@@ -65,7 +65,7 @@ bool bolt_matches(struct bytes head) {
     return head.size > 0 && memcmp(head.data, file_start, MIN(head.size, sizeof file_start)) == 0;
 }
 
-/* Leaves *ret as it is unless a valid meta page is there. */
+/* Reads the meta page at `offset` into *ret. If it is not valid, leaves *ret unchanged. */
 static int read_meta(int fd, uint64_t offset, uint64_t file_size, struct meta *ret,
                      struct failure *failure) {
     _cleanup_(buffer_deinit) struct buffer page = BUFFER_NULL;
@@ -170,8 +170,8 @@ static int visit_item(struct walk *walk, const struct bolt_item *item, bool is_b
     return walk->visit(walk->data, item, walk->failure);
 }
 
-/* Reads an item, which must start at *unused or later. With overlapping items, even a small file
- * could take very long to read. */
+/* Reads an item, and advances *unused to its end. An item that starts before *unused overlaps the
+ * previous one, and is refused: overlapping items could make a small file very slow to read. */
 static int read_item(struct walk *walk, const struct tree_node *node, uint64_t element_position,
                      const uint8_t *element, uint64_t *unused) {
     const bool is_bucket = number_at(element, 4) & FLAG_BUCKET;

@@ -12,7 +12,7 @@
 
 enum {
     BOLT_KEY_MAX = 32768,
-    BOLT_VALUE_MAX = 64 * 1024 * 1024, /* ours; bbolt allows 2 GiB */
+    BOLT_VALUE_MAX = 64 * 1024 * 1024, /* raftkv's own limit; bbolt allows 2 GiB */
 };
 
 struct bolt {
@@ -34,10 +34,11 @@ typedef int bolt_visitor(void *data, const struct bolt_item *item, struct failur
 
 /* Whether a file that starts with these bytes may be a bbolt file. */
 bool bolt_matches(struct bytes head);
-/* Borrows the descriptor. Only the first `size` bytes belong to the database. */
+/* Opens the database in the first `size` bytes of the file. Borrows `fd`. */
 int bolt_open(struct bolt *ret, int fd, uint64_t size, struct failure *failure);
 
-/* Visits the buckets in the order of their names, which are the keys of the items. */
+/* Visits the buckets in the order of their names. Each is passed as an item whose key is its name.
+ */
 int bolt_walk_buckets(const struct bolt *bolt, bolt_visitor *visit, void *data,
                       struct failure *failure);
 /* Visits the items of a bucket from bolt_walk_buckets(), in key order. */
@@ -49,6 +50,7 @@ int bolt_walk(const struct bolt *bolt, const char *name, bolt_visitor *visit, vo
 
 /* Replaces the contents of the buffer with a part of the file. */
 int bolt_read(int fd, uint64_t offset, size_t size, struct buffer *buffer, struct failure *failure);
-/* Returns ERROR_INVALID_ARGUMENT. The text ends the sentence "... is damaged at byte N: ". */
+/* Sets the failure "... is damaged at byte N: ", followed by the formatted text. Returns
+ * ERROR_INVALID_ARGUMENT. */
 int bolt_damaged(struct failure *failure, uint64_t offset, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

@@ -94,7 +94,7 @@ static size_t data_size(const struct element *element) {
     return element->key_size + element->value_size;
 }
 
-/* Writes the elements from `first` to before `end` as the next page. */
+/* Writes the elements from index `first` up to, but not including, `end` as the next page. */
 static int write_node(struct bolt_writer *writer, enum node_kind kind,
                       const struct bolt_elements *elements, size_t first, size_t end,
                       struct failure *failure) {

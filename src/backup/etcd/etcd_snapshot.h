@@ -23,8 +23,9 @@ struct etcd_file {
     char version[16];             /* of the storage format, since etcd 3.6; otherwise empty */
 };
 
-/* `fd` is a regular file, and stays locked against the start of etcd until it is closed.
- * ERROR_BUSY: etcd is running on it. Warns if the file may lack writes or have wrong data. */
+/* Opens the database in `fd`, which must be a regular file. Locks the file, so that etcd cannot
+ * start on it until `fd` is closed. Returns ERROR_BUSY if etcd is already running on the file.
+ * Warns if the file may lack writes or have wrong data. */
 int etcd_file_open(struct etcd_file *ret, int fd, enum digest_policy policy,
                    const struct backup_context *context, struct failure *failure);
 
@@ -35,12 +36,12 @@ struct etcd_contents {
 };
 
 /* Writes the latest revision as a backup. Users, roles and permissions that raftkv cannot represent
- * are left out with a warning. Errors also as backup_builder_finish(). */
+ * are left out with a warning. Can also return the errors of backup_builder_finish(). */
 int etcd_file_convert(const struct etcd_file *file, int output,
                       const struct backup_context *context, struct etcd_contents *ret,
                       struct failure *failure);
 
-/* The numbers that etcdutl of the file's version shows. */
+/* The status of a snapshot, as etcdutl reports it in the etcd version that wrote the file. */
 struct etcd_status {
     uint32_t hash;
     uint64_t revision, keys, size;

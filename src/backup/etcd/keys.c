@@ -1,6 +1,7 @@
 /*
- * Finds the latest version of each key. Only the places of the changes are sorted. The sorter keeps
- * those of one key in the order of their revisions, so the last one counts.
+ * Finds the latest version of each key, by sorting the changes by key. The sorter holds only each
+ * change's location in the file, not its value. It keeps the changes of one key in the order of
+ * their revisions, so the last change is the latest version.
  */
 #include <openssl/sha.h>
 #include <sys/param.h>

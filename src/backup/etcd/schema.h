@@ -9,8 +9,9 @@
 enum { SCHEMA_REVISION_SIZE = 8 + 1 + 8 };
 
 bool schema_is_named(struct bytes key, const char *name);
-/* A revision is stored as its number (8 bytes, big-endian), "_", and the place of the change within
- * it (8). A "t" follows in the key of a delete. */
+/* Parses a stored revision. It consists of the revision's number (8 bytes, big-endian), "_", and
+ * the position of the change within that revision (8 bytes). The key of a delete has an additional
+ * "t" at the end. */
 int schema_read_revision(struct bytes stored, uint64_t offset, uint64_t *ret, bool *ret_deletes,
                          struct failure *failure);
 /* Encodes a revision as schema_read_revision() describes it. The result points into `memory`. */
@@ -23,7 +24,7 @@ int schema_decode(const ProtobufCMessageDescriptor *type, struct bytes data, uin
 /* For _cleanup_(). */
 void schema_free(void *pointer);
 
-/* file.c: turns a database of this size into a snapshot. */
+/* file.c: appends the SHA-256 to a database of `size` bytes, which makes it a snapshot. */
 int etcd_file_append_digest(int fd, uint64_t size, const struct backup_context *context,
                             struct failure *failure);
 
@@ -38,8 +39,8 @@ struct etcd_keys {
 
 typedef int etcd_key_visitor(void *data, const Etcd__KeyValue *item, struct failure *failure);
 
-/* Sorts the changes to keys with the context's prefix. Call etcd_keys_deinit() also after an
- * error. */
+/* Sorts the changes by key, and skips keys that lack the context's prefix. Call etcd_keys_deinit()
+ * afterwards, even after an error. */
 int etcd_keys_sort(struct etcd_keys *keys, const struct etcd_file *file,
                    const struct backup_context *context, struct failure *failure);
 /* Visits the keys that exist at the latest revision, in order. Can be called only once. */
@@ -47,7 +48,8 @@ int etcd_keys_walk(struct etcd_keys *keys, etcd_key_visitor *visit, void *data,
                    struct failure *failure);
 void etcd_keys_deinit(struct etcd_keys *keys);
 
-/* accounts.c: adds the roles, the users and whether they are enforced, and counts them. */
+/* accounts.c: adds etcd's roles and users to the backup, and records whether the roles are
+ * enforced. Counts the roles and users in `contents`. */
 int etcd_accounts_convert(const struct etcd_file *file, uint64_t revision,
                           struct backup_builder *builder, const struct backup_context *context,
                           struct etcd_contents *contents, struct failure *failure);

@@ -25,7 +25,7 @@ struct backup_builder {
     struct sorter *leases;
     struct sorter *shared;
     struct backup_totals totals;
-    bool too_large; /* once set, the rest is only checked */
+    bool too_large; /* a limit was exceeded, so further input is only checked */
 };
 
 struct backup_builder *backup_builder_new(int fd, const struct backup_header *header,
@@ -183,7 +183,8 @@ static int end_lease(struct backup_builder *builder, struct open_lease *lease,
     return r;
 }
 
-/* `name` and `data` are the lease's first item in builder->leases. */
+/* Starts a lease from its first item in builder->leases, given as `name` and `data`. If that item
+ * is a key, the lease itself was never added, and gets the shortest TTL. */
 static struct open_lease begin_lease(struct backup_builder *builder, struct bytes name,
                                      struct bytes data) {
     bool ended = shared_key_of(name).size > 0;

@@ -1,5 +1,5 @@
 /*
- * Builds a backup from keys, leases, users and roles that come from somewhere else than a node, in
+ * Builds a backup from keys, leases, users and roles that do not come from a node, in
  * bounded memory. It derives the records that list, count and measure the keys of each lease.
  *
  * Errors come with a message in `failure`: ERROR_INVALID_ARGUMENT for records that a backup cannot
@@ -14,8 +14,8 @@
 
 struct backup_builder;
 
-/* Writes to `fd`, at its position. Borrows the context. The header's index and term are above 0 and
- * below BACKUP_NUMBER_LIMIT; its version is ignored. */
+/* Creates a builder that writes to `fd`, from the current file position. Borrows the context. The
+ * header's index and term must be above 0 and below BACKUP_NUMBER_LIMIT; its version is ignored. */
 struct backup_builder *backup_builder_new(int fd, const struct backup_header *header,
                                           const struct backup_context *context);
 struct backup_builder *backup_builder_free(struct backup_builder *builder);
@@ -24,7 +24,7 @@ static inline void backup_builder_freep(struct backup_builder **builder) {
     backup_builder_free(*builder);
 }
 
-/* Keys come in ascending order. Those without the context's prefix are left out. */
+/* Adds a key. Keys must come in ascending order. Those without the context's prefix are skipped. */
 int backup_builder_add_key(struct backup_builder *builder, const struct snapshot_record *record,
                            struct failure *failure);
 
@@ -45,8 +45,8 @@ struct backup_totals {
     uint64_t bytes; /* of keys and values */
     uint64_t size;  /* of the file */
     uint64_t leases;
-    /* The leases that a key refers to but that were not added. They count in `leases`, and get the
-     * shortest TTL. */
+    /* The number of leases that keys refer to, but that were never added. The builder creates them
+     * with the shortest TTL. They are included in `leases`. */
     uint64_t ended_leases;
 };
 

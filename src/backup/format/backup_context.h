@@ -1,4 +1,4 @@
-/* What the caller tells the code that reads the keys of a backup, or builds a backup. */
+/* The caller's options and callbacks for reading the keys of a backup, or for building a backup. */
 #pragma once
 
 #include "base/memory.h"
@@ -19,5 +19,6 @@ void backup_warn(const struct backup_context *context, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void backup_show_progress(const struct backup_context *context, const char *phase, uint64_t done,
                           uint64_t total);
-/* 0 if the key has the prefix; otherwise its order relative to the keys that have it. */
+/* Returns 0 if `key` starts with `prefix`. Otherwise the result is negative if `key` sorts before
+ * the keys with that prefix, and positive if it sorts after them. */
 int compare_with_prefix(struct bytes key, struct bytes prefix);

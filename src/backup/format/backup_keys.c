@@ -14,7 +14,7 @@ static struct bytes key_of(const struct snapshot_record *record) {
     return (struct bytes){record->key, record->key_size};
 }
 
-/* Also stores the file's size in keys->size. A pipe is left as it is. */
+/* Rewinds a regular file, and stores its size in keys->size. Does nothing for a pipe. */
 static int seek_to_start(struct backup_keys *keys, struct failure *failure) {
     struct stat found;
     int r;
@@ -104,7 +104,8 @@ static bool is_in_range(struct bytes key, const Raftkv__V1__KeyRange *range) {
            (range->to.len == 0 || bytes_compare(key, bytes_in(range->to)) < 0);
 }
 
-/* The rule of src/kv/mvcc/deletes.h: a key that was put again after the delete is visible. */
+/* Whether a range tombstone hides the key. As in src/kv/mvcc/deletes.h, a key that was put again
+ * after the delete is visible. */
 static bool is_hidden(const struct backup_keys *keys, const struct snapshot_record *record) {
     for (size_t i = 0; i < keys->tombstones_count; i++)
         if (record->record.modify_revision < keys->tombstones[i]->revision &&

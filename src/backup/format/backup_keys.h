@@ -12,7 +12,7 @@
 #include "proto/unpack.h"
 
 struct backup_keys {
-    /* Set by the caller, with zeros in the rest. */
+    /* The caller sets this first group of fields, and zeroes all others. */
     int fd;            /* borrowed; a file is read from its start, a pipe only once */
     struct bytes head; /* only for a pipe: what was read from it already */
     const struct backup_context *context;

@@ -81,7 +81,7 @@ bool bcrypt_load(const Raftkv__V1__PasswordHash *stored, struct bcrypt_hash *ret
     return true;
 }
 
-/* Always computes bcrypt's variant "2b", as Go does whichever variant a hash names. */
+/* Always computes bcrypt's variant "2b". Go does the same, regardless of the variant in a hash. */
 bool bcrypt_derive(const struct bcrypt_hash *setting, const char *password,
                    uint8_t ret[static BCRYPT_DERIVED_SIZE]) {
     _cleanup_free_ struct crypt_data *memory = xcalloc(1, sizeof *memory);

@@ -2,7 +2,8 @@
  * How a password from etcd is stored. The SHA-512 of its bcrypt digest takes the place of the 64
  * bytes that scrypt derives from other passwords: the first half is the stored hash, and the second
  * is the secret of its tickets (service/auth/ticket.h). The digest itself is not stored, so a
- * backup reveals no ticket. etcd's file does, until the password is changed.
+ * backup reveals no ticket. etcd's own file has the digest, so it does reveal the tickets until the
+ * password is changed.
  */
 #pragma once
 
@@ -12,7 +13,7 @@
 
 enum {
     BCRYPT_COST_MIN = 4,
-    BCRYPT_COST_MAX = 14, /* about a second; etcd's default is 10 */
+    BCRYPT_COST_MAX = 14, /* hashing then takes about a second; etcd's default is 10 */
     BCRYPT_SALT_SIZE = 22,
     BCRYPT_DIGEST_SIZE = 31,
     BCRYPT_DERIVED_SIZE = 64,

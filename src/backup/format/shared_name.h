@@ -3,9 +3,10 @@
 
 #include "base/memory.h"
 
-/* The first byte of a name. A big-endian id follows, usually a lease's, so that a walk finds leases
- * in the order of their ids, each with its records. Each comment below gives the rest of the name,
- * and then the record's content (with its size in bytes). */
+/* A name starts with one of these bytes, followed by a big-endian id, which is usually a lease's.
+ * Within each kind, records therefore sort by id, and those of one lease are adjacent. In each
+ * comment below, the text before the colon gives the rest of the name. The text after it gives the
+ * record's content, with its size in bytes in parentheses. */
 enum shared_kind {
     SHARED_ACCESS = 'E',  /* with the id 0: the revision at which users or roles changed last (8) */
     SHARED_ANSWER = 'A',  /* a lease's id and the write's number, big-endian: StoredAnswer */

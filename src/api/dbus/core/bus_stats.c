@@ -20,7 +20,8 @@ void bus_stats_ask_about_all(sd_bus *connection, sd_bus_slot **ret,
     (void)sd_bus_call_method_async(connection, ret, STATS, "GetStats", answered, data, "");
 }
 
-/* Enters the variant of this key in a reply of the type a{sv}. Returns false if there is none. */
+/* Finds the key `wanted` in a reply of the type a{sv}, and enters its variant. Returns false if
+ * there is no such entry. */
 static bool enter_value(sd_bus_message *reply, const char *wanted, const char *type) {
     const char *key;
 
@@ -47,7 +48,8 @@ bool bus_stats_read(sd_bus_message *reply, const char *counter, size_t *ret) {
     return true;
 }
 
-/* Reads the members of one record. Returns false if it lacks the queued bytes. */
+/* Reads the name and the queued bytes from the broker's record of one connection. Returns false if
+ * the record lacks the count of queued bytes. */
 static bool read_peer(sd_bus_message *reply, const char **ret_name, size_t *ret_queued) {
     bool is_found = false;
     const char *counter;

@@ -5,8 +5,8 @@
  * - dbus-daemon reports on one connection, with GetConnectionStats.
  * - dbus-broker refuses that method, and reports on all connections at once, with GetStats.
  *
- * The bus answers a query after it has queued all messages that the node has sent before. A query
- * fails to be sent only if the connection is lost, which bus_process() reports.
+ * By the time the bus answers a query, it has queued all messages that the node sent before the
+ * query. Sending a query fails only if the connection is lost, which bus_process() reports.
  */
 #pragma once
 

@@ -10,7 +10,7 @@
 enum {
     ASK_SIZE = 64 * 1024,        /* unread bytes that trigger a query */
     SURVEY_SIZE = 1024 * 1024,   /* unread bytes that trigger a survey, or a logged refusal */
-    REFUSALS_SIZE = 1024 * 1024, /* allowed for refusals, above a user's limit */
+    REFUSALS_SIZE = 1024 * 1024, /* by how many bytes refusals may exceed a user's limit */
     SMALL_SIZE = 32 * 1024,      /* allowed for each connection, regardless of its user's total */
     BACKLOG_ASK_SIZE = 1024 * 1024,  /* sent bytes that trigger a query of the backlog */
     BACKLOG_SIZE = 96 * 1024 * 1024, /* of the 127 MiB that dbus-daemon allows */
@@ -36,8 +36,8 @@ bool unread_has_capacity(const struct unread *unread, size_t size) {
 
     if (unread->bytes <= SMALL_SIZE && size <= SMALL_SIZE)
         return true;
-    /* Apply the limit per caller only if more than a little is unread. No query may come to lower a
-     * small count, so it could hold back a large reply forever. */
+    /* Apply the per-caller limit only if the count is large enough to trigger a query. A smaller
+     * count might never be lowered, and could then hold back a large reply forever. */
     if (!unread_is_little(unread) && unread->bytes + size > BUS_SENDER_UNREAD_MAX)
         return false;
     return of_user == 0 ||
@@ -70,7 +70,8 @@ static void set_bytes(struct unread *unread, size_t bytes) {
     unread->bytes = bytes;
 }
 
-/* Takes the result of a query: this many bytes are queued, possibly from other senders too. */
+/* Updates the count with the result of a query. The bus holds `queued` bytes for the caller, which
+ * may include messages from other senders. */
 static void update(struct unread *unread, size_t queued) {
     size_t asked_about = unread->bytes - unread->later;
 

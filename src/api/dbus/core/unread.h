@@ -24,10 +24,10 @@
 
 #include "api/dbus/core/shares.h"
 
-/* The query about all callers. All zero at first. */
+/* The state of the survey, the query that covers all callers at once. Zero-initialise it. */
 struct survey {
     LIST_HEAD(, unread) callers;
-    bool is_used;    /* this query replaces those about single callers */
+    bool is_used;    /* the survey is used instead of queries about single callers */
     bool is_refused; /* the bus answers neither kind of query, so the counts mean nothing */
     sd_bus_slot *question;
     uint64_t not_before; /* the earliest time for the next query; CLOCK_MONOTONIC, us */
@@ -42,8 +42,8 @@ struct unread {
     struct share *share; /* of the caller's user */
     const char *name;    /* of the caller */
     size_t bytes;        /* possibly unread */
-    size_t later;        /* the part that was sent after the pending query */
-    size_t surveyed;     /* the queued bytes, while the reply to a survey is read */
+    size_t later;        /* the part of `bytes` that was sent after the pending query */
+    size_t surveyed;     /* the queued bytes; set only while a survey's reply is being read */
     sd_bus_slot *question;
     uint64_t ask_at; /* CLOCK_MONOTONIC, us; UINT64_MAX if none is scheduled */
     uint64_t pause;  /* between queries, us */
@@ -67,16 +67,18 @@ void unread_tick(struct unread *unread, uint64_t now);
 void unread_deinit(struct unread *unread);
 
 /*
- * Tracks the node's messages that any client of the bus has not read: callers, subscribers to
- * signals, and monitors. The node cannot hold all of these back, and dbus-daemon stops reading from
- * a connection that has too many queued. So the node reconnects before that happens, which leaves
- * the queued messages charged to the old connection. dbus-broker needs no reconnection, because it
- * disconnects slow subscribers and monitors.
+ * Tracks how much of the node's output the bus still has queued for any recipient: callers,
+ * subscribers to signals, and monitors. The node cannot hold back all of these messages, and
+ * dbus-daemon stops reading from a sender that has too many queued. So the node reconnects before
+ * that happens, and the queued messages stay charged to the old connection. With dbus-broker the
+ * node need not reconnect, because the broker disconnects slow subscribers and monitors.
  */
 struct backlog {
     sd_bus *connection;
-    const char *name; /* of the node; sd_bus_get_unique_name() would wait for a bus that hangs */
-    size_t sent;      /* bytes since the last query */
+    /* The node's name on the bus. It is stored because sd_bus_get_unique_name() would block while
+     * the bus hangs. */
+    const char *name;
+    size_t sent; /* bytes since the last query */
     sd_bus_slot *question;
     bool is_full; /* the node must reconnect */
 };

@@ -22,8 +22,8 @@ struct bus_watch {
     Raftkv__V1__Request *request; /* until it is started */
     sd_bus_message *start;        /* the pending call of Start */
     sd_bus_message *progress;     /* the pending call of RequestProgress */
-    uint64_t revision;            /* up to which all changes were sent */
-    uint64_t signal_count;        /* how many were sent */
+    uint64_t revision;            /* all changes up to this revision have been sent */
+    uint64_t signal_count;        /* the number of signals sent */
     size_t bytes;                 /* of the request */
     bool no_leader;               /* as last signalled */
     bool as_text;                 /* see mapping_append_changes() */
@@ -55,8 +55,8 @@ static void send(struct bus_watches *watches, sd_bus_message *message, size_t si
     watches->unchecked = watches->unread->survey->is_refused ? watches->unchecked + size : 0;
 }
 
-/* Creates and counts a signal addressed only to this connection. Returns NULL if the bus is gone.
- */
+/* Creates a signal that is addressed only to the watch's owner, and increments `signal_count`.
+ * Returns NULL if the bus is gone. */
 static sd_bus_message *signal_new(const struct bus_watches *watches, struct bus_watch *watch,
                                   const char *member) {
     _cleanup_free_ char *path = xasprintf(WATCHES_PATH "/%" PRIu64, watch->number);
@@ -130,8 +130,9 @@ static void fail_progress(struct bus_watches *watches, struct bus_watch *watch,
 }
 
 /*
- * Sends the position before `resume_revision` in a numbered signal without events. The signal
- * "Ended" has no number, so a client that counts signals cannot trust the position in that signal.
+ * Reports progress up to `resume_revision` - 1, in a numbered signal without events. The signal
+ * "Ended" carries `resume_revision` too, but has no number, so a client that counts signals cannot
+ * trust the revision in "Ended".
  */
 static void send_last_progress(struct bus_watches *watches, struct bus_watch *watch,
                                uint64_t resume_revision) {
@@ -319,8 +320,8 @@ void bus_watches_go_on(struct bus_watches *watches) {
         "further ones. Allow the node's user the methods of org.freedesktop.DBus.Debug.Stats, as "
         "org.raftkv1.conf in dbus-1/system.d does.";
 
-    /* End the watches once too much was sent that the bus cannot report on. The client can start
-     * new ones only by reading a reply, and with it all earlier signals. */
+    /* End the watches if too much was sent while the bus refused to report unread bytes. To start
+     * new watches, the client has to read a reply, and therefore all earlier signals too. */
     if (watches->unchecked > BUS_SENDER_UNREAD_MAX)
         end_started(watches, unchecked);
     if (!watches->waits || !unread_has_capacity(watches->unread, WATCH_ANSWER_BYTES))

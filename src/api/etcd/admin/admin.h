@@ -20,8 +20,8 @@ void etcd_add_health(struct etcd *etcd, struct rpc_server *server, struct http_s
 #define ETCD_USER_NOT_FOUND "etcdserver: user name not found"
 #define ETCD_ROLE_NOT_FOUND "etcdserver: role name not found"
 
-/* Calls `next` for a call that reveals the cluster's status, unless the status requires a user and
- * the caller is not one. */
+/* Authorizes a call that reveals the cluster's status, and then calls `next`. Fails the call
+ * instead if the status requires a user and the caller is not authenticated as one. */
 void etcd_authorize_status(struct etcd_call *call, etcd_handler next);
 /* Reads the users and roles, which only an administrator may do. */
 void etcd_read_access(struct etcd_call *call, etcd_done done);

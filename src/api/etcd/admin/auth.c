@@ -124,7 +124,8 @@ static void read_own_access(struct etcd_call *call, const char *user, const char
     etcd_try(call, REQUEST_OF(ACCESS, access, &own->request), on_access_tried);
 }
 
-/* Fails the call and returns true if the user may not see the record. */
+/* Fails the call and returns true if the record was read with the node's rights, and is not the
+ * caller's own. */
 static bool is_denied(struct etcd_call *call, bool is_own) {
     Raftkv__V1__Error error;
 

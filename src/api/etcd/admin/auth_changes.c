@@ -80,8 +80,8 @@ static Raftkv__V1__EditAccessRequest edit_of(Raftkv__V1__AccessEdit kind, char *
     "raftkv: an administrator needs a password and a role that administers; see " \
     "\"raftkvctl user list\" and \"raftkvctl role list\""
 
-/* Returns the error text for the case that authentication cannot be enabled. After "root user does
- * not have root role", etcdctl grants the role itself. */
+/* Returns the error text to send if authentication cannot be enabled. When etcdctl receives "root
+ * user does not have root role", it grants that role automatically. */
 static const char *why_no_administrator(const Raftkv__V1__User *root) {
     if (!root)
         return "etcdserver: root user does not exist";
@@ -96,8 +96,8 @@ static void submit_enable(struct etcd_call *call, const char *refusal) {
     submit_edit(call, &edit, (struct texts){.compare_failed = refusal});
 }
 
-/* Enables access control. A leader older than 0.10.0 refuses that with NO_ADMINISTRATOR, because it
- * has not given root the locked password. */
+/* Enables access control, after lock_password_of_root(). A leader older than 0.10.0 has not stored
+ * the locked password, and refuses. The client then gets the text NO_ADMINISTRATOR. */
 static void enable_after_locking(struct etcd_call *call, const Raftkv__V1__Response *response) {
     (void)response;
     submit_enable(call, NO_ADMINISTRATOR);
@@ -139,8 +139,8 @@ static void handle_disable(struct etcd_call *call) {
 
 /* ---- users ---- */
 
-/* A user without a password can only use a certificate. Under etcd's rules, so can one with an
- * empty password. */
+/* Creates a user if `is_new`, and otherwise changes the user's password. A user without a password
+ * can authenticate only by certificate. Under etcd's rules, an empty password counts as none. */
 static void set_user(struct etcd_call *call, char *name, char *password, const char *hashed,
                      bool is_new) {
     Raftkv__V1__SetUserRequest set;
@@ -193,7 +193,7 @@ static void handle_user_delete(struct etcd_call *call) {
            (struct texts){.not_found = ETCD_USER_NOT_FOUND});
 }
 
-/* etcd's role "root" administers, and can be granted without being created. */
+/* In etcd, the role "root" allows everything, and can be granted before it has been created. */
 static void handle_grant_role(struct etcd_call *call) {
     const Etcd__AuthUserGrantRoleRequest *request = call->request;
     Raftkv__V1__EditAccessRequest edit = edit_of(EDIT(GRANT_ROLE), request->role);

@@ -18,8 +18,9 @@ static uint64_t public_id(const Raftkv__V1__Member *member) {
     return member->reservation_id ?: member->id;
 }
 
-/* A member that was added as a voter is never a learner, although it votes only once it has caught
- * up. etcd's clients recognize an unstarted member by its empty name. */
+/* Converts a member to etcd's message. A member that was added as a voter is never reported as a
+ * learner, although it votes only once it has caught up. etcd's clients recognize an unstarted
+ * member by its empty name. */
 static Etcd__Member *list_member(struct etcd_call *call, Raftkv__V1__Member *member) {
     struct listed_member *listed = etcd_alloc(call, sizeof *listed);
 
@@ -87,8 +88,9 @@ static void keep_list(struct etcd_call *call, const Raftkv__V1__Response *respon
     read_members(call, true, compare_lists);
 }
 
-/* Uses the local list unless the request is linearizable, or this node has yet to apply a change
- * that it has acknowledged. In etcd, even a local list shows such changes. */
+/* Answers from this node's own list of members, except in two cases: the request is linearizable,
+ * or this node has acknowledged a membership change that it has not applied yet. In etcd, even a
+ * local list includes such changes. */
 static void list_members(struct etcd_call *call) {
     const Etcd__MemberListRequest *request = call->request;
     struct service_position position = service_position(call->etcd->service);

@@ -82,8 +82,8 @@ static void serve_health(void *data, struct http_stream *stream) {
     const char *not_serving = service_refuses(service, USE_PROBE_LINEARIZABLE);
     bool is_liveness_probe = http_query_has(stream, "serializable", "true");
 
-    /* A liveness probe does not fail for a damaged file of keys. It would get the member killed,
-     * and the member might not start again. */
+    /* A damaged file of keys does not fail a liveness probe. A failed probe would get the member
+     * killed, and the member might not start again. */
     if (fails_for(stream, status, ETCD__ALARM_TYPE__CORRUPT) &&
         !(is_liveness_probe && health_has_unreadable_keys(status)))
         respond_health(stream, "ALARM CORRUPT");
@@ -100,7 +100,8 @@ static void serve_health(void *data, struct http_stream *stream) {
     raftkv__v1__member_status__free_unpacked(status, NULL);
 }
 
-/* As in etcd, this reports only that the port serves, and knows only the empty service name. */
+/* As in etcd, gRPC's health check reports only that the port is serving. Any service name other
+ * than "" is unknown. */
 static void handle_check(struct etcd_call *call) {
     Etcd__HealthCheckResponse reply = ETCD__HEALTH_CHECK_RESPONSE__INIT;
     const Etcd__HealthCheckRequest *request = call->request;

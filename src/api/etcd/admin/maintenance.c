@@ -49,8 +49,8 @@ static void reply_status(struct etcd_call *call, const Raftkv__V1__Response *res
     reply.storageversion = without_const(ETCD_CLUSTER_VERSION);
     etcd__downgrade_info__init(&downgrade);
     reply.downgradeinfo = &downgrade;
-    /* With a quota, report the size that the quota counts, because tools compare the two. Never
-     * report 0, because etcdctl divides by the size. */
+    /* If there is a quota, report the size that counts towards it, because tools compare that size
+     * with the quota. Never report 0, because etcdctl divides by the size. */
     reply.dbsize = reply.dbsizeinuse =
         (int64_t)(quota > 0 ? self->data_bytes : self->state_bytes) ?: 1;
     reply.dbsizequota = (int64_t)quota ?: reply.dbsize + (int64_t)self->free_bytes;
@@ -85,8 +85,9 @@ static void handle_status(struct etcd_call *call) {
 
 /* ---- Alarm ---- */
 
-/* To etcd's clients, NOSPACE in the list means that the cluster refuses writes.
- * The alarm data-differs is replicated, so it is also known for members that are down. */
+/* Whether to list this alarm for the member. NOSPACE is listed only if the cluster refuses writes,
+ * because that is its meaning for etcd's clients. CORRUPT includes the alarm data-differs, which is
+ * replicated and thus also known for members that are down. */
 static bool is_raised(const Raftkv__V1__StatusResponse *status,
                       const Raftkv__V1__MemberStatus *member, Etcd__AlarmType alarm) {
     const Raftkv__V1__MemberStatus *newest = status->self;

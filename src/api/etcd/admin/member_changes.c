@@ -1,5 +1,6 @@
 /* MemberAdd, MemberPromote, MemberRemove and MemberUpdate. Each is one native request, whose
- * response has the new list of members, so a node can answer the call that removes it. */
+ * response includes the new list of members. A node can thus answer even a call that removes the
+ * node itself. */
 #include "api/etcd/admin/admin.h"
 #include "base/address.h"
 #include "base/starts_with.h"

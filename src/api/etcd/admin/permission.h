@@ -3,6 +3,7 @@
 
 #include "api/etcd/core/call.h"
 
-/* The result lasts as long as the call and the argument. NULL: the permission is invalid. */
+/* Returns NULL if the permission is invalid. The result is allocated in the call's arena and points
+ * into `permission`, so it is valid only as long as both are. */
 Raftkv__V1__Permission *permission_from_etcd(struct etcd_call *call,
                                              const Etcd__Permission *permission);

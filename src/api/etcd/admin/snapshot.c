@@ -5,7 +5,7 @@
  *    Without a leader, the backup holds what the node has and is marked as stale.
  * 2. Each chunk is read when the client has taken the previous one.
  * 3. The file is padded to a multiple of 512 bytes and followed by its SHA-256, because etcdctl
- *    saves no other file.
+ *    refuses to save a file in any other form.
  */
 #include <openssl/evp.h>
 #include <openssl/sha.h>
@@ -91,8 +91,8 @@ static int encode_header(struct download *download, ProtobufCBinaryData encoded,
     return 0;
 }
 
-/* Returns whether the response is an error, which has then ended the call. etcdctl repeats the call
- * on the same node without a pause after Unavailable, so a lasting refusal needs another code. */
+/* If the response is an error, ends the call and returns true. A lasting refusal must not use the
+ * code Unavailable, because etcdctl then repeats the call on the same node without a pause. */
 static bool has_failed(struct etcd_call *call, const Raftkv__V1__Response *response) {
     const struct service *service = call->etcd->service;
 

@@ -1,4 +1,6 @@
 /*
+ * A contender for a lock or an election gets to the front of its queue in these steps:
+ *
  * 1. Grant a lease, if the client has named none.
  * 2. Create the contender's key, or read it if it exists. Update its value if that differs.
  * 3. In one read, check that the key still exists, and find the key before it. If there is none,
@@ -60,7 +62,7 @@ void etcd_queue_fail(struct etcd_call *call, const Raftkv__V1__Response *respons
         etcd_fail_native(call, response->error);
 }
 
-/* Returns whether the response is an error, which has then ended the call. */
+/* If the response is an error, ends the call and returns true. */
 static bool has_failed(struct etcd_call *call, const Raftkv__V1__Response *response) {
     if (etcd_error_is(response, ERROR_COMPARE_FAILED))
         etcd_fail(call, RPC_UNKNOWN, "mutex: session is expired");
@@ -69,7 +71,8 @@ static bool has_failed(struct etcd_call *call, const Raftkv__V1__Response *respo
     return response->error != NULL;
 }
 
-/* Runs `operation` if the key is as the entry knows it, or else `otherwise`, which may be NULL. */
+/* Runs `operation` if the create revision of the contender's key equals entry->key.rev. If not,
+ * runs `otherwise`, which may be NULL. */
 static void transact(struct entry *entry, Raftkv__V1__TransactionOperation *operation,
                      Raftkv__V1__TransactionOperation *otherwise, etcd_done done) {
     Raftkv__V1__TransactionRequest transaction = RAFTKV__V1__TRANSACTION_REQUEST__INIT;

@@ -19,7 +19,8 @@ struct etcd_contender {
  * call ends before that, the key is deleted. */
 void etcd_queue_enter(struct etcd_call *call, const struct etcd_contender *contender);
 
-/* The request for the first key of a queue. It lasts as long as the call. */
+/* Returns a request that lists the first key of the queue `name`. The request is valid until the
+ * call ends. */
 Raftkv__V1__ListRequest *etcd_queue_head(struct etcd_call *call, ProtobufCBinaryData name);
 /* The condition that a key has this create revision. */
 Raftkv__V1__Compare etcd_created_at(int64_t revision);

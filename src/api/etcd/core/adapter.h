@@ -12,7 +12,7 @@
 
 enum {
     ETCD_TIMEOUT_MS = 7000,                /* of a native request; the same as etcd's */
-    ETCD_LONG_TIMEOUT_MS = 10 * 60 * 1000, /* of one whose work grows with the number of keys */
+    ETCD_LONG_TIMEOUT_MS = 10 * 60 * 1000, /* of a request whose work grows with the key count */
     ETCD_TICK_MS = 500,
     ETCD_ASSEMBLY_MAX = 128 * 1024 * 1024, /* bytes of all responses that are being assembled */
 };
@@ -20,7 +20,7 @@ enum {
 struct etcd {
     struct service *service;
     struct etcd_settings settings;
-    uint64_t revision; /* the highest in any response */
+    uint64_t revision; /* the highest revision that any response has reported */
     /* The newest configuration index that a membership change on this port has returned. */
     uint64_t configuration_index;
     bool peer_tls;
@@ -30,22 +30,22 @@ struct etcd {
     struct list tasks;
     uv_timer_t task_timer;
     size_t assembly_bytes;
-    uint64_t events_id; /* watcher_events_id() of the events that a watch was sent last */
-    /* The events of events_id, encoded once a second watch needs them. */
+    uint64_t events_id; /* watcher_events_id() of the events most recently sent to a watch */
+    /* Those events in encoded form. Empty until another watch needs the same events. */
     struct buffer encoded_events;
     unsigned open_handles;
 };
 
 /*
- * The latest revision that this node knows. A follower can answer a write before it has applied it,
- * so this may be ahead of its state.
+ * Returns the latest revision that this node knows of. It may be ahead of the node's state, because
+ * a follower can answer a write before it has applied the write.
  */
 uint64_t etcd_revision(const struct etcd *etcd);
 /* Whether every member understands the options of protocol 5. */
 bool etcd_is_upgraded(const struct etcd *etcd);
 
-/* Work that runs within a millisecond, for callbacks that must not call the service. To cancel a
- * task, remove it from its list. */
+/* Deferred work, which starts within a millisecond of being scheduled. Callbacks that must not call
+ * the service schedule a task instead. To cancel a task, remove it from its list. */
 struct etcd_task {
     struct list link;
     void (*work)(struct etcd_task *task);

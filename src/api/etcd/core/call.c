@@ -11,10 +11,11 @@
 
 /* ---- a member that has had no leader since its start ---- */
 
-/* Whether to make etcd's Go client repeat a call that needs a leader on its next endpoint. An etcd
- * member that has never had a leader accepts no connection, so clients use the other members. This
- * node accepts connections, so that it can be inspected, and must therefore send clients away. A
- * snapshot keeps waiting for a leader, because it would otherwise be out of date. */
+/* For a call that needs a leader: whether to make etcd's Go client retry it on the next endpoint.
+ * An etcd member that has never had a leader accepts no connections, so clients use the other
+ * members. This node does accept connections, so that it can be inspected, and must therefore
+ * refuse such calls. A Snapshot call keeps waiting for a leader, because the snapshot would
+ * otherwise be out of date. */
 static bool should_go_elsewhere(const struct etcd_call *call) {
     return !call->etcd->has_had_leader && rpc_method(call->rpc)->kind != RPC_SERVER_STREAM &&
            rpc_metadata(call->rpc, "client-api-version");
@@ -93,8 +94,8 @@ void etcd_fail(struct etcd_call *call, enum rpc_code code, const char *text) {
         code = etcd_outcome_unknown.code;
         message = xasprintf("The write took effect, but its response is not available: %s", text);
     } else if (call->is_queued && code != RPC_UNKNOWN && code != RPC_UNAUTHENTICATED) {
-        /* The code Unauthenticated is exempt from this, because it makes clients log in again and
-         * repeat the call. */
+        /* The key may remain in the queue, so report an unknown outcome. Unauthenticated is not
+         * replaced, because that code makes clients log in again and repeat the call. */
         code = etcd_outcome_unknown.code;
         message = xasprintf("The key may still be in the queue: %s", text);
     } else {
@@ -127,8 +128,9 @@ void etcd_call_cancelled(struct rpc_call *rpc) {
 
 /* ---- time ---- */
 
-/* A call that does not require a leader gives up a little after ETCD_TIMEOUT_MS. That affects only
- * requests with a long timeout; the others have expired by then. */
+/* Whether the call has been without a leader for too long. Unless the client has set
+ * `requires_leader`, the limit is a little more than ETCD_TIMEOUT_MS. That limit affects only
+ * requests with a long timeout, because the others have expired by then. */
 static bool has_waited_too_long(const struct etcd_call *call) {
     if (call->requires_leader)
         return call->leaderless_ms >= WATCH_NO_LEADER_MS;
@@ -168,7 +170,8 @@ static const char *without_scheme(const char *token) {
     return token + strspn(token, " ");
 }
 
-/* Creates the call, which holds nothing to release until etcd_call_open(). */
+/* Creates the etcd_call, identifies its caller, and returns the name of the caller's account. The
+ * call needs no clean-up until etcd_call_open() has run. */
 static const char *identify(struct rpc_call *rpc) {
     const char *token = rpc_metadata(rpc, "token") ?: rpc_metadata(rpc, "authorization");
     struct etcd_call *call = arena_take(rpc_arena(rpc), sizeof *call);
@@ -191,8 +194,8 @@ static const char *identify(struct rpc_call *rpc) {
 static struct port_claimant claimant(struct rpc_call *rpc) {
     const struct etcd_call *call = rpc_data(rpc);
 
-    /* Authenticate claims no slot for the certificate's user, because the user who logs in counts
-     * instead. The login identifies that user from the next call on. */
+    /* An Authenticate call claims no connection slot for the user in the certificate. The user who
+     * logs in counts instead, and is known from the next call on. */
     if (call->asker.user[0] && rpc_method(rpc)->request == &etcd__authenticate_request__descriptor)
         return (struct port_claimant){0};
     return (struct port_claimant){callers_claimant(call->etcd->service, &call->asker),

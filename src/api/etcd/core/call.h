@@ -31,12 +31,12 @@ struct etcd_call {
     /* For the method; all start as NULL. */
     void *data;
     etcd_handler release;  /* frees `data`; must not use `rpc` */
-    etcd_handler writable; /* can send again after a lack of output space */
+    etcd_handler writable; /* runs when output space is available again */
     etcd_handler tick;     /* runs every ETCD_TICK_MS */
 
     /* Set once the call has changed something, so that no later error claims otherwise. */
     bool has_written;
-    /* Set once a Lock or Campaign has its key in the queue, where an error may leave it. */
+    /* Set once a Lock or Campaign call has queued its key. After an error, the key may remain. */
     bool is_queued;
     /* Set once the call's revision has been accepted. Its reads may then use compacted history that
      * etcd_hold_revision() retains. */
@@ -56,8 +56,8 @@ struct etcd_call {
 };
 
 /*
- * A row for rpc_server_add(), whose context must be the `struct etcd`. The last arguments are the
- * JSON paths, or NULL. For example:
+ * These define a row of a method table for rpc_server_add(). That function must be given the
+ * `struct etcd` as its context. The last arguments are the JSON paths, or NULL. For example:
  *   ETCD_UNARY("/etcdserverpb.KV/Put", put_request, handle_put, "kv/put")
  */
 #define ETCD_UNARY(...) ETCD_METHOD(RPC_UNARY, __VA_ARGS__)
@@ -89,8 +89,9 @@ struct etcd_call *etcd_call_open(struct rpc_call *rpc);
 
 /* Zeroed memory that lasts until the call ends. */
 void *etcd_alloc(struct etcd_call *call, size_t size);
-/* Accounts for memory in which a response is assembled from several native ones. Returns false if
- * that would exceed ETCD_ASSEMBLY_MAX; the call can then end with etcd_fail_assembly(). */
+/* Reserves `size` bytes for assembling a response from several native responses. Returns false if
+ * the total of all calls would exceed ETCD_ASSEMBLY_MAX. The call can then end with
+ * etcd_fail_assembly(). */
 bool etcd_reserve(struct etcd_call *call, size_t size);
 /* Releases all memory that the call has reserved. Ending the call does so too. */
 void etcd_unreserve(struct etcd_call *call);
@@ -109,14 +110,15 @@ void etcd_try(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_d
  * into call->request. */
 void etcd_try_in_place(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done);
 
-/* As struct service_stream. A stream that has paused continues when the call is writable again. */
+/* Makes etcd_list() deliver all pages of a list; the fields are as in struct service_stream. A
+ * paused stream continues when the call is writable again. */
 struct etcd_list_stream {
     uint64_t limit;
     kv_item_size item_size;
     etcd_page page;
 };
-/* Submits a list with ETCD_LONG_TIMEOUT_MS, as etcd_submit() does. With a stream, which may be
- * NULL, `done` gets the last page. */
+/* Like etcd_submit(), for a list request with the timeout ETCD_LONG_TIMEOUT_MS. `stream` may be
+ * NULL. Otherwise stream->page gets all pages but the last, and `done` gets the last page. */
 void etcd_list(struct etcd_call *call, Raftkv__V1__ListRequest *list,
                const struct etcd_list_stream *stream, etcd_done done);
 /* Cancels the native request that is in flight, if there is one. */
@@ -127,7 +129,8 @@ void etcd_cancel(struct etcd_call *call);
 struct watcher *etcd_start_watcher(struct etcd_call *call, Raftkv__V1__WatchRequest *request,
                                    service_reply send, bool (*takes)(void *data), void *data);
 
-/* A header with this revision, or with etcd_revision() for 0. Valid until the next use. */
+/* Returns a response header with `revision`, or with etcd_revision() if `revision` is 0. Each call
+ * has only one header, so the next use of this function overwrites it. */
 Etcd__ResponseHeader *etcd_header(struct etcd_call *call, uint64_t revision);
 
 void etcd_reply(struct etcd_call *call, const ProtobufCMessage *response);

@@ -3,8 +3,9 @@
 #define TIMED_OUT "etcdserver: request timed out"
 
 /*
- * etcd sends this text with Unavailable, but gRPC libraries and proxies treat that code as safe to
- * retry. The Go client also repeats any call after Canceled or DeadlineExceeded.
+ * This uses the code Unknown, so that clients do not repeat the write. etcd sends the same text
+ * with Unavailable, but gRPC libraries and proxies treat that code as safe to retry. The Go client
+ * also repeats any call after Canceled or DeadlineExceeded.
  */
 const struct etcd_status etcd_outcome_unknown = {RPC_UNKNOWN, TIMED_OUT};
 
@@ -33,8 +34,8 @@ static const struct etcd_status by_code[ERROR_CODE_COUNT] = {
     [ERROR_NOT_LEADER] = {RPC_UNAVAILABLE, "etcdserver: leader changed"},
     [ERROR_TIMEOUT] = {RPC_UNAVAILABLE, TIMED_OUT},
     [ERROR_TOO_LARGE] = {RPC_INVALID_ARGUMENT, ETCD_TOO_LARGE},
-    /* Clients do not retry after etcd's text "too many requests", which the Go client recognizes
-     * under any code, so that text is not used. */
+    /* etcd's text "too many requests" is not used, because clients do not retry after it. The Go
+     * client recognizes that text regardless of the code. */
     [ERROR_BUSY] = {RPC_UNAVAILABLE, NULL},
     [ERROR_NO_SPACE] = {RPC_RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded"},
     [ERROR_COMPACTED] = {RPC_OUT_OF_RANGE, ETCD_COMPACTED},

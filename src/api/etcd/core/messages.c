@@ -68,8 +68,8 @@ bool etcd_ends_before(ProtobufCBinaryData key, ProtobufCBinaryData end, Protobuf
     return !is_unbounded(end) && etcd_compare_keys(end, other) <= 0;
 }
 
-/* The first valid key at or after a bound; empty if there is none. Clients continue a list at the
- * last key plus a zero byte, which can be longer than any key. */
+/* Returns the first valid key at or after `bound`, or an empty key if there is none. A bound can be
+ * longer than KEY_SIZE_MAX, because clients continue a list at the last key plus a zero byte. */
 static ProtobufCBinaryData round_up(struct arena *arena, ProtobufCBinaryData bound) {
     if (bound.len <= KEY_SIZE_MAX)
         return bound;

@@ -1,4 +1,4 @@
-/* What the configuration decides about the etcd port. */
+/* The settings of the etcd port, taken from the node's configuration. */
 #pragma once
 
 #include <stdbool.h>
@@ -12,8 +12,8 @@ struct etcd_settings {
     bool access_rules;  /* EtcdAccessRules= */
     size_t max_write_bytes;
     size_t max_txn_operations;
-    /* Between progress notifications; 0: the default, which is shorter if the revision has
-     * changed. */
+    /* The interval between a watch's progress notifications. 0 selects the default interval, which
+     * is shorter if the revision has changed since the last notification. */
     uint64_t progress_ms;
-    uint64_t quota_bytes; /* only to report it; 0: none */
+    uint64_t quota_bytes; /* reported to clients, but not enforced here; 0: no quota */
 };

@@ -149,7 +149,8 @@ static void on_deleted(struct etcd_call *call, const Raftkv__V1__Response *nativ
         reply_deleted(call, deleted);
 }
 
-/* Previous items that do not fit into a native response are read from the history instead. */
+/* If the deleted items (`prev_kv`) do not fit into a native response, repeats the delete without
+ * asking for them. They are then read from the history. */
 static void on_delete_attempted(struct etcd_call *call, const Raftkv__V1__Response *native) {
     if (!native->error) {
         on_deleted(call, native);
@@ -214,8 +215,9 @@ static void on_deferred_txn(struct etcd_call *call, const Raftkv__V1__Response *
     finish_txn(call, native, true);
 }
 
-/* A first page has at least one item, so ranges with large values may not fit into one native
- * response. Nothing has happened then, and the transaction is repeated without their items. */
+/* The first page of each range has at least one item, so ranges with large values may not fit into
+ * one native response. The transaction then fails without any effect, and is repeated with those
+ * ranges deferred: their items are read from the history afterwards. */
 static void on_txn(struct etcd_call *call, const Raftkv__V1__Response *native) {
     if (native->error && native->error->reason == REASON(RESULT_TOO_LARGE)) {
         Raftkv__V1__TransactionRequest *again = native_txn(rpc_arena(call->rpc), call);
@@ -228,8 +230,8 @@ static void on_txn(struct etcd_call *call, const Raftkv__V1__Response *native) {
     finish_txn(call, native, false);
 }
 
-/* Retains the revisions that a list or a range delete reads. If its result is cut short, the rest
- * is read from the history. */
+/* Pins the revisions that a list or a range delete reads. If the operation's result is cut short,
+ * the rest has to be read from the history. */
 static bool hold_range(const Raftkv__V1__TransactionOperation *operation, void *data) {
     bool is_list = operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST;
     bool is_delete = operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE;

@@ -12,8 +12,8 @@ struct transfer {
     bool has_begun;
 };
 
-/* Converts a page to a piece of the response. A Range has `more` and the count in its last piece,
- * because they follow the items in JSON too. */
+/* Converts a page to a piece of the response. For a Range, the fields `more` and `count` go into
+ * the last piece, so that they follow the items in JSON too. */
 static ProtobufCMessage *make_piece(struct arena *arena, struct etcd_call *call,
                                     const Raftkv__V1__ListResponse *page, bool is_last) {
     const struct transfer *transfer = call->data;
@@ -90,7 +90,7 @@ static void send_list(struct etcd_call *call, Raftkv__V1__ListRequest *list, uin
 
 void etcd_send_range(struct etcd_call *call, Raftkv__V1__ListRequest *list) {
     if (list->count_only)
-        list->limit = 1; /* only the total is used, which may need no scan */
+        list->limit = 1; /* only the total is used, and computing it may need no scan */
     send_list(call, list, etcd_range_limit(call->request), 0);
 }
 

@@ -1,11 +1,12 @@
-/* Responses that consist of one list, of any length. They are never in memory as a whole. */
+/* Sends responses that consist of one list of any length, without holding the whole list in memory.
+ */
 #pragma once
 
 #include "api/etcd/core/call.h"
 
-/* Answers a Range call with this list, which has `with_total`. */
+/* Answers a Range call with the results of the request `list`, which must have `with_total` set. */
 void etcd_send_range(struct etcd_call *call, Raftkv__V1__ListRequest *list);
-/* Answers a RangeStream call with this list, which is from etcd_native_list(). */
+/* Answers a RangeStream call with the results of `list`, a request from etcd_native_list(). */
 void etcd_stream_range(struct etcd_call *call, Raftkv__V1__ListRequest *list);
 /* Answers a DeleteRange call with the items that the delete at this revision has removed. */
 void etcd_send_deleted(struct etcd_call *call, uint64_t revision);

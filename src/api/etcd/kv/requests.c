@@ -99,8 +99,8 @@ Raftkv__V1__DeleteRequest *etcd_native_delete(struct arena *arena,
 
 /* ---- transactions ---- */
 
-/* The most items for all lists of a transaction. The rest of LIST_ITEMS_MAX leaves space for one
- * item from each other operation. */
+/* The maximum number of items in all lists of a transaction together. It is below LIST_ITEMS_MAX,
+ * to leave space for one item from each other operation. */
 enum { LISTED_ITEMS = LIST_ITEMS_MAX - TRANSACTION_PARTS_MAX };
 
 #define RELATION(name) RAFTKV__V1__RELATION__RELATION_##name
@@ -126,7 +126,8 @@ static const struct {
     TARGET(LEASE, LEASE, LEASE),
 };
 
-/* All numeric operands share one place in their union. */
+/* Sets the numeric operand of a comparison. All numeric operands are in one union, so assigning
+ * `version` works for any of them. */
 static void set_number(Raftkv__V1__Compare *native, int64_t number) {
     native->version = (uint64_t)number;
     if (number >= 0 || native->target_case == RAFTKV__V1__COMPARE__TARGET_LEASE)
@@ -190,7 +191,8 @@ static bool may_list(const Etcd__RequestOp *operation) {
             operation->request_range->range_end.len > 0);
 }
 
-/* The first pages of all lists must fit into one response. This branch has 1/`shares` of it. */
+/* Converts the operations of one branch. The first pages of all lists in the transaction must fit
+ * into one response, and this branch may use the fraction 1/`shares` of that response. */
 static Raftkv__V1__TransactionOperation **native_branch(struct arena *arena,
                                                         Etcd__RequestOp *const *operations,
                                                         size_t count, size_t shares) {
@@ -241,7 +243,7 @@ bool etcd_write_overlaps(const Etcd__RequestOp *operation, const Etcd__RangeRequ
            !etcd_ends_before(range->key, range->range_end, key);
 }
 
-/* The most writes to the range that one execution of the transaction can have. */
+/* Returns the maximum number of writes to `range` in one execution of the transaction. */
 static size_t count_writes(const Etcd__TxnRequest *txn, const Etcd__RangeRequest *range) {
     size_t counts[2] = {0};
 
@@ -258,8 +260,8 @@ static size_t count_writes(const Etcd__TxnRequest *txn, const Etcd__RangeRequest
     return MAX(counts[0], counts[1]);
 }
 
-/* A range that the transaction writes twice cannot be deferred: the history cannot show it between
- * two writes of one revision. */
+/* A range that the transaction writes twice cannot be deferred. Both writes have the same revision,
+ * so the state between them cannot be read from the history. */
 bool etcd_range_is_deferrable(const Etcd__TxnRequest *root, const Etcd__RangeRequest *range) {
     if (etcd_range_is_get(range) || range->keys_only || range->count_only)
         return false; /* its response has at most one value */

@@ -71,7 +71,8 @@ Etcd__DeleteRangeResponse *etcd_delete_response(struct arena *arena,
 
 /* ---- transactions ---- */
 
-/* Operations before a transaction's first change report the previous revision. */
+/* The state of converting a transaction's results. Operations that precede the transaction's first
+ * change report the previous revision in their headers. */
 struct conversion {
     struct arena *arena;
     uint64_t revision;

@@ -16,8 +16,8 @@ Etcd__TxnResponse *etcd_txn_response(struct arena *arena,
 
 /* The encoded size of an item in a RangeResponse or a DeleteRangeResponse; a kv_item_size. */
 size_t etcd_item_size(const Raftkv__V1__KeyValue *item);
-/* The encoded size of a list's items, as measured with etcd_item_size(), and of its field
- * `more`. */
+/* Returns the encoded size of a list's items plus its field `more`. `extent` must have been
+ * measured with etcd_item_size(). */
 uint64_t etcd_extent_size(const struct kv_extent *extent);
 
 /* Whether the request asks for more items than this page has. */

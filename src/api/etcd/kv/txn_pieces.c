@@ -17,8 +17,8 @@ struct splitter {
     const struct txn_piece **end;
 };
 
-/* Appends a piece. The functions below that return a number return the encoded size of what they
- * add. */
+/* The functions below append pieces. Where one returns a number, it is the encoded size of the
+ * appended pieces. */
 
 static struct txn_piece *add(struct splitter *splitter, struct txn_piece piece) {
     struct txn_piece *added = arena_take(splitter->arena, sizeof piece);

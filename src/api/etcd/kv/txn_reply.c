@@ -90,7 +90,8 @@ static bool find_operations(const Etcd__TxnRequest *txn,
     return partial;
 }
 
-/* The revision that shows a range as its operation saw it; 0 if there is none. */
+/* Returns a revision at which the range has the contents that the operation `reading` saw. Returns
+ * 0 if there is none, because the transaction wrote to the range both before and after reading. */
 static uint64_t revision_seen(const struct completion *completion, const struct operation *reading,
                               uint64_t revision) {
     const Etcd__RangeRequest *range = reading->request->request_range;
@@ -114,7 +115,8 @@ static uint64_t revision_seen(const struct completion *completion, const struct 
     return written_after ? revision - 1 : revision;
 }
 
-/* A deferred range has only its first key, without the value. Returns whether it had one. */
+/* Removes the first key from the result of a deferred range, which has only that key and lacks its
+ * value. Returns whether the result had a key. */
 static bool drop_first_key(struct operation *operation) {
     bool had_key = operation->response->response_range->n_kvs > 0;
 
@@ -123,7 +125,8 @@ static bool drop_first_key(struct operation *operation) {
     return had_key;
 }
 
-/* Returns false if the history does not show a range as its operation saw it. */
+/* For each incomplete operation, chooses the revision at which to read its remainder. Returns false
+ * if, for some range, no revision has the contents that the operation saw. */
 static bool find_remainders(struct etcd_call *call, uint64_t revision, bool deferred) {
     struct completion *completion = call->data;
 
@@ -149,8 +152,8 @@ static bool find_remainders(struct etcd_call *call, uint64_t revision, bool defe
     return true;
 }
 
-/* Streams the items that the current operation lacks. For measuring, the first page has only one.
- */
+/* Streams the items that the current operation lacks. If `stream` only measures their size, the
+ * first page is limited to one item. */
 static void read_remainder(struct etcd_call *call, struct etcd_list_stream stream, etcd_done done) {
     ARENA_ON_STACK(arena, 512);
     const struct operation *operation = current_operation(call);

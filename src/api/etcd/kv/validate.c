@@ -54,8 +54,8 @@ static const char *validate_operation(const Etcd__RequestOp *operation, size_t b
     }
 }
 
-/* The longest list of comparisons or operations on each level is subtracted from the budget of the
- * nested transactions. */
+/* Validates one level of a transaction. Its longest list of comparisons or operations may have at
+ * most `budget` elements. What remains of the budget applies to the nested transactions. */
 static const char *validate_level(const Etcd__TxnRequest *txn, size_t budget) {
     size_t longest = MAX(txn->n_compare, MAX(txn->n_success, txn->n_failure));
     const char *error = NULL;

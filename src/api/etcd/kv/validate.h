@@ -1,6 +1,7 @@
 /*
- * The checks that etcd makes before it looks at any data, in its order, so that a request with
- * several faults gets the same error. Each returns NULL or the text of an InvalidArgument error.
+ * The checks that etcd makes before it looks at any data. They run in etcd's order, so that a
+ * request with several faults gets the same error as from etcd. Each function returns NULL or the
+ * text of an InvalidArgument error.
  */
 #pragma once
 

@@ -1,5 +1,5 @@
-/* LeaseKeepAlive. Requests that arrive during one renewal share the next, and are answered in
- * order. */
+/* LeaseKeepAlive. Requests that arrive while a native renewal is in flight are batched into the
+ * next renewal. They are answered in order. */
 #include "api/etcd/lease/lease.h"
 
 enum { QUEUE_MAX = 1024 };
@@ -27,8 +27,8 @@ static void send_ttl(struct etcd_call *call, size_t request, uint64_t ttl_ms) {
     rpc_send(call->rpc, &response.base);
 }
 
-/* Answers for the leases that were renewed, and ends the stream with PermissionDenied. A response
- * cannot express a refusal: it could only say that the lease has expired. */
+/* Answers the requests whose leases were renewed, and then ends the stream with PermissionDenied. A
+ * response cannot express a refusal: it could only say that the lease has expired. */
 static void refuse(struct etcd_call *call, const Raftkv__V1__RenewLeasesResponse *renewed) {
     const struct renewals *renewals = call->data;
 

@@ -1,4 +1,5 @@
-/* The unary methods. Lease ID 0 never exists, and natively it would mean "none" or "all". */
+/* The unary methods of the Lease service. No lease has the ID 0, and in a native request that ID
+ * would mean "none" or "all". */
 #include "api/etcd/lease/lease.h"
 
 #include "service/auth/callers.h"
@@ -46,8 +47,9 @@ static void on_second_attempt(struct etcd_call *call, const Raftkv__V1__Response
         on_granted(call, native);
 }
 
-/* A grant that was lost with its leader is repeated: at worst, an unused lease expires. With a
- * chosen ID, the second attempt could not tell its own lease from another client's. */
+/* Repeats a grant whose outcome is unknown because the leader was lost. At worst, an unused lease
+ * expires. A grant with a client-chosen ID is not repeated, because the second attempt could not
+ * distinguish the first attempt's lease from another client's. */
 static void on_first_attempt(struct etcd_call *call, const Raftkv__V1__Response *native) {
     const Etcd__LeaseGrantRequest *request = call->request;
 

@@ -1,8 +1,9 @@
 /*
  * Clients resume a watch after the revision of the last event that they got, so a revision must
- * reach them as a whole. One that arrives in parts is collected into one message. If it is too
- * large for that, or the client has asked for fragments, it is sent as fragments. The Go client
- * joins those even if it has not asked, but only if no other response comes between them.
+ * reach them as a whole. If a revision arrives in several native responses, its events are
+ * collected into one message. They are sent as fragments instead if they are too large for that, or
+ * if the client has asked for fragments. The Go client joins fragments even if it has not asked for
+ * them, but only if no other response comes between them.
  */
 #include "api/etcd/watch/stream.h"
 
@@ -10,8 +11,8 @@
 
 enum {
     COLLECTED_MAX = 16 * 1024 * 1024,
-    /* The most bytes of events that are encoded once for several watches. For larger ones, copying
-     * costs far more than encoding, so sharing would save little. */
+    /* Events of up to this many bytes are encoded only once for several watches. For larger events,
+     * copying costs far more than encoding, so reusing the encoding would save little. */
     SHARED_MAX = 256 * 1024,
 };
 
@@ -92,7 +93,8 @@ static void encode_events(const Raftkv__V1__WatchResponse *native, struct buffer
     to->size = size;
 }
 
-/* Whether the previous watch got the same events. They are then in etcd->encoded_events. */
+/* Returns true if etcd->encoded_events holds the events of `native`. It does if the previous watch
+ * got the same events, and their size is at most SHARED_MAX. */
 static bool share_events(const struct etcd_watch *watch, const Raftkv__V1__WatchResponse *native) {
     struct etcd *etcd = watch->stream->call->etcd;
     uint64_t id = watcher_events_id(watch->watcher, native);
@@ -126,7 +128,8 @@ static void send_events(struct etcd_watch *watch, const Raftkv__V1__WatchRespons
     watch->quiet_ms = 0;
 }
 
-/* Returns false if the events must be sent as a fragment instead. */
+/* Keeps a copy of the events until their revision is complete. Returns false if they must be sent
+ * as a fragment instead. */
 static bool collect(struct etcd_watch *watch, const Raftkv__V1__WatchResponse *native) {
     struct etcd_split_revision *split = &watch->stream->split;
     size_t bytes;

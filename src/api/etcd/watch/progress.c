@@ -4,7 +4,7 @@
 enum {
     REQUESTS_MAX = 1024,        /* unanswered progress requests; further ones are not counted */
     POLLS = 100,                /* attempts to answer, 1 ms apart; after that, one per tick */
-    REPEAT_MS = 10 * 60 * 1000, /* until an unchanged revision is notified again */
+    REPEAT_MS = 10 * 60 * 1000, /* the delay before an unchanged revision is reported again */
 };
 
 static void send_progress(struct etcd_stream *stream, int64_t id, uint64_t revision) {
@@ -13,8 +13,8 @@ static void send_progress(struct etcd_stream *stream, int64_t id, uint64_t revis
     rpc_send(stream->call->rpc, &response.base);
 }
 
-/* Whether the watch may report progress, and at which revision. A client resumes after that
- * revision, so it must not be more than one below the watch's start. */
+/* Whether the watch may report progress, and at which revision. A client resumes after the reported
+ * revision, so that revision must be at least start_revision - 1. */
 static bool is_current(const struct etcd_watch *watch, uint64_t *ret_revision) {
     return !watch->error && !watch->stream->split.watch &&
            watcher_is_current(watch->watcher, ret_revision) &&

@@ -27,7 +27,7 @@ struct etcd_watch {
 /* A revision that arrives in several native responses. Nothing else is sent meanwhile. */
 struct etcd_split_revision {
     struct etcd_watch *watch; /* NULL: there is none */
-    bool fragmented;          /* some of it has been sent */
+    bool fragmented;          /* some of the revision's events have been sent as a fragment */
     struct buffer events;     /* pointers to the events collected so far */
     struct arena arena;       /* the memory of the collected events */
     size_t bytes;
@@ -40,7 +40,7 @@ struct etcd_stream {
     size_t count;
     int64_t next_id;
     bool half_closed;      /* the client sends no more requests */
-    struct list held;      /* watches that were refused events, and must be resumed */
+    struct list held;      /* watches whose events were held back; they must be resumed */
     struct list ended;     /* watches whose error the client has not been sent yet */
     struct etcd_task task; /* serves `held`, `ended` and the progress requests */
     struct etcd_split_revision split;

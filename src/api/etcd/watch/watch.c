@@ -31,7 +31,8 @@ static void free_watch(struct etcd_watch *watch) {
     free(watch);
 }
 
-/* With `watch` NULL, or not announced yet, this refuses a create request. */
+/* Tells the client that the watch is canceled. If `watch` is NULL or has not been announced yet,
+ * the response refuses the create request instead. */
 static void send_canceled(struct etcd_stream *stream, const struct etcd_watch *watch,
                           const char *reason) {
     bool refused = !watch || !watch->announced;
@@ -198,7 +199,7 @@ static bool may_refuse_forever(const struct etcd *etcd) {
            !condition_has(condition, OBSTACLE_STOPPING);
 }
 
-/* One watch that a connection has been refused again and again. */
+/* Tracks a connection's repeated attempts to create one watch that the node refuses. */
 struct retries {
     uint32_t checksum;    /* of its key and start revision */
     uint64_t first, last; /* loop time */
@@ -291,8 +292,8 @@ static void on_message(struct rpc_call *rpc, const ProtobufCMessage *message) {
 
 /* After the client has closed its side, the stream ends as soon as it has no watch. It cannot end
  * earlier, because many clients, such as all JSON clients, close their side right after creating a
- * watch. It must end then, because some clients never reset a closed stream, which would count
- * against their limit of streams forever. */
+ * watch. It must not stay open longer either: some clients never reset a closed stream, so the
+ * stream would count against their limit of streams forever. */
 static void on_half_closed(struct rpc_call *rpc) {
     const struct etcd_call *call = rpc_data(rpc);
     struct etcd_stream *stream = call->data;
