@@ -142,7 +142,8 @@ def build(name: str, *targets: str) -> Path:
 
 
 def build_for_tests(suite: str, names: Sequence[str] = ()) -> Path:
-    """Builds in build-test the product, and what the named tests of a meson suite need, or all of them."""
+    """Builds the product in the directory build-test, and the targets on which the named tests of a meson
+    suite depend. Without names, builds the targets for all tests of the suite."""
     directory = build("build-test", "build.ninja")
     tests = [test for test in unrun.introspect(directory, "tests") if f"raftkv:{suite}" in test["suite"]]
     needed = {target for test in tests if not names or test["name"] in names for target in test["depends"]}

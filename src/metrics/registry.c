@@ -260,8 +260,8 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
     GAUGE(IS_NONVOTER, NONE, NULL, NULL, "1 on a non-voter, otherwise 0"),
     COUNTER(WRITES_FAILED, NONE, NULL, NULL,
             "Writes and transactions of clients that timed out, or had no leader"),
-    /* That is the state plus the free space above the reserve, or plus what is left of
-     * `QuotaBytes=` if that is less. */
+    /* The value is the size of the state plus the smaller of two amounts: the free space above the
+     * reserve, and the unused part of `QuotaBytes=`. */
     GAUGE(STATE_BYTES_MAX, BYTES, NULL, NULL,
           "Size of the state at which the disk would be low on space"),
     COUNTER(PEER_FAILURES, NONE, NULL, NULL,

@@ -65,7 +65,8 @@ class Site:
         return result
 
     def in_memory(self, script, **variables):
-        """Runs a script in a new, small tmpfs at the target, with `pull DIRECTORY` and `put NAME VALUE`."""
+        """Mounts a new, small tmpfs on the target, and runs a shell script there. The script can call the
+        functions `pull DIRECTORY` and `put NAME VALUE`."""
         start = f"""
             pull() {{ "$0" {self.ctl.where[0]} pull {self.prefix} "$1" > /dev/null; }}
             put() {{ "$0" {self.ctl.where[0]} put "{self.prefix}$1" "$2" > /dev/null; }}

@@ -275,8 +275,8 @@ static void answer_watch(struct matching *matching, struct watch *watch) {
     watch->first_match = watch->last_match = 0;
     while (at && matching->bytes < FEED_BYTES_MAX && options->takes(options->data))
         at = answer_from(matching, watch, at);
-    /* If the batch or one revision was too large, keep its history pinned for the watch
-     * (watch_grace.c). A client that is merely slow gets no pin. */
+    /* If the batch or one revision was too large to deliver at once, pin the history so that the
+     * watch can still read the rest (watch_grace.c). A client that is merely slow gets no pin. */
     if (watch->phase == WATCH_LIVE && (has_stopped(matching, watch) || (at && watch->more)))
         watch_grace_begin(watch);
     if (at)

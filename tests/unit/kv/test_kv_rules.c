@@ -1,5 +1,5 @@
-/* Chosen lease IDs, the rules that a transaction in the log carries, and sizes that are counted in
- * slices. */
+/* Tests of lease IDs that the client chooses, of the rules that are stored in a transaction's log
+ * entry, and of size scans that run in several slices. */
 #include "tests/support/store/kv_fixture.h"
 
 #include "kv/mvcc/sizes.h"
