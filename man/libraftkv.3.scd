@@ -72,28 +72,29 @@ If memory runs out, the library calls *abort*(3).
 
 # ENDPOINTS
 
-While a majority of the cluster serves and the client can reach it, the client keeps its sessions, locks and watches, and its requests
-work again within 3 s of a failure. That assumes the default election timeout, and a TTL of at least 10 s. It takes
-longer if the nodes are busy, as when thousands of clients connect at once.
+As long as the client can reach a working majority of the cluster, it keeps its sessions, locks and watches, and its requests work
+again within 3 s of a failure. That assumes the default election timeout, and sessions with a time to live (TTL) of at least 10 s.
+Failover takes longer if the nodes are busy, as when thousands of clients connect at once.
 
 A client has one list of endpoints: those that it was given, and the members of their cluster, which it learns while it is in use.
-*raftkv_client_set_follow_members*() turns the learning off. The client dials the given endpoints in order and the others in random order, and uses
-the node that answers first. A node of another cluster is used only if that cluster replaces the known one, or if its address was given
-and all others have failed. If all attempts fail, the most specific error is reported, such as a TLS error rather than a refused connection.
+*raftkv_client_set_follow_members*() turns the learning off. The client dials the given endpoints in order and the others in random
+order, and uses the node that answers first. It uses a node of another cluster only if that cluster replaces the known one, or if the
+node's address was given and all other endpoints have failed. If all attempts fail, the most specific error is reported, such as a TLS
+error rather than a refused connection.
 
-The client dials the next endpoint when an attempt fails, or after about 0.25 s. Earlier attempts continue, and the delay grows with their number. It is
-longer for a client that has only watches. An address that is not known to be a member's may be a load balancer, so it is dialed again
-while earlier attempts are unanswered.
+The client dials the next endpoint when an attempt fails, or after a delay of about 0.25 s. Earlier attempts continue, and the delay
+grows with their number. The delay is longer for a client that has only watches. An address that is not known to be a member's may be
+a load balancer, so the client dials it again while earlier attempts are unanswered.
 
 Every address of a host name is tried. Names are looked up in advance, and again when the client needs another node. While a lookup
 hangs or fails, the client uses the addresses that it had.
 
 When a client that follows the members moves to another cluster, its watches fail with Compacted, and its mirrors reload.
 
-If a request is unanswered for 0.5 s, or a watch is silent for 1.5 s, the node has 1 s to confirm its leader. Otherwise the client
-moves to a node that can. A write without a session cannot move with it, and fails soon afterwards with Timeout and _outcome_unknown_.
-The client does not leave a node to which it is still sending a large request. Through a proxy, the client sees the progress of such
-a request only if the node runs 0.6.0 or later.
+If a request is unanswered for 0.5 s, or a watch is silent for 1.5 s, the client asks the node to confirm that it has a leader. If the
+node does not confirm that within 1 s, the client moves to a node that does. A write without a session cannot be sent again to the new
+node, and fails soon afterwards with Timeout and _outcome_unknown_. The client does not leave a node to which it is still sending a
+large request. Through a proxy, the client sees the progress of such a request only if the node runs 0.6.0 or later.
 
 For a program that must also start after the original machines are gone, pass NULL as the endpoints. The list then has 127.0.0.1:4711,
 followed by the addresses that *raftkvctl*(1) keeps current in _client.conf_ or _members_, next to the client's _ca.crt_; see
@@ -111,10 +112,10 @@ By default, a client uses TLS if it finds certificates (see *ENVIRONMENT*); *raf
 raftkv_client_set_tls(client, "/etc/shop/ca.crt", "/etc/shop/tls.crt", "/etc/shop/tls.key");
 ```
 
-The files are read for each new connection, so a renewed certificate needs no restart. With an expired or revoked one, watches,
-mirrors and locks wait for its replacement, unless *raftkv_client_set_fail_if_refused*() was called. Even then, they wait if files that
-have worked become unreadable or disappear, or if the process has no free descriptor. While the files or a descriptor are lacking,
-requests fail with Unavailable.
+The files are read for each new connection, so a renewed certificate needs no restart. If the certificate has expired or is revoked,
+watches, mirrors and locks wait for its replacement, unless *raftkv_client_set_fail_if_refused*() was called. Even after that call,
+they wait if TLS files that have worked before become unreadable or disappear, or if the process has no free file descriptor. In those
+two cases, requests fail with Unavailable.
 
 If the cluster has roles, the certificate identifies the user. With *raftkv_client_set_user*(), the client instead logs in on each
 connection with a password or token. Without TLS, the library first checks that the node accepts passwords on that connection.
@@ -190,9 +191,10 @@ key keeps its lease, even if that belongs to another user.
 A write that belongs to a session takes effect at most once, however often it is retried. Its outcome is therefore known as soon
 as the cluster executes any of the attempts, and that answer arrives.
 
-When the cluster is restored or recovered, a session survives only if the data has its lease. A session that has ever released or lost a
-lock ends in any case, because the data may have that lock's key, which would block the queue. After the restore of an archive, a
-session ends at its next write. Free the ended session and its locks, and start a new one.
+When the cluster is restored or recovered, a session survives only if the restored data contains its lease. A session that has ever
+released or lost a lock ends in any case, because the restored data may still contain that lock's key, which would block the other
+waiters. After the restore of an archive, a session ends at its next write. Free the ended session and its locks, and start a new
+session.
 
 Sessions are renewed only while the program is inside the library. Keep each callback, and each pause between calls of
 *raftkv_client_process*(), well below a third of the TTL.
@@ -239,10 +241,11 @@ membership changes, backups and statistics. Encode it with any protobuf library,
 A recovered or restored cluster tells its clients which clusters it replaces. If a replaced cluster has the same CA, a client then treats
 its nodes as unreachable, even if the program has named them. This check costs one more round trip when the client connects to a single endpoint.
 
-For later runs, the client records each replaced cluster, with the CA, in a file _replaced-clusters/ID_. It uses the first of these
-directories that its user owns and can write:
+For later runs, the client records each replaced cluster, with its CA, in a file _replaced-clusters/ID_. The file goes into the first
+of these directories that the client's user owns and can write:
 
-. that of its TLS files; if the files are named one by one, only if it has a _client.conf_ from *raftkvctl join*
+. the directory of the client's TLS files; if the files are named one by one, only if that directory has a _client.conf_ from
+  *raftkvctl join*
 . _$XDG\_STATE\_HOME/raftkv_, by default _~/.local/state/raftkv_
 . _$STATE\_DIRECTORY/raftkv_, for a unit with *StateDirectory*=
 

@@ -21,10 +21,10 @@ earlier one.
 Without _$HOME_, as in a system service, _~_ is the account's home directory from *passwd*(5). _/etc/raftkv/client.conf_ then overrides the
 user's file, and the home directory is not searched if _/etc/raftkv/client/ca.crt_ exists.
 
-*--config*=_FILE_ or _$RAFTKV\_CONFIG_ names one file to read instead of these, and _none_ reads no file. The files
-are not read with *--bus*=, or by *check* and *backup-etcd*. *raftkv-bench*(1) does not read them, and
-*libraftkv*(3) reads only the endpoints that *raftkvctl join* has written, unless the program calls *raftkv_client_configure*(),
-as the Python package does.
+*--config*=_FILE_ or _$RAFTKV\_CONFIG_ names one file to read instead of these; with the value _none_, no file is read. The
+files are not read with *--bus*=, or by *check*, *backup-etcd* and *raftkv-bench*(1). *libraftkv*(3) reads only the
+endpoints that *raftkvctl join* has written, unless the program calls *raftkv_client_configure*(), as the Python package
+does.
 
 The syntax, the drop-ins in _client.conf.d_ and the checks are those of *raftkv.conf*(5). After an error, *raftkvctl* exits
 with status 2. A default file that the user may not read is skipped with a warning.
@@ -35,18 +35,19 @@ to a node named _client_, and *raftkvctl* does not read it as its own.
 # [CLIENT] SECTION
 
 *Endpoints*=
-	The nodes to connect to, in order: _HOST:PORT_, separated by spaces or commas. Overridden by _$RAFTKV\_ENDPOINTS_
-	and *--endpoints*=. Default: the node of this machine, as described in *raftkvctl*(1). Without one, 127.0.0.1:4711 and
-	the endpoints in _$RAFTKV\_TLS/client.conf_.
+	The nodes to connect to, in order: _HOST:PORT_, separated by spaces or commas. Overridden by _$RAFTKV\_ENDPOINTS_ and
+	*--endpoints*=. Default: the node of this machine, as described in *raftkvctl*(1). On a machine without a node, the
+	default is 127.0.0.1:4711 and the endpoints in _$RAFTKV\_TLS/client.conf_.
 
 	If these nodes fail, a command continues with other members of their cluster. With endpoints from the variable or the option,
 	only long-running commands do that, such as *lock*, *watch* and *archive*.
 
-	In a file from *raftkvctl join*, this line is updated when the members change, as long as it has the address of a member.
-	_raftkv-renew@.service_ does that within seconds, and so does each successful command of the file's owner. The members
-	are listed in random order, so that clients spread over them. Former members, as recorded in the comment "# Members:", are removed.
-	If you change the order, or add an address such as a tunnel or a load balancer, your change stays and new members are appended.
-	To stop these updates, remove the first line of the file.
+	In a file that *raftkvctl join* has written, this setting is updated when the members change, as long as it contains the
+	address of a member. _raftkv-renew@.service_ updates it within seconds, and so does each successful command that the
+	file's owner runs. The members are listed in random order, so that clients spread over them. The comment "# Members:"
+	records which addresses belong to members, and an update removes those of former members. If you change the order, or
+	add an address such as a tunnel or a load balancer, your change stays and new members are appended. To stop these
+	updates, remove the first line of the file.
 
 *User*=
 	Log in as this user, with a password. A certificate needs no login. Overridden by _$RAFTKV\_USER_, even if that is

@@ -24,9 +24,9 @@ It also works through a link or a copy named _etcd_. It uses the *raftkvd* in it
 The node opens only the ports that the settings name, and does not use D-Bus. *raftkvctl*(1) connects to its client port,
 with the same certificates as etcd's clients. All members of a cluster must run raftkv.
 
-Each setting is honoured or logged as having no effect. A setting that etcd accepts is refused only if, without it, the node could not work or
-would let in a client that etcd refuses. As in etcd, *--client-cert-auth* restricts nobody unless the node listens on an https URL;
-the log warns of that.
+Each setting is either honoured, or logged as having no effect. *raftkv-etcd* refuses a setting that etcd accepts only if
+ignoring the setting would keep the node from working, or would let in a client that etcd refuses. As in etcd,
+*--client-cert-auth* restricts no client unless the node listens on an https URL; the log warns of that.
 
 ## Flags, variables and the file
 
@@ -58,9 +58,10 @@ decides, or the peer URL if that flag names no host. On a network with both prot
 
 ## The data directory
 
-The default of *--data-dir* is _NAME.etcd_. The node's data is in its subdirectory _raftkv_, and other files may lie next to
-that. A directory that directly holds a node's data is refused. A process that runs as root switches to the owner of the
-data, unless that user cannot use all of its files. It still reads the files for TLS as root.
+The default of *--data-dir* is _NAME.etcd_. The node keeps its data in the subdirectory _raftkv_, and the directory may hold
+other files as well. *--data-dir* is refused if it holds a node's data directly, instead of in that subdirectory. A process
+that runs as root switches to the owner of the data, unless that user cannot use all of the node's files. The process still
+reads the TLS files as root.
 
 Each start and restore creates the file _proxy_ in the directory. That file keeps etcd from starting there as an empty
 store. Remove it to go back to etcd.
@@ -73,25 +74,27 @@ subdirectory holds data of etcd. Restore first, or move that subdirectory elsewh
 
 ## Restarts
 
-Once the node is a member, *--initial-cluster*, its state and its token may be out of date or left out. Unlike etcd, the
-node still reads *--initial-advertise-peer-urls*: a new value moves the member to that address. Without the flag, it keeps
-the address of its last successful start, or that of its restore.
+Once the node is a member, *--initial-cluster*, *--initial-cluster-state* and *--initial-cluster-token* may be out of date
+or left out. Unlike etcd, the node still reads *--initial-advertise-peer-urls*: a new value moves the member to that
+address. Without that flag, the member keeps the address of its last successful start, or that of its restore.
 
-*--name* may change, and a new member may come with the name of another. etcd's clients see the current *--name*, once all members
-run 0.4.0 or later and are reachable. For *raftkvctl*(1) and in the log, a member keeps its first name, with a suffix if that was taken.
+*--name* may change, and a new member may have the same name as another member. etcd's clients see the current *--name*,
+once all members run 0.4.0 or later and are reachable. For *raftkvctl*(1) and in the log, a member keeps its original name,
+with a suffix if that name was already taken.
 
 ## Readiness
 
 The node listens on its client port from the start, but answers only once it is a member, has a leader and has caught up. It then
 notifies systemd, and logs _ready to serve client requests_.
 
-A node that is in repair, or knows that it was wiped, removed, not yet added, or left behind by a new cluster, keeps running but closes
-the connections of etcd's clients. If the node has served before, it closes only gRPC connections. *raftkvctl status* still works on
-such a node.
+A node keeps running but closes the connections of etcd's clients while it is being repaired. It does the same if it knows
+that it was wiped, removed, not yet added, or left behind by a new cluster. If the node has served clients before, it closes
+only gRPC connections. *raftkvctl status* still works on such a node.
 
-Any other member that finds no leader starts to answer after ten election timeouts and five seconds, so that it can be backed up. It does
-not report readiness. After a crash, it may refuse a backup until it has a leader. In that case, stop it, copy its data directory, and
-start it with *--force-new-cluster* if the other members are lost.
+Any other member that finds no leader starts to answer after ten election timeouts plus five seconds, so that you can take a
+backup from it. It does not report readiness. After a crash, such a member may refuse a backup until it has a leader. In
+that case, stop the member and copy its data directory. If the other members are lost, then start it with
+*--force-new-cluster*.
 
 ## Repair
 
@@ -139,10 +142,10 @@ these are what the *etcdutl* of its version prints.
 
 *snapshot restore* prepares one member of a new cluster. Run it on each member, with the same file, *--initial-cluster* and
 *--initial-cluster-token*. Stop all members of the old cluster before you start the first new one. The cluster forms once a
-majority runs, with the members that were given to the restore, whatever the nodes' own flags say. Members that were restored
-differently never form a cluster together; they log an error and wait. When the cluster forms, each initial member closes its
-connections once, so requests that were waiting fail and must be repeated. A member that was restored alone may be started with any
-name and URLs.
+majority runs. Its members are those that were given to the restore, whatever the nodes' own flags say. Members that were
+restored differently never form a cluster together; they log an error and wait. When the cluster forms, each initial member
+closes its connections once, so requests that were waiting fail and must be repeated. A member that was restored as the only
+member of its cluster may be started with any name and URLs.
 
 _reference/etcd-data.md_ says what is moved. The conversion needs temporary room for the data, in
 *$TMPDIR* or else next to the data directory.
@@ -171,8 +174,8 @@ file _restore-unfinished_ in it, and the node does not start until a restore has
 standard input, or the directory of an archive, whose latest state is used. Authentication stays on or off.
 _reference/etcd-data.md_ says what etcd receives.
 
-Passwords cannot be converted. Warnings name the users who need a new one, and whatever else etcd cannot hold or needs a setting
-for.
+Passwords cannot be converted, so warnings name the users who need a new password. Further warnings name any data that etcd
+cannot hold, or can hold only with a particular setting.
 
 _FILE_ is created with mode 0600, or replaced, only when the snapshot is complete. The command reports if it has replaced a file.
 A damaged backup is refused. The conversion needs

@@ -53,9 +53,9 @@ Each node takes them from its own files only. *raftkvctl health* warns of each v
 the alert RaftkvSettingsDiffer fires after 15 minutes. A difference does not fail *health --strict*, so that it cannot stall a
 rolling restart.
 
-*raftkvctl join* adds the values of the member that answers to _NAME.conf_. *raftkvctl init --restore* adds those in the backup,
-or in the archive's last base before the restored point. Both leave out defaults. They name each value that they do not copy, for
-one of these reasons:
+*raftkvctl join* copies the shared settings of the member that answers it into _NAME.conf_. *raftkvctl init --restore*
+copies them from the backup, or from the archive's last base (full backup) before the restored revision. Both commands leave
+out default values. They also skip a value, and name it, in these cases:
 
 - One of the node's files already has the key, or has another key that rules the value out.
 - A restore finds an existing _NAME.conf_, which may be newer than the backup.
@@ -69,9 +69,9 @@ drop-in with an empty value.
 
 *Name*=
 	The node's name: up to 63 letters, digits, underscores, dashes and dots in the form of a host name, such as _nodeA_ or
-	_db-1.example_. It must not end in _.conf_, _.conf.d_ or _.key_. Two names that are equal once dashes and dots are read
-	as underscores cannot be in one cluster. The name is used as it is in paths and in _raftkv@NAME.service_, without
-	*systemd-escape*(1). It must match the name on the command line, which is the default.
+	_db-1.example_. It must not end in _.conf_, _.conf.d_ or _.key_. The names in a cluster must differ even when dashes and
+	dots are read as underscores. Paths and _raftkv@NAME.service_ contain the name unchanged, without *systemd-escape*(1).
+	The value must match the name on the command line, which is the default.
 
 *ListenClients*=
 	The _HOST:PORT_ on which to listen for clients. Without TLS or roles, anyone who can reach this port can read and write
@@ -102,18 +102,19 @@ drop-in with an empty value.
 	address in _AdvertiseEtcd_=. Invitations cannot be used on this port. Default: _no_.
 
 *AdvertiseClients*=
-	The address at which clients reach this node. Required if other machines reach it only through a wildcard such as 0.0.0.0:4711.
-	Default: the first address of _ListenClients_= that is neither loopback nor a wildcard. If all are loopback, it is the first.
+	The address at which clients reach this node. Required if other machines reach the node only through a wildcard such as
+	0.0.0.0:4711. Default: the first address of _ListenClients_= that is neither loopback nor a wildcard. If all addresses
+	are loopback, the default is the first of them.
 
 *AdvertisePeers*=
 	The address at which other nodes reach this node. Required if the node listens on a wildcard address. Default: an
 	address of _ListenPeers_=, chosen as for _AdvertiseClients_=.
 
 *AdvertiseEtcd*=
-	This node's client URL in etcd's member list, which clients such as Patroni connect to. Takes _http://HOST:PORT_,
-	_https://HOST:PORT_, or _HOST:PORT_, which means https if the port has TLS. A wildcard in the default is replaced by the
-	host of _AdvertiseClients_=; if that host is loopback, by the host of _AdvertisePeers_=. Default: an address of
-	_ListenEtcd_=, chosen as for _AdvertiseClients_=.
+	The client URL that etcd's member list shows for this node. Clients such as Patroni connect to this URL. Takes
+	_http://HOST:PORT_, _https://HOST:PORT_, or _HOST:PORT_, which means https if the port has TLS. Default: an address of
+	_ListenEtcd_=, chosen as for _AdvertiseClients_=. If that address is a wildcard, the host of _AdvertiseClients_= is used
+	in its place, or the host of _AdvertisePeers_= if the former is loopback.
 
 *DataDirectory*=
 	The directory for the log and the state. Takes an absolute path of less than 4096 bytes. With _raftkv@NAME.service_, a
@@ -128,16 +129,17 @@ drop-in with an empty value.
 
 *Join*=
 	The peer addresses of a cluster to join if the data directory is empty: 1 to 16 _HOST:PORT_ entries, separated by
-	spaces. The node tries them in turn until it finds the leader, and repeats its request every few seconds. A _HOST_ may be a
-	name with the addresses of all machines, including this one. The leader's
-	_AllowJoin_= determines the result. A member without a leader looks for the other members at these addresses, so that
-	all of them can move at once. The setting cannot be combined with _Bootstrap=yes_. Default: none.
+	spaces. The node tries them in turn until it finds the leader, and repeats its request every few seconds. A _HOST_ may
+	be a name that resolves to the addresses of all machines, including this one. The leader's _AllowJoin_= determines the
+	result. A member without a leader also looks for the other members at these addresses, so that all members can change
+	their addresses at once. The setting cannot be combined with _Bootstrap=yes_. Default: none.
 
 *InitialCluster*=
 	The voters of a new cluster: 1 to 9 _NAME=HOST:PORT_ entries with their peer addresses, separated by spaces or commas.
-	Use the same entries on all nodes, in any order. This node's entry must be the address that it advertises. _reference/manual-setup.md_
-	says how the cluster forms, and when empty nodes form a second one. A member uses
-	the addresses like those of _Join_=. The setting cannot be combined with _Bootstrap=yes_ or _Join_=. Default: none.
+	Use the same entries on all nodes, in any order. This node's entry must be the address that it advertises.
+	_reference/manual-setup.md_ says how the cluster forms, and when empty nodes form a second one. As with _Join_=, a
+	member without a leader looks for the other members at these addresses. The setting cannot be combined with
+	_Bootstrap=yes_ or _Join_=. Default: none.
 
 *InitialClusterToken*=
 	A label for the new cluster, of less than 256 bytes. Nodes with _InitialCluster_= form a cluster only if they have the
@@ -158,13 +160,12 @@ drop-in with an empty value.
 	Changes take effect on reload.
 
 *Repair*=
-	_no_, _yes_ or _empty_. With _yes_, a member whose files are damaged, or whose data differs from a majority's, gets the data
-	from the others. If it has lost its log or identity, a new member of the same name and role replaces it. _reference/damage.md_
-	says when a repair has to wait.
-	With _no_, a damaged node does not start.
-	_empty_ also replaces a member that starts at its address with an empty data directory, or with neither identity nor log,
-	if its certificate proves its name.
-	A member whose disk is not mounted looks empty too. *raftkvctl init* and *join* set _empty_. Default: _yes_.
+	Takes _no_, _yes_ or _empty_. With _no_, a damaged node does not start. With _yes_, a member gets the data from the
+	other members if its files are damaged, or if its data differs from a majority's. If the member has lost its log or
+	identity, a new member of the same name and role replaces it. _reference/damage.md_ says when a repair has to wait. With
+	_empty_, a member is also replaced if it starts at its usual address with an empty data directory, or with neither
+	identity nor log, provided that its certificate proves its name. Note that a member whose disk is not mounted looks
+	empty too. *raftkvctl init* and *join* set _empty_. Default: _yes_.
 	Changes take effect on reload.
 
 *MaxConnections*=
@@ -198,11 +199,11 @@ drop-in with an empty value.
 	and the client port are not affected. Default: _no_.
 
 *EtcdAccessRules*=
-	If _yes_, etcd's rules apply while access control is on. A user may renew, revoke and attach keys to any lease if the user
-	may write all of its keys. Status, MemberList and Alarm need a user; with _ClientsOnEtcdPort_=,
-	so do the corresponding commands of *raftkvctl*. Users may read their own record and roles. AuthStatus needs no user.
-	A certificate names no user in JSON requests. Even without access control, only the leader accepts MoveLeader, and a
-	watch from a negative revision is canceled. Default: _no_.
+	If _yes_, etcd's rules apply while access control is on. A user who may write all keys of a lease may renew that lease,
+	revoke it, and attach keys to it. Status, MemberList and Alarm need an authenticated user; with _ClientsOnEtcdPort_=, so
+	do the corresponding commands of *raftkvctl*. AuthStatus needs no user. Users may read their own record and roles. In
+	JSON requests, a client certificate does not identify a user. Two rules apply even without access control: only the
+	leader accepts MoveLeader, and a watch from a negative revision is canceled. Default: _no_.
 
 *EtcdLifecycle*=
 	If _yes_, the node's readiness, exit status, name and access to TLS files follow the rules of *raftkv-etcd*(8). Default: _no_.
@@ -222,13 +223,14 @@ drop-in with an empty value.
 	Default: _10000_.
 
 *EtcdProgressSec*=
-	The time without events after which an etcd watch with _progress_notify_ gets a notification, rounded up to half seconds.
-	0 means 5s while the revision changes, and otherwise 10min. Takes a time span from 0s to 1d. Default: _0_.
+	The time without events after which an etcd watch with _progress_notify_ gets a notification, rounded up to half
+	seconds. With 0, that time is 5s while the revision is changing, and otherwise 10min. Takes a time span from 0s to 1d.
+	Default: _0_.
 	Changes take effect on reload.
 
 *StateCacheBytes*=
-	The size of the cache for the state. Under write load, recent writes use about as much memory
-	again, up to roughly 64M, and twice that while small values are being overwritten.
+	The size of the cache for the state, which is the node's stored data. Under write load, recent writes take about the
+	same amount of memory in addition, up to roughly 64M. They take twice as much while small values are being overwritten.
 	Takes a size from 1M to 64G. Default: _16M_.
 
 *EntryCacheBytes*=
@@ -305,29 +307,30 @@ To change a member's addresses, see _guide/members.md_.
 	Changes take effect on reload.
 
 *HistorySec*=
-	How long a revision can still be read and watched after a later write. Unless this key is set, the last 10,000 changes stay
-	whatever their age, with the values that they replaced or deleted. Only the leader's setting applies.
-	Takes a time span from 1s to 365d, or _infinity_, which leaves only _HistoryBytes_=, the
-	free disk space and the compactions that clients request. Default: _15min_.
+	How long a revision can still be read and watched after a later write. If this key is not set, the history also keeps
+	the last 10,000 changes whatever their age, with the values that they replaced or deleted. Only the leader's setting
+	applies. Takes a time span from 1s to 365d, or _infinity_. With _infinity_, the history is limited only by
+	_HistoryBytes_=, the free disk space and the compactions that clients request. Default: _15min_.
 	Changes take effect on reload.
 
 *HistoryRevisions*=
-	How many revisions before the last change stay whatever their age. Only the leader's setting applies. Takes a whole number
-	from 0 to 1000000000. Default: _0_.
+	The number of revisions before the last change that the history keeps, whatever their age. Only the leader's setting
+	applies. Takes a whole number from 0 to 1000000000. Default: _0_.
 	Changes take effect on reload.
 
 *HistoryBytes*=
-	The maximum total size of the old versions of keys. Beyond it, or when disk space is low, the oldest revisions are
-	discarded early. Unless this key is set, changes still stay for _HistorySec_= (15 minutes if that is _infinity_), as long as
-	the history is smaller than the free space of every member. With _EtcdLifecycle_=yes, the default is doubled.
-	Only the leader's setting applies. Takes a size from 1K to 1T. Default: _1G_.
+	The maximum total size of the old versions of keys. Beyond this size, or when disk space is low, the oldest revisions
+	are discarded early. If this key is not set, the history may exceed the default size: changes are still kept for
+	_HistorySec_= (15 minutes if that is _infinity_), as long as the history is smaller than the free space of every member.
+	With _EtcdLifecycle_=yes, the default is doubled. Only the leader's setting applies. Takes a size from 1K to 1T.
+	Default: _1G_.
 	Changes take effect on reload.
 
 *QuotaBytes*=
 	The maximum total size of the current keys and values, without their history; 0 sets no limit. A write that would grow the
 	data beyond it fails with NoSpace. See _reference/disk-space.md_. The leader's setting decides about writes.
-	Locks and elections have a reserve of 1/32 of the quota, from 16K to 16M. It is added to the quota, or with
-	_EtcdLifecycle_=yes taken out of it.
+	Locks and elections have a reserve of 1/32 of the quota, but at least 16K and at most 16M. The reserve is in addition to
+	the quota; with _EtcdLifecycle_=yes, it is part of the quota.
 	Takes a size from 0 to 1T. Default: _0_.
 	Changes take effect on reload.
 
@@ -374,9 +377,9 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 	The certificates of one or more trusted CAs in PEM format. Default: _/etc/raftkv/NAME/ca.crt_.
 
 *RevocationList*=
-	Certificate revocation lists (CRLs) in PEM or DER format. If this is set, the file must exist; otherwise a _ca.crl_ next to
-	*Authority*= is used if there is one. The default file, a credential named _ca.crl_ and CRLs in the CA file always apply as well.
-	Default: _/etc/raftkv/NAME/ca.crl_.
+	Certificate revocation lists (CRLs) in PEM or DER format. If this key is set, the file must exist. If the key is not
+	set, the node uses a _ca.crl_ next to the file of *Authority*=, if there is one. The default file, a credential named
+	_ca.crl_ and CRLs in the CA file always apply as well. Default: _/etc/raftkv/NAME/ca.crl_.
 
 *ClientCertificates*=
 	Whether clients must present a certificate. _require_ refuses clients without one, _allow_ verifies a certificate if
@@ -422,16 +425,19 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 	If _yes_, certificates are used and checked as etcd does, so that those of an etcd cluster work unchanged. All of the
 	following keys need this. Default: _no_.
 
-	Only files that a key names are used. _Certificate_=, _Key_=, _Authority_= and _RevocationList_= are for peers; the keys
-	that start with _Etcd_ are for all clients. Either side may be without TLS. A node with a certificate for peers connects to
-	all of them with TLS. Without a CA file, the system's CAs are trusted.
+	The node uses only the files that are named in its configuration. _Certificate_=, _Key_=, _Authority_= and
+	_RevocationList_= are for peers; the keys that start with _Etcd_ are for all clients. TLS may be off for peers or for
+	clients. A node that has a certificate for peers connects to all peers with TLS. Without a CA file, the system's CAs are
+	trusted.
 
-	A peer's certificate need not have the peer's name. If this node connects, the certificate must be valid for the host that it
-	connects to; if the peer connects, it must pass _CheckPeerAddress_=. A certificate with an extended key usage needs serverAuth to
-	accept connections, and clientAuth to open them.
+	A peer's certificate need not have the peer's name. When this node connects to a peer, the peer's certificate must be
+	valid for the host that the node connects to. When a peer connects to this node, its certificate must pass
+	_CheckPeerAddress_=. A certificate with an extended key usage needs serverAuth to accept connections, and clientAuth to
+	open them.
 
-	A certificate may have the subject of its CA, several CAs may have one name, and the key usage matters only for CAs.
-	Signatures with SHA-1 and RSA keys below 1024 bits are refused. If others will refuse the node's own certificate, it warns.
+	A certificate may have the same subject as its CA, several CAs may have the same name, and the key usage matters only
+	for CAs. Signatures with SHA-1 and RSA keys below 1024 bits are refused. The node logs a warning if others will refuse
+	its own certificate.
 
 	Certificates, keys and CRLs are read again within seconds of a change; CAs only on reload.
 

@@ -17,9 +17,10 @@ The endpoints come from *--endpoints*=, _$RAFTKV\_ENDPOINTS_ or *raftkv-client.c
 *raftkvctl* moves on to another endpoint if a node reports that it did not execute the request. *get*, *list*, *status*, *members*,
 *verify-leader* and *health* also move on if a node stops responding; see ENDPOINTS in *libraftkv*(3).
 
-*put*, *delete*, *txn*, *import*, *revert* and *push* are retried in the same way. They take effect only once, because each write belongs to a session
-that lets the cluster detect duplicates. There is no session over D-Bus, for a response above 64 KiB, or if the cluster cannot grant one.
-*put*, *delete* and *txn* then report an unknown outcome instead of retrying. Membership changes with an unknown outcome are never retried.
+*put*, *delete*, *txn*, *import*, *revert* and *push* are retried in the same way. They take effect only once, because each write
+belongs to a session that lets the cluster detect duplicates. A write has no such protection over D-Bus, if its response exceeds
+64 KiB, or if the cluster cannot grant a session. *put*, *delete* and *txn* then report an unknown outcome instead of retrying.
+Membership changes with an unknown outcome are never retried.
 
 Each command that writes waits for a sync of the disks, so use *txn* or *import* for many keys.
 
@@ -38,26 +39,30 @@ do next. Scripts should rely on the exit status, not on messages.
 
 # REPLACED CLUSTERS
 
-Once you have used a recovered or restored cluster, your commands over TCP refuse the one that it replaces, even with *--endpoints*=.
-The error names the files to delete if you want to go back. *libraftkv*(3) says where they are kept.
+A recovery or a restore creates a new cluster, which may replace the old one. Once you have used the new cluster, your commands over
+TCP refuse to use the replaced one, even with *--endpoints*=. The error names the files to delete if you want to go back.
+*libraftkv*(3) says where these files are kept.
 
 # THE LOCAL NODE
 
 If no endpoint is set, *raftkvctl* connects to 127.0.0.1:4711. If nothing listens there and _/etc/raftkv_ configures exactly one
-node, it connects to that node's address instead. If several nodes are configured, it uses only the one at 127.0.0.1:4711. If more
-than one is configured for that address and something listens there, it takes the one that is on the system bus.
+node, *raftkvctl* connects to that node's address instead. If several nodes are configured, it uses only the one at 127.0.0.1:4711.
+If several nodes are configured for that same address and the port is open, it chooses the node that is on the system bus.
 
 These rules decide which nodes count as configured:
 
-- A node from *init* or *join* whose _NAME.conf_ is gone still counts while it is on the system bus.
-- If the machine has a node that is in use, any other configuration file counts only if its node has data, a certificate or a client
-  port of its own.
-- Invalid lines in a node's files are skipped. If *raftkvctl* cannot connect, it names the first one.
+- A node that was set up by *init* or *join* counts while it is on the system bus, even if its _NAME.conf_ is gone.
+- Once one node of the machine has data or a certificate, another configuration file counts only if its node has data, a certificate
+  or a client port of its own.
+- Invalid lines in a node's files are skipped. If *raftkvctl* cannot connect, it names the first invalid line.
 
-Commands for keys, leases and locks, and *archive*, continue with other members if the local node fails. With a certificate from *init* or *join*, they
-also start while it is down: _raftkv-renew@.service_ and each successful command save the members' addresses in the file _members_
-next to the certificate. *init* and *join* delete the saved addresses of an earlier cluster. If your _client.conf_ is for that
-cluster, they replace its endpoints with the new members. Other commands, such as *status*, ask only the local node.
+If the local node fails, *archive* and the commands for keys, leases and locks continue with other members. Other commands, such as
+*status*, ask only the local node.
+
+If your certificate is from *init* or *join*, the commands that can use other members also start while the local node is down. They
+find the members' addresses in the file _members_ next to the certificate, which _raftkv-renew@.service_ and each successful command
+update. *init* and *join* delete the saved addresses of an earlier cluster. If your _client.conf_ is for that earlier cluster,
+*init* and *join* replace its endpoints with the new members.
 
 An outage must not send your commands to another cluster. So *raftkvctl* keeps using 127.0.0.1:4711, even while nothing listens there, in
 two cases:
@@ -66,14 +71,15 @@ two cases:
 - Your earlier commands found another server at that address, such as a tunnel. The file _~/.local/state/raftkv/default-endpoint_ (or
   below _$XDG\_STATE\_HOME_) records that, until you remove it.
 
-If the local node requires TLS and you lack the files for it, or your certificate has expired, *raftkvctl* acts as with *--bus=system*:
-anyone can see the status, and
-root can do everything. This does not apply to *lock*, *elect*, *push* and *pull*, or if a user or a TLS directory is set.
+If the local node requires TLS and you lack the TLS files, *raftkvctl* uses D-Bus, as with *--bus=system*. It does the same if you
+are root and your certificate has expired. Over D-Bus, anyone can see the status, and root can do everything. *raftkvctl* does not
+fall back to D-Bus for *lock*, *elect*, *push* and *pull*, or if a user or a TLS directory is set.
 
-On a node from *init* or *join*, root needs no certificate of its own. Whenever *raftkvctl* cannot use D-Bus, it signs a certificate
-for the user admin, and keeps it in memory. This happens for long-running commands, if you name members as endpoints or give *--user*=, or if
-the local node is down, hangs or has no leader. The other members' addresses are in _/etc/raftkv/NAME/members_, which *join* writes and root's commands keep current.
-No certificate is signed if you choose TLS files, or set _RAFTKV\_TLS=no_.
+On a node that was set up by *init* or *join*, root needs no certificate of its own. Whenever *raftkvctl* cannot use D-Bus, it signs
+a certificate for the user admin, and keeps that certificate in memory. This happens for long-running commands, if you name members
+as endpoints or give *--user*=, or if the local node is down, hangs or has no leader. The other members' addresses are in
+_/etc/raftkv/NAME/members_, which *join* writes and root's commands keep current. No certificate is signed if you choose TLS files,
+or set _RAFTKV\_TLS=no_.
 
 With *--config*= or _$RAFTKV\_CONFIG_, the default is always 127.0.0.1:4711.
 
@@ -81,27 +87,30 @@ With *--config*= or _$RAFTKV\_CONFIG_, the default is always 127.0.0.1:4711.
 
 ## Setting up
 
-*init* and *join* print each step, and can be repeated after an interruption. They never delete data, or change a file that
-you have written. Without systemd they write the files and name the program to start; run it as root or as the user
-raftkv, and repeat the command. Their JSON output
-has _kind_, _name_, _steps_ and _finished_, and also _start_ if _finished_ is false. They accept no option that selects a connection.
+*init* and *join* print each step, and can be repeated after an interruption. They never delete data, or change a file that you have
+written. They accept no option that selects a connection. On a machine without systemd, they write the files and print which program
+to start. Run that program as root or as the user raftkv, and then repeat *init* or *join*. The JSON output of both commands has
+_kind_, _name_, _steps_ and _finished_, and also _start_ if _finished_ is false.
 
 *init*, *join*, *leave*, *recover* and *certificate rotate* first examine the machine. _reference/hazards.md_ explains their
 refusals, and what *--force* overrides.
 
 *init*
-	Creates a cluster of one node, with TLS and access control. As root, it creates a CA in _/etc/raftkv/authority_, certificates for
-	the node and for the user _admin_, and _/etc/raftkv/NAME.conf_. It enables and starts _raftkv@NAME.service_, and a unit that renews
-	the certificate of _admin_. It adopts a node that was started without a file, and restarts it with TLS.
+	Creates a cluster of one node, with TLS and access control. Run as root, *init* creates a certificate authority (CA) in
+	_/etc/raftkv/authority_, certificates for the node and for the user _admin_, and _/etc/raftkv/NAME.conf_. It enables and starts
+	_raftkv@NAME.service_, and a unit that renews the certificate of _admin_. If a node was already started without a configuration
+	file, *init* adopts that node and restarts it with TLS.
 
 	*--name*=_NAME_
-		Name of the node. Default: the machine's only configured node, the node that waits at 127.0.0.1:4711, or the host name.
+		Name of the node. Default: the name of the machine's only configured node; otherwise that of a node which listens at
+		127.0.0.1:4711 and is in no cluster yet; otherwise the host name.
 
 	*--address*=_HOST_,...
-		Host names and IP addresses for the node's certificate. Others connect to the first. The node listens on those that belong to
-		this machine, and for clients also on 127.0.0.1. If the name resolves to 127.0.1.1 here, as on Debian, it listens on all
-		addresses. Default: the address of the host name unless that is a loopback address, or
-		else the address of the interface with the default route, or of the only interface. IPv4 is preferred.
+		Host names and IP addresses for the node's certificate. Clients and other nodes connect to the first one. The node listens
+		on those that belong to this machine, and for clients also on 127.0.0.1. If none belongs to this machine and the first
+		resolves to 127.0.1.1, as the host name does on Debian, the node listens on all addresses. Default: the address of the host
+		name. If that is a loopback address, the default is the address of the interface with the default route, or of the only
+		interface. IPv4 is preferred.
 
 	*--port*=_PORT_
 		Port for clients. The next port is for peers. Default: 4711.
@@ -119,50 +128,57 @@ refusals, and what *--force* overrides.
 		Directory for the certificate of _admin_. Default: _$RAFTKV\_TLS_ or _~/.config/raftkv_.
 
 	*--restore*=_PATH_
-		Start with the keys, leases, users and roles of this backup or archive, which is verified first. Without *--authority*=, it uses
-		the CA of this machine, or else creates one and lists the users to invite again. Once an unfinished run has restored the data, the
-		command refuses a different backup or point. It always refuses if a running cluster lists this node as a member; to find that out,
-		it needs that cluster's CA or one of its certificates.
+		Start with the keys, leases, users and roles of this backup or archive, which is verified first. Without *--authority*=,
+		*init* uses the CA of this machine. If the machine has no CA, *init* creates one and lists the users who must be invited
+		again.
+
+		If an unfinished run has already restored the data, repeat it with the same data: *init* refuses a different backup, or an
+		*--until*= that selects a different revision. Even with *--force*, *init* refuses to restore while a running cluster lists
+		this node as a member. It can detect such a cluster only if it has that cluster's CA or one of its certificates.
 
 		The defaults of *--etcd-port*=, *--metrics-port*= and *--lifetime*=
 		come from the backup, as do the SHARED SETTINGS of *raftkv.conf*(5); a warning says if the backup lacks them.
 
-		_PATH_ may be a pipe, or *-* for standard input. Nothing is changed until the whole backup has arrived. Meanwhile it is
-		kept in a file without a name in _$TMPDIR_ or _/var/tmp_.
+		_PATH_ may be a pipe, or *-* for standard input. Nothing is changed until the whole backup has arrived. Until then, the data
+		is kept in an unnamed temporary file in _$TMPDIR_ or _/var/tmp_.
 
 	*--replace*
-		With *--restore*=, replace the original cluster: clients that have reached the new one refuse the original, if both have the same CA.
-		This is the default, with a warning, if the original does not answer.
+		With *--restore*=, replace the original cluster, from which the backup was taken. If both clusters have the same CA, a
+		client that has reached the new cluster refuses the original from then on. This is the default, with a warning, if the
+		original does not answer.
 
 	*--copy*
 		With *--restore*=, create a second cluster that replaces none, as for staging.
 
 	*--rehearse*
-		With *--restore*=, only test the backup: replace no cluster, and leave your certificate and _client.conf_ alone. This is implied
-		for a copy on a client's machine. The default of *--port*= is then 4721.
-		Reach the node with *--config*=_/etc/raftkv/NAME/rehearsal/client.conf_.
-		On a member, it needs another *--name*=. *leave* deletes only what the rehearsal has created.
+		With *--restore*=, only test the backup: replace no cluster, and leave your certificate and _client.conf_ unchanged. This
+		option is implied if you restore a copy on a machine that is a client of a cluster. In a rehearsal, the default of *--port*=
+		is 4721. Reach the restored node with *--config*=_/etc/raftkv/NAME/rehearsal/client.conf_. On a member's machine, give the
+		restored node another name with *--name*=. *leave* deletes only what the rehearsal has created.
 
 	*--min-revision*=_N_
 		With *--restore*=, make all new revisions higher than _N_ (at most 2^52). See *raftkvd*(8).
 
 	*--continue-revisions*
-		With *--restore*=, start just above the revision of the data, for clients that keep only 32 bits. See *raftkvd*(8).
+		With *--restore*=, start new revisions just above that of the restored data. This is for clients that store revisions in 32
+		bits. See *raftkvd*(8).
 
 	*--until*=_POINT_
 		Restore an archive as of this revision or time.
 
 	*--authority*=_DIR_
-		A saved copy of the old cluster's _/etc/raftkv/authority_, so that users keep their certificates. If this machine has another
-		CA, which may have replaced the saved one, you must move that away first, even with *--force*.
+		Use this saved copy of the old cluster's _/etc/raftkv/authority_, so that users keep their certificates. If this machine
+		already has a different CA, you must first move that CA away, even with *--force*, because it may have replaced the saved
+		one.
 
 	*--force*
-		Create a cluster even if other nodes connect to the peer port, as the members do after this machine was reinstalled. If you have
-		a certificate for another cluster, set it aside. With *--restore*=, set aside the node's data, and accept a CA that the cluster has replaced.
+		Create a cluster even if other nodes are connecting to the peer port, as the members of an existing cluster do after this
+		machine was reinstalled. If you have a certificate for another cluster, move that certificate aside. With *--restore*=, also
+		move the node's existing data aside, and accept a CA even if the cluster has since replaced it.
 
 *invite* [_NAME_]
-	Invites the node _NAME_, and prints a token for *join*. The token works once, and is a secret until then. It replaces earlier tokens
-	for that node. Needs an administrator, and a node that has the CA's key.
+	Invites the node _NAME_, and prints a token for *join*. The token works once, and must be kept secret until it is used. It
+	replaces earlier tokens for that node. The command needs the rights of an administrator, and a node that has the CA's key.
 
 	*--user*=_NAME_
 		Invite a person or an application instead, and create the user if necessary. A *--user*= before the word *invite* names
@@ -176,17 +192,19 @@ refusals, and what *--force* overrides.
 		How long the token is valid, from 1 second to 30 days. Units such as _10min_ are accepted. Default: 1d.
 
 *join* [_TOKEN_]
-	Uses a token. If _TOKEN_ is "-", it is read from standard input, where other users cannot see it. The key is created on this machine,
-	and the token's secret is sent only to a node of the cluster that issued it.
+	Sets up this machine as the node or user that a token from *invite* names. If _TOKEN_ is "-", the token is read from standard
+	input, where other users cannot see it. The private key is created on this machine, and the token's secret is sent only to a
+	node of the cluster that issued the token.
 
-	For a node, run it as root. It saves the node's certificate and a copy of the CA with its key, writes _/etc/raftkv/NAME.conf_ with
-	the cluster's SHARED SETTINGS (*raftkv.conf*(5)), and enables and starts the unit. It then waits until the node is a voter, by default for up to an hour. It adds no node that cannot reach
-	the peer ports of the running members. If the node was removed, or its cluster was recovered or restored, it moves the old data to the
-	subdirectory _former_. On a machine without D-Bus, root also gets a certificate of _admin_.
+	With a node's token, run *join* as root. It saves the node's certificate and a copy of the CA with its key, writes
+	_/etc/raftkv/NAME.conf_ with the cluster's SHARED SETTINGS (*raftkv.conf*(5)), and enables and starts the unit. It then waits
+	until the node is a voter, by default for up to an hour. The node is not added if it cannot reach the peer ports of the running
+	members. If the node was removed earlier, or its cluster was recovered or restored, *join* moves the old data to the
+	subdirectory _former_. On a machine without D-Bus, root also gets a certificate for the user _admin_.
 
-	For a user, it saves the key, the certificate and a _client.conf_, and starts a unit that renews the certificate and keeps the
-	endpoints current. On a member, root must pass *--directory*= with the token of a user who is not an administrator. With *--force*
-	instead, root itself becomes that user.
+	With a user's token, *join* saves the key, the certificate and a _client.conf_, and starts a unit that renews the certificate
+	and keeps the endpoints current. If root runs *join* on a member, and the token's user is not an administrator, *--directory*=
+	is required. With *--force* instead, root's own commands run as that user from then on.
 
 	*--file*=_PATH_
 		Read the token from this file.
@@ -198,31 +216,37 @@ refusals, and what *--force* overrides.
 		For a node: as for *init*.
 
 	*--etcd-port*=_PORT_
-		For a node: as for *init*. Default: the port at which a member serves other machines, if any.
+		For a node: as for *init*. Default: the etcd port of the first member that serves etcd's API on a non-loopback address. If
+		no member does, the node does not serve that API.
 
 	*--metrics-port*=_PORT_
-		For a node: as for *init*. Default: the port of the member that answers, if it serves other machines without TLS.
+		For a node: as for *init*. Default: the metrics port of the member that answers *join*, if that member serves metrics
+		without TLS on a non-loopback address.
 
 	*--directory*=_DIR_
 		For a user: where to save the files. They belong to the owner of the directory. Default: _$RAFTKV\_TLS_ or _~/.config/raftkv_.
 
 	*--force*
-		For a user: replace an existing key, certificate and _ca.crt_, and revoke the old certificate as *leave* does. For a node: set its data and keys aside even if its old cluster
-		still has a majority, or has another CA.
+		For a user: replace an existing key, certificate and _ca.crt_, and revoke the old certificate as *leave* does. For a node:
+		move the node's data and keys aside even if its old cluster still has a majority, or has a different CA.
 
 *leave*
-	Undoes *init* or *join* on this machine, after asking for confirmation. As root, it removes the node from its cluster unless that has
-	been done, and disables and stops its units, also those for backups and the archive. It then deletes the node's data,
-	_/etc/raftkv/NAME.conf_ and TLS files. It deletes the CA and your own certificate too, unless they are for another cluster, or another
-	node of this machine uses them. Drop-ins, backups and foreign files in the data directory stay. It can be repeated after an interruption.
-	If no member confirms that it has the CA's key, a removed node keeps a copy in _/etc/raftkv/authority.former-TIME_.
+	Undoes *init* or *join* on this machine, after asking for confirmation. Run as root, *leave* removes the node from its cluster
+	if the node is still a member. It disables and stops the node's units, including those for backups and the archive, and then
+	deletes the node's data, _/etc/raftkv/NAME.conf_ and TLS files. It also deletes the CA and your own certificate, unless they are
+	for another cluster, or another node of this machine uses them. Drop-ins and backups are kept, as are files in the data
+	directory that are not raftkv's. If no member confirms that it has the CA's key, the machine of a removed node keeps a copy of
+	the CA in _/etc/raftkv/authority.former-TIME_. *leave* can be repeated after an interruption.
 
-	Without a node, it deletes a user's key, certificate and _client.conf_, and stops their renewal. The user stays in the cluster.
-	With or without a node, *leave* revokes the user's certificate, so that no copy of it works. To keep a clone from locking out the
-	original, it does so only if the certificate was issued to this host name and IP address. Behind NAT, or
-	with a leader that runs 0.8.0, the name alone may decide, so rename a clone first.
+	On a machine without a node, *leave* deletes a user's key, certificate and _client.conf_, and stops their renewal. The user
+	stays in the cluster.
 
-	As root, *leave* also disables and stops the singletons and pulls that use the node or the certificate, and the units of those singletons.
+	With or without a node, *leave* revokes the user's certificate, so that no copy of it works. A cloned machine must not lock out
+	the original, so the certificate is revoked only if it was issued to this machine's host name and IP address. Behind NAT, or
+	with a leader that runs 0.8.0, a matching host name may be enough, so rename a clone before you run *leave* on it.
+
+	Run as root, *leave* also disables and stops the services for *singleton* and *pull* that use the node or the certificate, and
+	the units that those singletons run.
 
 	*--name*=_NAME_
 		Name of the node. Default: the machine's only node.
@@ -238,11 +262,13 @@ refusals, and what *--force* overrides.
 		lost. Also delete the data that was set aside in _former_ and _diverged_.
 
 *recover*
-	Makes this machine's node the only member of a new cluster, after the permanent loss of a majority. As root, it asks all members, and
-	then for confirmation. It stops the node, copies its data to the subdirectory _former_, runs *raftkvd --recover*, starts the node, and
-	prints a *join* command for each other member (in JSON: _tokens_). Writes that have not reached this node are lost. The lost machines
-	must stay off. It always refuses if it finds a leader, and can be repeated after an interruption. If the data turns out to be
-	damaged, go on with *join* or *init --restore*=.
+	Makes this machine's node the only member of a new cluster, after the permanent loss of a majority. Run as root, *recover* first
+	queries all members, and then asks for confirmation. It stops the node, copies its data to the subdirectory _former_, runs
+	*raftkvd --recover*, starts the node, and prints a *join* command for each other member (in JSON: _tokens_). Writes that have
+	not reached this node are lost. The lost machines must stay off.
+
+	Even with *--force*, *recover* refuses to run if it finds a leader. It can be repeated after an interruption. If the node's data
+	turns out to be damaged, use *join* or *init --restore*= instead.
 
 	*--name*=_NAME_
 		Name of the node. Default: the machine's only node.
@@ -296,8 +322,8 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		Attach the key to this lease. A *put* without this option detaches the key from any lease.
 
 	*--ttl*=_SECONDS_
-		Attach the key to a lease of its own, with this time to live. Repeating the command renews that lease, or replaces
-		and revokes it. A *put* whose condition is false does not prolong the key.
+		Attach the key to a lease of its own, with this time to live. Repeating the command either renews that lease, or attaches
+		the key to a new lease and revokes the old one. A *put* whose condition is false does not extend the key's life.
 
 *get* [_KEY_]
 	Prints the value, followed by a newline. On a terminal, a value that is not text is escaped. The result reflects every write
@@ -401,10 +427,10 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		As for *list*.
 
 *diff* [_KEY_]
-	Shows the keys whose existence, value or lease differs between two points. A _POINT_ is a revision or a time; see *TIMES*. Text
-	values are shown in the unified format of *diff*(1), with control characters escaped, and other values by their sizes. A
-	missing final newline is marked only if the other value has one. The exit status is 0 without differences and 6 with some,
-	because 1 means a failure.
+	Shows the keys whose existence, value or lease differs between two points in the history. A _POINT_ is a revision or a time; see
+	*TIMES*. Text values are shown in the unified format of *diff*(1), with control characters escaped. For other values, only the
+	sizes are shown. A missing final newline is marked only if the other value has one. The exit status is 0 if there are no
+	differences, and 6 if there are any. Status 1 means that the command has failed.
 
 	The JSON output has _from\_revision_, _to\_revision_ and _differences_. Each has _key_, _change_ (added, deleted or changed),
 	and _old_ and _new_, which are as for *get*, or null.
@@ -417,8 +443,9 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		Instead of _KEY_, select the keys that start with _PREFIX_, which must not be empty.
 
 	*--match*=_PATTERN_
-		Select only keys that match one of these *glob*(7) patterns, in which \* also matches a slash. Without *--prefix*=, all keys
-		with the common start of the patterns are read. If they have no common start, _.rollouts/_ is left out. May be repeated.
+		Select only keys that match this *glob*(7) pattern, in which \* also matches a slash. May be repeated; a key must then match
+		one of the patterns. Without *--prefix*=, the command reads all keys that start with the patterns' common prefix. If the
+		patterns have no common prefix, the keys below _.rollouts/_ are left out.
 
 	*--exclude*=_PATTERN_
 		Leave out the keys that match this pattern. May be repeated.
@@ -427,40 +454,42 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		The old state. Required without *--source*=.
 
 	*--to*=_POINT_
-		The new state: from the archive if *--source*= names one, and otherwise from the history. The default is the cluster's
-		current state. Comparing two points of an archive needs no node.
+		The point of the new state. That state is read from the archive if *--source*= names one, and otherwise from the cluster's
+		history. The default is the cluster's current state. Comparing two points of an archive needs no node.
 
 	*--source*=_PATH_
-		Read the old state from a backup, or from the directory of an archive. For an archive, the point defaults to its end.
-		A point that it cannot restore fails with _NotFound_, and the nearest points that work are named.
+		Read the old state from a backup, or from the directory of an archive. For an archive, *--from*= defaults to the archive's
+		end. If the archive cannot restore a point, the command fails with _NotFound_, and names the nearest points that work.
 
 	*--keys-only*
 		Print only added, deleted or changed, a tab and the key.
 
 *revert* [_KEY_]
-	Restores, overwrites and deletes keys so that they are as at a point. These are new writes. It shows a summary and asks
-	first, and finally prints a command that undoes the revert. That command also undoes all later writes to the selected keys. If the
-	answer is no, the exit status is 1.
+	Returns the selected keys to their state at an earlier revision or time, by restoring, overwriting and deleting keys. These
+	changes are new writes. *revert* first shows a summary and asks for confirmation; if the answer is no, the exit status is 1. At
+	the end, it prints a command that undoes the revert. That command also undoes all later writes to the selected keys.
 
-	A warning on standard error names the locks and elections whose live keys it would delete, and the *--exclude* options that
-	leave them out. It is also printed with *--dry-run* and *--yes*.
+	If the revert would delete the live keys of locks or elections, a warning on standard error names them, and the *--exclude*
+	options that would leave them out. The warning is also printed with *--dry-run* and *--yes*.
 
 	In two cases, the command skips a key, names it, and exits with status 7:
 
-	- The key was written after it was read for the summary. A key that was created and deleted again is noticed only through the
-	  history. If the history has been compacted meanwhile, or a member is older than 0.3.0, the revert warns and restores that key.
-	- The key's old lease cannot be used, and without it the key would never expire. The lease must still exist, and be yours unless
-	  you are an administrator. A lease of another cluster must have been inherited in a restore or recovery. To get the key back
-	  anyway, take the value from *diff*, and *put* it.
+	- The key was written after *revert* had read it for the summary. If a key was created and deleted again in that time, only the
+	  history shows this. So if the history has been compacted meanwhile, or a member is older than 0.3.0, *revert* warns and
+	  restores that key.
+	- The key's old lease cannot be used, and without a lease the key would never expire. A lease can be used if it still exists,
+	  and either it is yours or you are an administrator. A lease from another cluster can be used only if this cluster has
+	  inherited it in a restore or recovery. To get the key back anyway, take the value from *diff*, and *put* it.
 
-	Up to 500 keys and about 4 MiB are written atomically. More take several transactions in key order, so clients see states in
-	between. A transaction that fails for lack of space is retried at the end. The old values are copied first, beyond 32 MiB to
-	*$TMPDIR* or /var/tmp, so a compaction or a new leader does not disturb the revert. If it stops early, it prints how to finish or
-	undo it. The timeout applies to each response.
+	Up to 500 keys and about 4 MiB are written atomically. A larger revert takes several transactions, in key order, so clients see
+	the intermediate states. A transaction that fails for lack of space is retried at the end. *revert* first copies the old values,
+	so that a compaction or a new leader does not disturb it. Beyond 32 MiB, the copy is kept in *$TMPDIR* or /var/tmp. If *revert*
+	stops early, it prints how to finish or undo its changes. The timeout applies to each response.
 
-	If a revert at or below a pushed prefix takes several transactions, every *pull* waits for the last one, as with *push*.
-	This needs *--prefix*= without *--match*=. Such a revert fails with CompareFailed if the keys have changed since the summary. In a full cluster,
-	it warns and goes on without that protection.
+	If a revert takes several transactions, and its keys are at or below a prefix that *push* has written, every *pull* waits for
+	the last transaction, as it does for a large push. This protection needs *--prefix*= without *--match*=. Such a revert fails
+	with CompareFailed if the keys have changed since the summary. If the cluster is out of space, *revert* warns and continues
+	without the protection.
 
 	The JSON output has _skipped_ (with _key_, and the _reason_ lease or changed), the numbers _restored_, _overwritten_ and
 	_deleted_, _to\_revision_, _preview\_revision_, _undo\_revision_ (0 if nothing was written) and _finished_.
@@ -561,9 +590,9 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		As for *list*.
 
 *compact* _REVISION_|_TIME_
-	Discards the history before _REVISION_ on all members. That revision can still be read and watched from. Fails with Compacted
-	if an earlier *compact* named this revision or a later one. Prints where the history now starts, which is later than
-	_REVISION_ if that had already expired. See also *HistorySec*= in *raftkv.conf*(5).
+	Discards the history before _REVISION_ on all members. That revision can still be read and watched from. Fails with Compacted if
+	an earlier *compact* named this revision or a later one. Prints the revision at which the history now starts. This is later than
+	_REVISION_ if _REVISION_ had already expired from the history. See also *HistorySec*= in *raftkv.conf*(5).
 
 	A watch from _REVISION_ still gets the values that this revision replaced. To erase a value, compact to a revision after the write that
 	removed it, such as the one that *barrier* prints.
@@ -608,8 +637,8 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		After a change, wait this long, and then run the command once for all changes so far, with RAFTKV_EVENT set to *batch*.
 		Changes that arrive while it runs cause one more run.
 
-		When *--initial* or *--batch*= runs the command, it gets RAFTKV_REVISION but no key or value, and reads the keys itself. If such
-		a run fails, it is repeated after a pause that grows from 1 s to a minute.
+		A command that is run because of *--initial* or *--batch*= gets RAFTKV_REVISION but no key or value, and has to read the
+		keys itself. If such a run fails, it is repeated after a pause that grows from 1 s to a minute.
 
 	*--kill-descendants*
 		When the command exits, kill all processes that it left running.
@@ -634,38 +663,44 @@ Put "--" before an argument that starts with "-", unless it is a number.
 
 ## Configuration files
 
-A file is a key, and its bytes are the value. Both commands add a missing "/" to _PREFIX_, refuse an empty one, and work only over TCP.
+*push* and *pull* store each file as a key, whose value is the file's contents. Both commands append "/" to _PREFIX_ if it is
+missing, refuse an empty _PREFIX_, and work only over TCP.
 
 *push* _DIRECTORY_ _PREFIX_
-	Makes the keys below _PREFIX_ equal to the files, and writes only the differences. The summary, the question, the line on how
-	to undo it and the JSON output are those of *revert*. The JSON output also has _created_, and _to\_revision_ is the
-	revision of the push. If a rollout is stopped, the undo line and _undo\_revision_ lead to the last version that the machines have
-	completed, provided that the user may read their reports.
+	Makes the keys below _PREFIX_ equal to the files in _DIRECTORY_, and writes only the differences. Like *revert*, *push* shows a
+	summary, asks for confirmation, and prints a command that undoes the change. The JSON output is that of *revert*, with the added
+	field _created_; _to\_revision_ is the revision of the push. If a rollout is stopped (see *pull --one-at-a-time*), the undo
+	command and _undo\_revision_ lead to the last version that all running machines have installed, provided that the user may read
+	the machines' reports.
 
-	Anything named _.git_ is left out, and so are the private directories of *pull*, empty subdirectories and file modes. Keys with a lease are left alone. If a
-	file has the name of such a key, it is skipped, and the exit status is 7. Nothing is written if there is no file, or if one
-	is unreadable, larger than 4 MiB, or not a regular file. Warnings name the files that are executable, or private in a public _DIRECTORY_.
+	*push* leaves out anything named _.git_, the private directories of *pull*, and empty subdirectories. File modes are not stored.
+	Keys with a lease are left alone. If a file has the name of such a key, the file is skipped, and the exit status is 7. Nothing
+	is written if there is no file, or if any file is unreadable, larger than 4 MiB, or not a regular file. Warnings name the files
+	that are executable, and those that are private (not readable by other users) although _DIRECTORY_ is open to other users.
 
 	Up to 500 changes and about 4 MiB are written in one revision. If the keys have changed since the summary, as by another push,
 	nothing is written, and the command fails with CompareFailed. In a prefix of over 1,000 keys, a push that only
 	deletes also rewrites one unchanged key, so that a competing push notices it.
 
-	A larger push prints a warning, and takes several revisions. Until the last one, the prefix and some subdirectories have a key that
-	ends with _//unfinished-push_, so every *pull* keeps its files. After an interruption, push again or run the *revert* that was printed.
-	The push stops with CompareFailed if another push takes over, or if another client writes a key that it has yet to change.
+	A larger push prints a warning, and takes several revisions. Until the last revision, the prefix and some of its subdirectories
+	have a marker key that ends with _//unfinished-push_. While a *pull* sees such a key, it keeps its current files. After an
+	interruption, push again or run the *revert* that was printed. The push stops with CompareFailed if another push takes over, or
+	if another client writes a key that this push has yet to change.
 
 	*--exclude*=_PATTERN_
-		Neither write nor delete what matches this pattern, as a whole key, or as a path with or without _DIRECTORY_. If a subdirectory
-		matches, all that is below it is left out. May be repeated. _.env_ matches only at the top, and _\*/.env_ at any depth. A warning
-		names a pattern that matches nothing. Another names files that it would match in a subdirectory, unless the pattern starts with "./".
+		Neither write nor delete the keys that match this pattern. The pattern may match the whole key, or the file's path with or
+		without _DIRECTORY_. If a subdirectory matches, everything below it is left out. May be repeated. _.env_ matches only at the
+		top of _DIRECTORY_, and _\*/.env_ at any depth. *push* warns if a pattern matches nothing. It also warns of files in
+		subdirectories that the pattern misses only because of their depth, unless the pattern starts with "./".
 
 	*--dereference*
 		Push what symbolic links lead to, also outside _DIRECTORY_. A broken link or a loop is an error.
 
 	*--diff*
-		First show the changed lines, as *diff* does. With *--output=json*, they go to standard error. The contents of files that a warning
-		calls private are hidden. While such a file exists, deleted files are hidden too, because their modes are unknown. So deleting the
-		last private file shows its contents. If _DIRECTORY_ itself is closed to other users, no file counts as private, and all are shown.
+		First show the changed lines, as *diff* does. With *--output=json*, they go to standard error. The contents of private files
+		(see above) are hidden. While _DIRECTORY_ has a private file, the contents of deleted files are hidden too, because their
+		modes are unknown. So a push that deletes the last private file shows that file's contents. If _DIRECTORY_ itself is closed
+		to other users, no file counts as private, and all contents are shown.
 
 	*--dry-run*
 		List what would be done to each key, and write nothing.
@@ -674,99 +709,113 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 		Do not ask for confirmation.
 
 	*--wait*
-		Then wait until each running machine has this version or is stuck, and end as *rollout* does; its JSON output is a second line.
-		Also fails if a machine vanishes during its update, or if the keys change again. Only an explicit *--timeout*= limits the wait,
-		even in an outage. A machine that becomes absent has 5 s to return.
+		After the push, wait until each running machine has installed this version, has failed, or is blocked. Then show the
+		machines' reports and exit as *rollout* does; in JSON, the reports are a second line of output. The command also fails if a
+		machine becomes absent during its update, or if the keys change again. A machine that becomes absent has 5 s to return. The
+		wait has no limit, even in an outage, unless *--timeout*= is given.
 
 *pull* _PREFIX_ _DIRECTORY_ [*--* _COMMAND_...]
-	Replaces _DIRECTORY_, in one step, with a file for each key below _PREFIX_, and prints the revision. The JSON output has
-	_revision_, _files_ and _changed_. All values are held in memory. Unchanged files keep their modification time.
+	Atomically replaces _DIRECTORY_ with a new version that has a file for each key below _PREFIX_, and prints the revision. The
+	JSON output has _revision_, _files_ and _changed_. All values are held in memory. Unchanged files keep their modification time.
 
 	The old version stays in these cases:
 
-	- The prefix has no key (NotFound). Keys with a lease do not count if _DIRECTORY_ has ever received a key without one from this prefix.
+	- The prefix has no key (NotFound). Once _DIRECTORY_ has received a key without a lease from this prefix, the prefix also counts
+	  as empty if only keys with a lease are left.
 	- A key cannot be a file (InvalidArgument): it is below another key, has a NUL byte, is more than 64 directories deep, or has a part
 	  that is empty, ".", "..", or longer than 255 bytes.
 	- *--prepare*= or a write fails, or _DIRECTORY_ has a file that *pull* has not written (exit status 1).
 
-	Files get the owner, group, mode, ACL and SELinux label of their directory, without the permission to execute. A file or subdirectory that
-	has been made private stays so until you change that, even if some versions lack it. If you widen the mode of _DIRECTORY_, its files follow,
-	but its subdirectories do not.
-	For a directory in memory, such as in /run, *pull*
-	saves these permissions in _~/.local/state/raftkv/pull_ when it starts, updates and ends, and restores them after a reboot.
+	Files get the owner, group, mode, ACL and SELinux label of their directory, without the permission to execute. If a file or
+	subdirectory has been made private, it stays private until you change its permissions, even if it is missing from some versions.
+	If you widen the mode of _DIRECTORY_, the files directly in it get the wider mode too, but its subdirectories do not. If
+	_DIRECTORY_ is on a file system in memory, such as /run, *pull* restores these permissions after a reboot. For that, it saves
+	them in _~/.local/state/raftkv/pull_ when it starts, updates and ends.
 
-	A new
-	_DIRECTORY_ is created with mode 755, less the umask. It must not be a mount point or a symbolic link, and its file system must
-	support RENAME\_EXCHANGE, which NFS does not. Its parent must be writable: there, the private directory _.NAME.raftkv_ holds the state and the previous
-	version. Delete _.NAME.raftkv_ when you no longer pull. On overlayfs, a _DIRECTORY_ that comes from a container's image must be empty.
+	If _DIRECTORY_ does not exist, it is created with mode 755, less the umask. _DIRECTORY_ must not be a mount point or a symbolic
+	link, and its file system must support RENAME\_EXCHANGE, which NFS does not. The parent directory must be writable, because
+	*pull* keeps its state and the previous version there, in the private directory _.NAME.raftkv_. Delete _.NAME.raftkv_ when you
+	no longer pull. On overlayfs, a _DIRECTORY_ that comes from a container's image must be empty.
 
-	The files count as changed if they, or their permissions, differ from what _DIRECTORY_ holds or from what *pull* has installed last.
-	_COMMAND_ runs after the files have changed, without a time limit. If it fails, the exit status is 1. Until it has succeeded,
-	each later *pull* runs its _COMMAND_ even if no file has changed. _COMMAND_ and *--prepare*= find the revision in *$RAFTKV\_REVISION*.
+	_COMMAND_ runs after the files have changed, without a time limit. The files count as changed if their contents or permissions
+	differ from what _DIRECTORY_ holds, or from what *pull* installed last. If _COMMAND_ fails, the exit status is 1. Until
+	_COMMAND_ has succeeded, each later *pull* runs its own _COMMAND_ even if no file has changed. _COMMAND_ and *--prepare*= find
+	the revision in *$RAFTKV\_REVISION*.
 
 	Once _COMMAND_ has written to standard output, *pull* prints its own results on standard error, as *backup* does. With *--follow*,
 	the results are printed even if both streams go to the same file or pipe.
 
-	systemd ignores the reload of a service that is starting. So *pull* delays _COMMAND_ while a service is starting that _COMMAND_ names, or that is
-	ordered after the unit of *pull*. After *--timeout*=, _COMMAND_ runs anyway, and again later unless it has restarted the service.
+	systemd ignores a request to reload a service that is still starting. So before *pull* runs _COMMAND_, it waits for a starting
+	service if the service's name appears in _COMMAND_, or if the service is ordered after the unit that runs *pull*. If the service
+	is still starting after *--timeout*=, *pull* runs _COMMAND_ anyway. It then runs _COMMAND_ again later, unless the service has
+	been restarted meanwhile.
 
 	*--prepare*=_COMMAND_
-		Run this shell command in each new version, which is rejected if the command fails or exceeds *--timeout*=. The last 8 KiB
-		of its output are shown. In a private mount namespace, it also sees the new version at the path of _DIRECTORY_. Root needs
-		CAP\_SYS\_ADMIN for that, and other users need user namespaces; otherwise *pull* prints a warning at the start.
+		Run this shell command in the directory of each new version, before that version is installed. The version is rejected if
+		the command fails or exceeds *--timeout*=. The last 8 KiB of the command's output are shown. The command runs in a private
+		mount namespace, in which the new version also appears at the path of _DIRECTORY_. For that namespace, root needs
+		CAP\_SYS\_ADMIN, and other users need user namespaces. If it is unavailable, *pull* prints a warning at the start.
 
-		It may create, change and delete files, and create relative symbolic links that stay inside. It may also change owners, groups,
-		ACLs and modes. A mode beyond that of _DIRECTORY_ is reduced, with a warning. Permissions that it does not set follow the rules above.
+		The command may create, change and delete files, and create relative symbolic links that stay inside the directory. It may
+		also change owners, groups, ACLs and modes. A mode that allows more than the mode of _DIRECTORY_ is reduced, with a warning.
+		Permissions that the command does not set follow the rules above.
 
 	*--follow*
 		Keep running until SIGINT or SIGTERM, also through outages and a restore of the cluster. Changes are combined until
 		there is a pause of 0.1 s, for at most 2 s. A failed step is repeated after 1 s, and then less often, down to once a minute.
 
 	*--one-at-a-time*
-		With *--follow*: take turns with the other such pulls of _PREFIX_. If a turn fails or is interrupted, the previous files are put
-		back, and _COMMAND_ runs again. A turn also fails if no new connection reaches the cluster after _COMMAND_.
+		With *--follow*: take turns with the other pulls of _PREFIX_ that use this option, so that only one machine at a time
+		installs a version and runs _COMMAND_. If a turn fails or is interrupted, *pull* rolls back: it puts the previous files
+		back, and runs _COMMAND_ again. A turn also fails if *pull* cannot open a new connection to the cluster after _COMMAND_ has
+		run.
 
-		A version is completed once all running machines have installed it. Any failure or interruption while a machine tries a version other
-		than the last completed one stops the rollout: no further machine takes that version. Only another version or *rollout --retry* ends the stop.
-		If the rollback fails too, the machine takes each new version first, until _COMMAND_ succeeds.
-		Any other failure stops no other machine, and is retried as described for *--follow*. No turn starts while systemd shuts the machine down.
+		A version is completed once all running machines have installed it. If a machine fails or is interrupted while it tries any
+		version other than the last completed one, the rollout stops: no further machine installs that version. The rollout
+		continues only with another version, or after *rollout --retry*. If the rollback fails too, that machine is the first to try
+		each new version, until _COMMAND_ succeeds there. Other failures do not stop the rollout, and are retried as described for
+		*--follow*. No turn starts while systemd shuts the machine down.
 
-		A failed first copy leaves _DIRECTORY_ empty. All output of
-		_COMMAND_ goes to standard error.
+		If the first version that a machine installs fails, _DIRECTORY_ is left empty. All output of _COMMAND_ goes to standard
+		error.
 
 	*--command-timeout*=_SECONDS_
 		With *--one-at-a-time*: kill _COMMAND_ after this time, which is a failure. The default is 90.
 
 	*--unit-settings*=_FILE_
-		For _raftkv-pull@.service_: check _FILE_, which systemd has read as an *EnvironmentFile*=, and take the remaining settings from the environment. A
-		misspelled key, a wrong value or a comment that would become part of a value is an error. Other keys set variables for the commands, with a warning
-		unless _FILE_ uses them. A backslash in an unquoted value causes a warning, because systemd removes it.
+		For _raftkv-pull@.service_: check _FILE_, which systemd has read as an *EnvironmentFile*=, and take the remaining settings
+		from the environment. It is an error if a setting's name is misspelled, if a value is invalid, or if a comment would become
+		part of a value. Any other name sets a variable for the commands, and causes a warning unless _FILE_ refers to that
+		variable. A backslash in an unquoted value causes a warning, because systemd removes it.
 
-	_raftkv-pull@NAME.service_ runs *pull --follow* as root. It reads _PREFIX=_, _DIRECTORY=_, and optionally _PREPARE=_, the shell
-	command _COMMAND=_, _TIMEOUT=_, _ONE\_AT\_A\_TIME=yes_, _COMMAND\_TIMEOUT=_ and the variables of *ENVIRONMENT* from _/etc/raftkv/pull/NAME.conf_. The unit has started
-	once the directory holds a revision. Its status quotes the output of a failed check only if all users can read the directory.
+	_raftkv-pull@NAME.service_ runs *pull --follow* as root, with the settings in _/etc/raftkv/pull/NAME.conf_. That file must set
+	_PREFIX=_ and _DIRECTORY=_. It may also set _PREPARE=_, the shell command _COMMAND=_, _TIMEOUT=_, _ONE\_AT\_A\_TIME=yes_,
+	_COMMAND\_TIMEOUT=_ and the variables listed in *ENVIRONMENT*. systemd considers the unit started as soon as a version is
+	installed in the directory. If _PREPARE=_ fails, the unit's status quotes that command's output, but only if all users can read
+	the directory.
 
 *rollout* [_PREFIX_]
-	Shows the last push, and the report of each *pull --follow* whose prefix overlaps _PREFIX_. *push* and *pull* store these below
-	_.rollouts/PREFIX_, if their users may read and write there. Reports for a shorter prefix are left out if you may not read them.
+	Shows the last push, and the report of each *pull --follow* whose prefix overlaps _PREFIX_. *push* and *pull* store these
+	records below _.rollouts/PREFIX_, if their users may read and write there. The reports of pulls whose prefix is shorter than
+	_PREFIX_ are left out if you may not read those reports.
 
-	The exit status is 0 if all running machines are current, 6 if one is not
-	or the rollout is stopped, and 12 if none is running. It is also 12 if all machines of any one prefix within _PREFIX_ are absent; *push --wait*
-	does not fail for that.
+	The exit status is 0 if all running machines are current, 6 if any is not or the rollout is stopped, and 12 if no machine is
+	running. The status is also 12 if some prefix within _PREFIX_ has only absent machines; *push --wait* does not fail in that
+	case.
 
-	A machine is *current*, *waiting* for its turn, *updating*, or *stopped* by another's failure. It has *rejected* a version before
-	installing it, has *failed* after installing it, or is *denied* access to the keys. It is *absent* once its pull has ended, or has been
-	silent for its *--timeout*= (2 to 20 s).
+	Each machine has one of these states: *current*, *waiting* (for its turn), *updating*, *stopped* (by another machine's failure),
+	*rejected* (it refused the version before installing it), *failed* (after installing the version), *denied* (it may not read the
+	keys) or *absent*. A machine is absent once its pull has ended, or has been silent for that pull's *--timeout*= (2 to 20 s).
 
-	A user who may read the files also sees the last 1,000 bytes of a failed check's output. For other users, the current version is the
-	newest one that was reported. The JSON output has _complete_, and _rollouts_ with _prefix_, _version_, _last\_push_, _stopped\_by_
-	and _machines_.
+	If *--prepare*= or the command of a pull has failed, a user who may read the files also sees the last 1,000 bytes of its output.
+	For a user who may not read the files, the newest reported version counts as the current one. The JSON output has _complete_,
+	and _rollouts_ with _prefix_, _version_, _last\_push_, _stopped\_by_ and _machines_.
 
 	*--retry*
-		End the stop of _PREFIX_, so that the machines try the same version again.
+		Resume the stopped rollout of _PREFIX_, so that the machines try the same version again.
 
 	*--forget*=_HOST_
-		Delete this host's reports that are in the state absent. That does not end a stop.
+		Delete this host's reports that are in the state absent. This does not resume a stopped rollout.
 
 ## Leases
 
@@ -894,15 +943,16 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		Exit with status 5 if the lock is held, instead of waiting. The message names the holder, as it does after *--timeout*=.
 
 	*--retry*
-		Keep waiting while the cluster cannot be reached or cannot serve, also at the start. A refusal, such as a missing
-		permission, still ends *lock*, and so does the loss of a lock that it held.
+		Keep waiting while the cluster is unreachable or cannot serve requests, even when *lock* has just started. *lock* still
+		exits if a request is refused, as for a missing permission, or if it loses a lock that it held.
 
 	*--forward-reload*
 		Pass SIGHUP, SIGUSR1 and SIGUSR2 only to the command itself, and ignore them while waiting. Use this for a service that
 		reloads or reopens its logs on these signals.
 
-	With *--timeout*=, the exit status is 5 if the lock is not acquired in that time. Without it, *lock* waits indefinitely, but
-	unless *--retry* is given, it exits with status 1 if no node can be reached at the start, or none responds for 20 s.
+	With *--timeout*=, the exit status is 5 if the lock is not acquired in that time. Without *--timeout*=, *lock* waits
+	indefinitely for the lock. But unless *--retry* is given, it exits with status 1 if no node can be reached at the start, or if
+	none responds for 20 s.
 
 *elect* _NAME_ [-- _COMMAND_...]
 	With *--value*=, runs as a candidate: waits until it is elected, and then behaves like *lock*. Without a command, it prints
@@ -929,10 +979,11 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		set to false and _revision_.
 
 *singleton* [_UNIT_]
-	Without _UNIT_, lists the singletons that have a machine in their queue or are enabled on this one. This needs the right to
-	read _locks/_. The JSON output has _singletons_, each with _unit_, _state_, _host_, _token_ and the array _standby_. The
-	state is active, starting, restarting, exited (its daemon is gone), stopping, blocked (another program holds the lock) or
-	stopped (no machine holds it; there is no _host_ or _token_).
+	A singleton runs a systemd unit on only one machine at a time; the other machines wait as standbys. Without _UNIT_, the command
+	lists the singletons whose lock a machine holds or waits for, and those that are enabled on this machine. This needs the right
+	to read _locks/_. The JSON output has _singletons_, each with _unit_, _state_, _host_, _token_ and the array _standby_. The
+	state is active, starting, restarting, exited (the unit's daemon is gone), stopping, blocked (another program holds the lock) or
+	stopped (no machine holds the lock; there is no _host_ or _token_).
 
 	With _UNIT_, runs that systemd unit while this machine holds the lock of the same name. This is the program of
 	_raftkv-singleton@.service_, and is not run by hand.
@@ -943,15 +994,15 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	systemctl enable --now raftkv-singleton@cleanup.timer.service
 	```
 
-	_UNIT_ is a service, or a timer, path or socket unit, whose service is then covered too. *systemctl status* shows "active here"
-	or "standby; active on _HOST_". A drop-in in _/run/systemd/system_ gives the service the variables of *lock*, and keeps it
-	from being started on a standby. For an enabled singleton, _raftkv-singleton-generator_ blocks the unit from early
-	boot on. A warning in the status and the journal names what the lock does not cover.
+	_UNIT_ is a service, or a timer, path or socket unit. For the last three, the lock also covers the service that the unit
+	activates. *systemctl status* shows "active here" or "standby; active on _HOST_". A drop-in in _/run/systemd/system_ gives the
+	service the environment variables of *lock*, and keeps the service from being started on a standby. For an enabled singleton,
+	_raftkv-singleton-generator_ blocks the unit from early boot on. If part of the unit's work escapes the lock, a warning in the
+	status and in the journal names the cause.
 
-	If renewals fail, the unit is stopped and killed like the command of *lock*. If it fails or ends, the next
-	machine takes over. *singleton* waits
-	through outages of any length. Its exit status is 2 if the unit does not exist, is not suitable, or is enabled while its
-	singleton is not, or if another singleton covers the same service.
+	If the lock's lease cannot be renewed, the unit is stopped and killed like the command of *lock*. If the unit fails or ends, the
+	next machine takes over. *singleton* waits through outages of any length. It exits with status 2 if the unit does not exist or
+	is not suitable, if the unit is enabled while its singleton is not, or if another singleton covers the same service.
 
 	*--ttl*=_SECONDS_
 		As for *lock*. Set it with *Environment=TTL=*_SECONDS_ in a drop-in of the singleton.
@@ -962,9 +1013,9 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 ## Members
 
 *status*
-	Shows each member's role, state, term and revision, how many log entries it lags behind, and whether it responds. A second
-	table shows snapshot transfers in progress. In a pipe, the members are in the order of the configuration, and
-	their alarms follow "yes:" under ANSWERS.
+	Shows each member's role, state, term and revision, how many log entries it lags behind, and whether it responds. A second table
+	shows snapshot transfers in progress. In a pipe, the members are in the order of the cluster's member list, and a member's
+	alarms follow "yes:" in the column ANSWERS.
 
 	On a terminal, the output begins with the cluster's health and its problems, which include alarms and members that do not
 	respond. The members follow, sorted by name and with their versions. If that table is wider than the terminal, each member
@@ -976,11 +1027,11 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	On a terminal, a line shows the first revision, age and size of the history. In JSON, these are
 	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_.
 
-	In JSON, the object _health_ has the _state_ (_healthy_, _degraded_, _unavailable_ if writes fail, or
-	_unknown_ if the node is no current member or has too few answers), the number of _tolerated\_failures_ of voters, and the _problems_.
-	Finished repairs, the alarm _quota-near_ and differing shared settings are listed as _warnings_, and do not change the state. In a pipe, the problems
-	go to standard error if the state is unavailable or unknown. The exit status is still 0. *status* also warns about
-	members that other machines can reach without TLS; in JSON they have _"unprotected": true_.
+	In JSON, the object _health_ has _state_, _tolerated\_failures_ (how many voters may fail) and _problems_. The state is
+	_healthy_, _degraded_, _unavailable_ (writes fail) or _unknown_ (the node is not a current member, or too few members have
+	answered it). Finished repairs, the alarm _quota-near_ and differing shared settings are listed as _warnings_, and do not change
+	the state. In a pipe, the problems go to standard error if the state is unavailable or unknown. The exit status is still 0.
+	*status* also warns about members that other machines can reach without TLS; in JSON they have _"unprotected": true_.
 
 	Over D-Bus, a node older than 0.6.0 reports only some of these fields.
 
@@ -999,8 +1050,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	longer, to tell _unavailable_ from _unknown_. If the status request fails or times
 	out, _state_ is _unknown_, and the other two fields are omitted.
 
-	Unless the output is a terminal, problems go to standard error. The command then also waits less for the members' answers: as long as it took to
-	confirm the leader, plus half a second.
+	If the output is not a terminal, problems go to standard error, and the wait for the members' answers is shorter. That wait is
+	then limited to the time that it took to confirm the leader, plus half a second.
 
 	*--strict*
 		Also fail, with 22 (Unavailable), unless it is safe to stop a member. The cluster must be healthy, all members must catch
@@ -1092,8 +1143,9 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 *transfer-leadership* [_NAME_]
 	Transfers leadership to _NAME_, or to the most up-to-date voter that responds, and returns when the new leader is known. If the
-	voter does not catch up in time or its connection breaks, the command fails with Timeout and the leader stays the same.
-	If the voter is behind in applying the log, the transfer waits for that too, but only if another voter would make a better leader.
+	voter does not catch up in time or its connection breaks, the command fails with Timeout and the leader stays the same. If the
+	voter has log entries that it has yet to apply, the transfer also waits until they are applied, but only if another voter would
+	make a better leader.
 
 *barrier*
 	Appends an empty log entry, waits until the leader has applied it and all earlier entries, and prints its index.
@@ -1102,9 +1154,9 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	Asks the leader to confirm its leadership with a majority of the voters, and prints its name and term.
 
 *usage* [_PREFIX_]
-	Adds up the keys that start with _PREFIX_, and their history, in groups that end at the next separator, like *du*(1). A key
-	without a further separator is a group of its own. Shows the largest groups and the total. Sizes are those of keys and
-	values, not of files. Without *--timeout*=, the scan may take an hour.
+	Shows how much space the keys below _PREFIX_ and their history take, like *du*(1). Keys form a group if they are equal up to the
+	first separator after _PREFIX_. A key without such a separator is a group of its own. The output has the largest groups and the
+	total. Sizes are those of keys and values, not of files. Without *--timeout*=, the scan may take an hour.
 
 	The JSON output has _groups_, _total_, _omitted_ and _revision_. A group has _prefix_, _keys_, _bytes_, _history\_versions_ and
 	_history\_bytes_.
@@ -1122,9 +1174,9 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		Read the node's local state, which may be out of date.
 
 *verify*
-	Compares the keys, users and roles of all members at one revision while they serve. A member that differs from the majority
-	gets the alarm _data-differs_, and one that agrees loses it. Members that are down or far behind are reported as
-	unchecked. Without *--timeout*=, the comparison may take an hour.
+	Compares the keys, users and roles of all members at one revision, while the members keep serving requests. The alarm
+	_data-differs_ is raised for a member that differs from the majority, and cleared for one that agrees. Members that are down or
+	far behind are reported as unchecked. Without *--timeout*=, the comparison may take an hour.
 
 	_guide/verify.md_ says what to do if a member differs.
 
@@ -1132,10 +1184,11 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	also _hash_ and _keys_ if it answered.
 
 *operations*
-	Lists the node's membership changes, leadership transfers, snapshots and backups that are running or finished in the last
-	5 minutes, with their progress and tokens. *await* and *cancel* accept a token as shown here, the operation's D-Bus path, or
-	the decimal number at the end of that path. D-Bus paths also accept the 16 digits shown here. A failed operation
-	with the phase _outcome unknown_ may still take effect; check with *members*.
+	Lists the node's operations that are running, or have finished in the last 5 minutes. An operation is a membership change, a
+	leadership transfer, a snapshot or a backup. Each is shown with its progress, and with a token that identifies it. *await* and
+	*cancel* accept the token as shown here, the operation's D-Bus path, or the decimal number at the end of that path. In a D-Bus
+	path, the token's 16 digits are accepted too. A failed operation with the phase _outcome unknown_ may still take effect; check
+	with *members*.
 
 *await* _TOKEN_
 	Waits for an operation on the node to finish, and reports the same result or error as the command that started it. For a backup,
@@ -1157,18 +1210,18 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	output has the same _text_; use *stats* for numbers in JSON.
 
 *clients*
-	Lists the node's TCP, etcd and D-Bus connections, and then the load of each user on the whole cluster. The user with the
-	highest cost comes first in both. Only administrators may do this. The rate of a connection
-	covers the last 5 to 10 seconds. A lease counts for the connection that last created or renewed it. The JSON output has
-	_total_ and _clients_, each with _interface_, _address_, _user_, _connected_ms_, _requests_, _requests_per_minute_,
-	_received_bytes_, _sent_bytes_, _watches_ and _leases_.
+	Lists the node's TCP, etcd and D-Bus connections, and then the load that each user puts on the whole cluster. In both lists, the
+	user with the highest cost, which is an estimate of the nodes' work, comes first. Only administrators may run this command. The
+	request rate of a connection covers the last 5 to 10 seconds. A lease counts for the connection that last created or renewed it.
+	The JSON output has _total_ and _clients_, each with _interface_, _address_, _user_, _connected_ms_, _requests_,
+	_requests_per_minute_, _received_bytes_, _sent_bytes_, _watches_ and _leases_.
 
-	The load covers the last minute, including closed connections. In a pipe, it goes to standard error. The JSON output has
-	_users_, each with _user_, _cost_microseconds_ (an estimate of the nodes' work), _requests_, _received_bytes_, _read_bytes_,
-	_refused_writes_ and _connections_, and the _missing_members_ that did not report their load within 2 s.
+	The load covers the last minute, including closed connections. In a pipe, the list of loads goes to standard error. The JSON
+	output has _users_, each with _user_, _cost_microseconds_, _requests_, _received_bytes_, _read_bytes_, _refused_writes_ and
+	_connections_. _missing_members_ lists the members that did not report their load within 2 s.
 
-	The column BUSIEST names each user's machine with the highest cost, and that cost. In JSON, these are _address_ and
-	_address_cost_microseconds_.
+	For each user, the column BUSIEST shows the machine whose requests have the highest cost, and that cost. In JSON, these are
+	_address_ and _address_cost_microseconds_.
 
 	*--limit*=_NUMBER_
 		Show at most this many connections, up to 5000, and as many users, up to 1024. The default is 1000.
@@ -1189,11 +1242,12 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	_FILE_, or its target if it is a symbolic link, is replaced only by a complete, synced backup. Only its owner can read it.
 	The timeout applies to each step, not to the whole backup. To restore it, see *raftkvd*(8).
 
-	_COMMAND_ runs once _FILE_ is saved and verified, and gets it on standard input. It has no time limit, and
-	implies *--require-leader* unless *--stale* is given. If it fails, the exit status is 1, and _FILE_ stays.
+	_COMMAND_ runs after _FILE_ has been saved and verified, and gets the backup on standard input. It has no time limit. Giving a
+	_COMMAND_ implies *--require-leader*, unless *--stale* is given. If _COMMAND_ fails, the exit status is 1, and _FILE_ is kept.
 
-	*status* and the metrics do not count a backup whose _COMMAND_ has failed, or that was written to a device. A backup to a pipe counts if
-	the reader has read all of it, and is still running a second later. That is a guess: raftkvctl cannot see a later failure, so prefer _COMMAND_.
+	*status* and the metrics do not count a backup if its _COMMAND_ has failed, or if it was written to a device. A backup to a pipe
+	counts if the reader has read all of it, and is still running a second later. raftkvctl cannot see whether the reader fails
+	after that, so prefer _COMMAND_ to a pipe.
 
 	If _COMMAND_ writes to standard output, the summary of the backup goes to standard error, so that "backup FILE -- gzip > COPY" gives
 	an intact copy. The summary is left out if standard error goes to that copy too. A terminal or the journal always gets the summary.
@@ -1214,14 +1268,15 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		Save what the node has, without waiting and without a warning.
 
 *archive* _DIRECTORY_
-	Saves a base, which is an ordinary backup, and then every change of keys, leases, users and roles, at most two seconds after
-	it was made. It creates and locks _DIRECTORY_, and continues an archive that it finds there. It needs the permission of
-	*backup*, and version 0.3 on all members. It runs until SIGTERM, SIGINT or SIGHUP, and then stores the last changes.
-	Under *nohup*(1), it ignores SIGHUP.
+	Continuously archives the cluster's data in _DIRECTORY_. The archiver first saves an ordinary backup, called a base. It then
+	saves every change of keys, leases, users and roles, at most two seconds after the change was made. It creates and locks
+	_DIRECTORY_, and continues an archive that it finds there. The command needs the same permission as *backup*, and version 0.3 on
+	all members. It runs until SIGTERM, SIGINT or SIGHUP, and then stores the last changes. Under *nohup*(1), it ignores SIGHUP.
 
-	While no node or leader can be reached, or the disk is full, it logs the cause and tries again. It records a gap and takes a new base
-	if the history no longer has the missing changes, if the cluster was restored, or if the cluster's clock was set. *--timeout*= applies
-	to each request. Files never change once they have their name, so they can be copied at any time.
+	While no node or leader can be reached, or the disk is full, the archiver logs the cause and tries again. It records a gap and
+	takes a new base if the cluster's history no longer has the changes that the archive lacks, if the cluster was restored, or if
+	the cluster's clock was set. *--timeout*= applies to each request. A file of the archive never changes once it has its name, so
+	the files can be copied at any time.
 
 	The archiver also takes a new base if the last base or a later file is missing or damaged. If its password is refused, it reads
 	the password file again. If _DIRECTORY_ is removed or replaced, it exits with status 1.
@@ -1238,9 +1293,9 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	Copies a running etcd (3.4 or later) into a backup for *raftkvd --restore*: all keys at one revision, with their revisions,
 	versions and leases. _URL_ is the client URL of one member. Needs no node, and does not change etcd.
 
-	The file is read back and compared with a second reading of etcd before it replaces _FILE_. The command warns if etcd was
-	written to meanwhile, and prints the commands that create its users and roles. Some of them
-	use etcdctl, and need the URL of raftkv's etcd port in the shell variable RAFTKV\_URL.
+	Before the new backup replaces _FILE_, it is read back and compared with a second reading of etcd. The command warns if etcd was
+	written to meanwhile. It also prints the commands that create etcd's users and roles in raftkv. Some of those commands use
+	etcdctl, and need the URL of raftkv's etcd port in the shell variable RAFTKV\_URL.
 
 	Keys, values and leases above raftkv's limits are listed, and the command fails with _TooLarge_. If etcd compacts the
 	revision, the copy starts again, for five attempts in all. The timeout applies to each request. The options *--user*=
@@ -1287,42 +1342,47 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 	*renew* [_NODE_]
 		Renew a node's certificate, or your own, keeping the names and the key. A user certificate from *init* or an invitation is
-		renewed by a node, unless *--authority*= or *--days*= is given. The endpoints then come from a _client.conf_ in the
-		certificate's directory if there is one, and root acts as the owner of that directory. Any other command that succeeds over
-		TCP also renews such a certificate once half of its lifetime is over, if you own its directory.
+		renewed by a node, unless *--authority*= or *--days*= is given. To reach that node, *renew* uses the endpoints of the
+		_client.conf_ in the certificate's directory, if that file exists. When root runs such a renewal, it acts as the owner of
+		the directory. Any other command that succeeds over TCP also renews such a certificate once half of its lifetime is over, if
+		you own its directory.
 
 	*list* [_USER_]
 		List the certificates of invited users, with the ID of the invitation, and the host name and address that the machine had
 		when it joined.
 
 	*revoke* *node*|*user* _NAME_
-		Revoke all certificates for this name that the CA has recorded in its _issued.crt_, or that a node has issued or renewed.
-		For a user of a cluster from *init*, run it as root on any member, and it takes effect on all of them.
+		Revoke all certificates for this name that the CA has recorded in its _issued.crt_, or that a node has issued or renewed. To
+		revoke a user of a cluster that *init* has created, run the command as root on any member. The revocation then takes effect
+		on all members.
 
-		The command also updates the CA's certificate revocation list (CRL), _ca.crl_. In other cases, as for a node, it asks you to copy that
-		file to each node, and to reload the nodes; see _reference/revocation.md_.
+		The command also updates the CA's certificate revocation list (CRL), _ca.crl_. If the revocation does not reach all members
+		by itself, as when you revoke a node, the command asks you to copy that file to each node, and to reload the nodes; see
+		_reference/revocation.md_.
 
 	*revoke* *invitation* _ID_
 		Revoke only the certificate that one machine of a user has got with this invitation.
 
 	*revoke* [_FILE_]
-		Revoke the certificate in a file in the same way. If it renews itself, this includes all its renewals.
+		Revoke the certificate in this file in the same way. If the certificate is renewed automatically, all its renewals are
+		revoked too.
 
 	*update-crl*
 		Add the cluster's revocations to this member's _ca.crl_. A downgrade to 0.6.0 needs this; see _reference/earlier-upgrades.md_.
 
 	*rotate* [_KEY_...]
-		Replace the CA of a cluster from *init*, as root on a member. After a confirmation, all members trust a new CA, users renew
-		their certificates, the members renew theirs, and the old CA is dropped. Administrators on other machines must be invited
-		again, and open invitations end. The command waits *--timeout*= for each member, and by default a minute for the users; if it gives up, repeat it.
-		Each _KEY_ is the hash of a public key, as *show* prints it. If any are given, every other member must have one of these keys.
-		The output is like that of *init*.
+		Replace the CA of a cluster that *init* has created. Run this as root on a member. After you confirm, all members trust a
+		new CA, users renew their certificates, the members renew theirs, and the old CA is dropped. Administrators on other
+		machines must be invited again, and open invitations become invalid. The command waits up to *--timeout*= for each member,
+		and by default a minute for the users. If it gives up, run it again. Each _KEY_ is the hash of a member's public key, as
+		*show* prints it. If any _KEY_ is given, every other member must have one of these keys. The output is like that of *init*.
 
 		If the CA has expired, run it on each member; see _guide/replace-ca.md_.
 
 	*show* [_FILE_...]
-		Show the subject, issuer and expiry date of certificates and signing requests. If a node has renewed the certificate in its
-		file, show the one that it uses. On a terminal and in JSON, it also shows a hash of the public key.
+		Show the subject, issuer and expiry date of certificates and signing requests. If _FILE_ is a node's certificate and the
+		node has since renewed it, show the certificate that the node uses. On a terminal and in JSON, the output also has a hash of
+		the public key.
 
 	*sign*, *install*, *revoke* and *show* read standard input if _FILE_ is omitted or "-".
 
@@ -1352,8 +1412,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		If the directory gets a new owner or is replaced, the command exits with status 1, and the unit starts it again.
 
 	*--force*
-		Replace existing files. For *rotate*: after the waiting, go on without the missing users, and remove the members that are down.
-		Also go on if the members have different CRLs.
+		Replace existing files. For *rotate*: when the wait is over, continue without the users who have not renewed their
+		certificates, and remove the members that are down. Also continue if the members have different CRLs.
 
 	*--stolen*
 		For *rotate*: renew no user's certificate, since a thief could have forged it. With *--yes*, each other member's _KEY_ is required.
@@ -1441,9 +1501,10 @@ A _TIME_ has one of these forms, which include those of *journalctl --since*, an
 Ambiguous times are refused: a date such as 03/04/2026, the abbreviations CST, IST and AST unless the local zone uses them, and a time
 without an offset that a change of the clocks has repeated or skipped.
 
-A time stands for the revision that has all changes made before that second, by the leader's clock. raftkvctl prints this revision on
-standard error. A time before the start of the history, or before the leader's clock was last set, fails with Compacted. If this machine's
-clock differs from the leader's, a time is refused unless it selects the same revision by both clocks. The *--revision*= of a transaction also takes a time.
+A time stands for the revision that includes all changes made before that second, by the leader's clock. raftkvctl prints this
+revision on standard error. The command fails with Compacted if the time is before the start of the history, or before the leader's
+clock was last set. If this machine's clock differs from the leader's, a time is refused unless it selects the same revision by both
+clocks. In a transaction, *--revision*= also takes a time.
 
 # TRANSACTIONS
 
@@ -1499,15 +1560,17 @@ as selecting a file, because *runuser* and *sudo* make that change by themselves
 
 The child also drops some inherited settings:
 
-- If its file names none of the parent's endpoints, it drops the credentials from the parent's options and files. *--endpoints*= alone
-  keeps them.
-- With *--config=none*, it drops those credentials and the endpoints, but only if the parent's endpoints came from a file.
-- If it names another user or certificate, it drops the parent's login.
+- If the child's configuration file names none of the parent's endpoints, the child drops the credentials that came from the
+  parent's options and files. If the child is only given *--endpoints*=, it keeps those credentials.
+- With *--config=none*, the child drops those credentials and the endpoints, but only if the parent's endpoints came from a file.
+- If the child names another user or certificate, it drops the parent's login.
 
-*leave*, *recover* and *certificate rotate* act on this machine. They refuse to run if a variable selects another cluster. *leave* also
-refuses if one selects another node or another user's files. To proceed, name the target with *--name*= or, for *leave*, *--directory*=. *init* and *join* use only
-_$RAFTKV\_TLS_. If root has the _$HOME_ of another user, as under *sudo -E*, the certificate of _admin_ goes to root's own home, unless
-_$HOME/.config/raftkv_ exists.
+*leave*, *recover* and *certificate rotate* act on this machine. They refuse to run if a variable selects another cluster. *leave*
+also refuses to run if a variable selects another node or another user's files. To proceed, name the target with *--name*= or, for
+*leave*, *--directory*=.
+
+Of these variables, *init* and *join* use only _$RAFTKV\_TLS_. If root has the _$HOME_ of another user, as under *sudo -E*, the
+certificate of _admin_ goes to root's own home, unless _$HOME/.config/raftkv_ exists.
 
 _RAFTKV_ENDPOINTS_
 	The default for *--endpoints*=. Ignored with *--bus*=.
@@ -1516,15 +1579,17 @@ _RAFTKV_INHERITED_
 	Records which variables a command has inherited from *raftkvctl*. Do not set it yourself.
 
 _RAFTKV_MEMBERS_FILE_
-	Set by *lock*, *elect* and *watch* for their command. Through it, *raftkvctl* and *libraftkv*(3) also find the members that have joined
-	since, as long as the Unix user and _$RAFTKV\_ENDPOINTS_ are unchanged. Do not set it yourself.
+	*lock*, *elect* and *watch* set this variable for their command. The file that it names lets *raftkvctl* and *libraftkv*(3) find
+	members that have joined after the command started, as long as the Unix user and _$RAFTKV\_ENDPOINTS_ are unchanged. Do not set
+	it yourself.
 
 _RAFTKV_USER_, _RAFTKV_PASSWORD_FILE_
 	The defaults for *--user*= and *--password-file*=. Ignored with *--bus*=.
 
 _RAFTKV_CACERT_, _RAFTKV_CERT_, _RAFTKV_KEY_FILE_
-	The defaults for *--cacert*=, *--cert*= and *--key*=. Ignored if _RAFTKV_TLS_ is set. Without _RAFTKV_KEY_FILE_, its earlier name
-	_RAFTKV_KEY_ is read. The command of *watch* gets the changed key in _RAFTKV_KEY_, and the path in _RAFTKV_KEY_FILE_.
+	The defaults for *--cacert*=, *--cert*= and *--key*=. Ignored if _RAFTKV_TLS_ is set. If _RAFTKV_KEY_FILE_ is not set, its
+	earlier name _RAFTKV_KEY_ is read. For the command of *watch*, however, _RAFTKV_KEY_ is the key that has changed, and the path
+	of the private key is in _RAFTKV_KEY_FILE_.
 
 _RAFTKV_CONFIG_
 	The default for *--config*=.

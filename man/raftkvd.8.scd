@@ -22,12 +22,12 @@ raftkvd - a node of a replicated key-value store
 cluster, and serves requests over TCP and D-Bus. See *raftkv*(7) for an overview.
 
 The node reads the files of *raftkv.conf*(5). All of them are optional, but a file that is named with *--config* must exist.
-Once a node has run with a file, or only with drop-ins, it refuses to start or reload without them.
-To return to the defaults, leave an empty file.
+Once a node has run with a configuration file, it refuses to start or reload without that file. Likewise, a node that has
+run with only drop-ins refuses to start or reload without any configuration. To return to the defaults, leave an empty file.
 
-A mistyped name must not create a second node. So if the machine has another node, a node that is in no cluster starts only with
-_NAME.conf_, or with a drop-in that changes _ListenClients=_. A configured node does not count as another node if it is in no
-cluster and does not use port 4711.
+A mistyped name must not create a second node. So if the machine already has another node, a node that is in no cluster yet
+starts only if it has its own _NAME.conf_, or a drop-in that changes _ListenClients=_. This check ignores another configured
+node if that node is in no cluster and does not use port 4711.
 
 The node reports readiness to the service manager once it has recovered its data and is listening. It does not wait
 until it is a member or has a leader.
@@ -41,9 +41,9 @@ node after a failure, with no limit on the attempts. Its watchdog terminates the
 hangs for 30 seconds. *systemctl stop raftkv.target* stops all nodes on the machine, and *systemctl reload raftkv.target* reloads them, but reports no failure.
 Neither command waits for the nodes. To wait until they have stopped, use *systemctl stop 'raftkv@\*'*.
 
-A unit with *After=raftkv.target* starts as soon as none of the enabled nodes is starting: each is ready or has failed to start. A ready
-node may not have a leader yet. If several nodes keep timing out and restarting, one of them may be starting at all times. The unit
-and the boot then wait until you stop those nodes.
+A unit with *After=raftkv.target* starts as soon as each enabled node is either ready or has failed to start. A ready node
+may not have a leader yet. If several nodes keep timing out and restarting, there may be no moment at which none of them is
+starting. The unit and the boot then wait until you stop those nodes.
 
 *systemctl clean --what=state raftkv@NAME* deletes that node's data directory. No *systemctl clean* deletes anything in _/etc/raftkv_.
 
@@ -58,9 +58,9 @@ terminal and as a service.
 	_Name_= is set.
 
 *--bus*=_BUS_
-	Select the bus to connect to: _system_ (the default), _session_, a bus address, or _none_. If the bus is unreachable
-	at startup and this option was not given, or if the connection is lost later, the node serves TCP and keeps trying to
-	connect. It does the same, with or without this option, if the bus has not answered 3 seconds after the node's start.
+	Select the bus to connect to: _system_ (the default), _session_, a bus address, or _none_. In three cases, the node
+	serves TCP without the bus and keeps trying to connect: if the bus is unreachable at startup and this option was not
+	given, if the bus has not answered 3 seconds after the node's start, and if the connection is lost later.
 
 *--check-config*
 	Check the configuration and exit. If there are no errors,
@@ -86,9 +86,9 @@ terminal and as a service.
 	_PATH_ may also be a snapshot of etcd 3.4 to 3.7, or _member/snap/db_ of a stopped member. See _reference/etcd-data.md_.
 	The data is converted in *$TMPDIR* or /var/tmp, which needs room for it.
 
-	If _PATH_ is a directory written by *raftkvctl archive*, the state at its end is restored. See _reference/backups.md_.
-	The state is built in *$TMPDIR* or
-	/var/tmp, which needs room for the data and for twice the changes since the last base.
+	If _PATH_ is a directory written by *raftkvctl archive*, the state at the end of that archive is restored. See
+	_reference/backups.md_. The state is built in *$TMPDIR* or /var/tmp, which needs room for the data, and for twice the
+	changes since the archive's last base (full backup).
 
 *--until*=_POINT_
 	With *--restore*= of an archive, restore the state at this revision or time. Times are written as in *raftkvctl*(1). A point
@@ -106,8 +106,8 @@ terminal and as a service.
 	with *--restore*= when the only copy of the data is damaged. The directory is not changed, and may lack its log and its
 	history. Readable log entries are applied.
 
-	For this option and *--verify*, an argument with a slash is _DATA-DIR_: a data directory, or that of *raftkv-etcd*(8). No
-	configuration is read then.
+	For this option and *--verify*, an argument that contains a slash is taken as _DATA-DIR_, not as a name. _DATA-DIR_ is
+	the data directory of a node or of *raftkv-etcd*(8). No configuration is read then.
 
 	_reference/manual-recovery.md_ explains the lines that start with _Missing_. The exit status is 0 whenever a
 	backup was written. With the alarm _data-differs_, a warning says that the saved data may be wrong.
@@ -116,9 +116,9 @@ terminal and as a service.
 	With *--restore*= or *--recover*, make all new revisions and fencing tokens higher than _N_ (at most 2^52).
 
 	This is needed only if the system clock is wrong, or was wrong during an earlier restore or recovery. The new cluster
-	normally starts at a number that grows with the time, and is above any revision of the old one. If the clock is
-	evidently wrong, *raftkvd* skips at least 2^40 revisions and prints a warning. Give a number above the highest revision
-	that any client has seen.
+	normally derives its first revision from the current time, so that it is above any revision of the old cluster. If the
+	clock is evidently wrong, *raftkvd* skips at least 2^40 revisions and prints a warning. Give a number above the highest
+	revision that any client has seen.
 
 *--replaces*=_IDS_
 	With *--restore*= or *--recover*, name the clusters that the new cluster replaces, as a comma-separated list of up to 16 IDs. A client
@@ -127,9 +127,9 @@ terminal and as a service.
 	members of that cluster still answer, the default is *none*.
 
 *--continue-revisions*
-	With *--restore*=, start just above the revision of the data, or above *--min-revision*. Without this option, the first revision
-	has 14 digits, too many for clients that keep only 32 bits. Use the option only if no client has seen a higher revision, as when the data
-	is the last state of a stopped etcd.
+	With *--restore*=, start new revisions just above that of the restored data, or above *--min-revision*. Without this
+	option, the first revision has 14 digits, too many for clients that store revisions in 32 bits. Use the option only if
+	no client has seen a higher revision, as when the data is the last state of a stopped etcd.
 
 *--yes*
 	Do not ask for confirmation. Valid only with *--recover*.
@@ -162,10 +162,11 @@ leader. If it is then started again, it waits to be added.
 
 # SCHEDULED BACKUPS
 
-*raftkv-backup@*_NAME_*.timer* starts *raftkv-backup@*_NAME_*.service* daily, which runs *raftkvctl backup --keep*= for the node
-_NAME_ over the system bus. It needs no password or certificate. If the backup fails, or no leader confirms it, the unit removes
-no older backup and tries again every two minutes, for at most 30 starts in two hours. Set the variables _KEEP_ (7) and _DIRECTORY_ with Environment= in a drop-in. Another directory must be
-writable by the user raftkv, and listed in ReadWritePaths=.
+*raftkv-backup@*_NAME_*.timer* starts *raftkv-backup@*_NAME_*.service* daily. That service runs *raftkvctl backup --keep*=
+for the node _NAME_ over the system bus, and needs no password or certificate. If the backup fails, or no leader confirms
+it, the service removes no older backup. It tries again every two minutes, for at most 30 starts in two hours. To change the
+number of backups or their directory, set the variables _KEEP_ (default: 7) and _DIRECTORY_ with Environment= in a drop-in.
+A directory other than the default must be writable by the user raftkv, and listed in ReadWritePaths=.
 
 *raftkv-archive@*_NAME_*.service* runs *raftkvctl archive* in the same way. Its variables are _RETENTION_ (7d), _BASE_INTERVAL_
 (1d) and _DIRECTORY_ (/var/backups/raftkv/_NAME_.archive).
@@ -187,8 +188,9 @@ _/var/lib/raftkv/NAME/damaged_
 	The files that the last repair has set aside; see _Repair_=. They are only for analysis, and may be deleted.
 
 _/var/lib/raftkv/NAME/tls.crt_
-	The node's latest certificate, if it has renewed it; see _SigningDirectory_=. It is used instead of the configured one while it
-	has the same key, name, addresses and CA, and expires later.
+	The node's latest certificate, if the node has renewed its certificate; see _SigningDirectory_=. The node uses this
+	certificate instead of the configured one as long as both have the same key, name, addresses and CA, and this one
+	expires later.
 
 _/var/backups/raftkv/NAME_
 	The default directory of scheduled backups.
