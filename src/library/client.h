@@ -230,7 +230,7 @@ struct connection {
     bool check_due;    /* a leader check is due at once */
     /* The connection gets no new calls, but stays open for the calls that cannot be repeated. */
     bool abandoned;
-    enum stage stage;  /* how far the connection got, for ranking its error if it fails */
+    enum stage stage; /* how far the connection got, for ranking its error if it fails */
 
     bool on_trial;
     struct trial trial;

@@ -89,7 +89,7 @@ enum raftkv_error {
 /* Describes why a request has failed. If `outcome_unknown` is set, `code` is TIMEOUT, UNAVAILABLE,
  * INTERNAL or SESSION_ENDED. */
 struct raftkv_failure {
-    int code;            /* enum raftkv_error */
+    int code; /* enum raftkv_error */
     /* Nonzero if the write may or may not take effect; 0 if nothing happened. */
     int outcome_unknown;
     const char *message; /* one human-readable sentence */

@@ -22,8 +22,8 @@ struct watch {
     struct failure compacted; /* the Compacted error of one of those endpoints, if any */
     /* How long a running watch may wait for a node before it fails; 0: no limit. */
     uint32_t limit_ms;
-    bool no_leader;           /* as last reported to the receiver */
-    bool started;             /* its current node has answered */
+    bool no_leader; /* as last reported to the receiver */
+    bool started;   /* its current node has answered */
     bool wants_progress;
     uint64_t progress_revision; /* the lowest revision that satisfies the request for progress */
 };

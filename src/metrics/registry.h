@@ -158,7 +158,7 @@ struct metric {
     /* The name in `stats`, where each * stands for the value of a label; NULL if `stats` omits the
      * statistic. */
     const char *stats_name;
-    const char *name;       /* the Prometheus name; NULL if raftkv has no such name of its own */
+    const char *name; /* the Prometheus name; NULL if raftkv has no such name of its own */
     const char *help;
     const char *labels[METRIC_LABELS_MAX];
 };

@@ -18,7 +18,7 @@ struct account {
     size_t held, references;
     size_t reserved_slots; /* see port_claim() */
 
-    size_t executing;    /* for the port's owner: the bytes of the requests being executed */
+    size_t executing; /* for the port's owner: the bytes of the requests being executed */
     /* For the port's owner: the requests that wait for the executing ones to finish. */
     struct list waiting;
 };

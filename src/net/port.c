@@ -12,9 +12,9 @@ enum {
     /* The most connections that a closing port accepts. This is more than the kernel queues for a
      * listener, so it is reached only if listener_shut() had no effect. */
     LAST_ACCEPTED_MAX = 2 * LISTEN_BACKLOG,
-    SILENCE_MS = 60 * 1000,     /* the minimum time between two journal messages of the same kind */
-    CANDIDATE_MS = 10 * 1000,   /* the time that a candidate has to identify its user */
-    RESERVE_DIVISOR = 10,       /* the reserve is 1/10 of the limit */
+    SILENCE_MS = 60 * 1000,   /* the minimum time between two journal messages of the same kind */
+    CANDIDATE_MS = 10 * 1000, /* the time that a candidate has to identify its user */
+    RESERVE_DIVISOR = 10,     /* the reserve is 1/10 of the limit */
     /* A smaller reserve is raised to this many slots, but to at most 2/10 of the limit. */
     SMALL_RESERVE = 32,
     ADMINISTRATOR_DIVISOR = 16, /* 1/16 of the reserve is for administrators */

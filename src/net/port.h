@@ -67,8 +67,8 @@ struct port {
     struct network network;
     struct listener listener;
     struct backpressure backpressure;
-    bool starts_held;           /* may be set before port_open(); see listen_sockets.held */
-    bool keeps_reserve;         /* may be set if the owner calls port_claim() */
+    bool starts_held;   /* may be set before port_open(); see listen_sockets.held */
+    bool keeps_reserve; /* may be set if the owner calls port_claim() */
     /* May be changed at any time; a lower value closes no open connection. */
     unsigned max_connections;
     struct port_budget *budget; /* may be set before the first connection; it outlives the port */

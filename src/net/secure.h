@@ -62,7 +62,7 @@ struct secure_rules {
     enum tls_demand demand;                 /* what clients must present */
     const struct tls_credentials *outgoing; /* for dialling; NULL to use `credentials` */
     bool ignores_names; /* a certificate's common name is not taken as the name of a node or user */
-    bool checks_origin;                     /* apply origin.h to links and HTTP clients */
+    bool checks_origin; /* apply origin.h to links and HTTP clients */
 };
 
 /* Sets up an accepted connection. */

@@ -16,7 +16,7 @@
 #include "base/revision_limit.h"
 
 struct revision_options {
-    uint64_t now_us;  /* since 1970 */
+    uint64_t now_us; /* since 1970 */
     /* The lowest first revision that the administrator allows, at most REVISION_MINIMUM_MAX; 0 if
      * there is no such limit. */
     uint64_t minimum;

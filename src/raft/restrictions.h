@@ -12,10 +12,10 @@ struct member;
 enum restriction {
     /* The member is at a new address, and has not probed the old one yet. */
     RESTRICTION_MAY_BE_COPY,
-    RESTRICTION_IS_COPY,        /* the member runs, or has run, on another copy of the directory */
-    RESTRICTION_MOVED,          /* the member lacks the configuration with its new address */
-    RESTRICTION_OUTDATED,       /* the leader has found the directory out of date */
-    RESTRICTION_SUPERSEDED,     /* another history has a later member list */
+    RESTRICTION_IS_COPY,    /* the member runs, or has run, on another copy of the directory */
+    RESTRICTION_MOVED,      /* the member lacks the configuration with its new address */
+    RESTRICTION_OUTDATED,   /* the leader has found the directory out of date */
+    RESTRICTION_SUPERSEDED, /* another history has a later member list */
     /* This node has created a new cluster, but runs in the place of a member of another cluster. */
     RESTRICTION_SECOND_CLUSTER,
     RESTRICTION_COUNT

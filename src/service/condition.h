@@ -37,12 +37,12 @@ enum obstacle {
     OBSTACLE_STRANDED,
     /* It has not yet reapplied all writes that clients may have seen on it before its restart. */
     OBSTACLE_REPLAYING,
-    OBSTACLE_ROLES_UNKNOWN,   /* see core/known_roles.h */
+    OBSTACLE_ROLES_UNKNOWN, /* see core/known_roles.h */
     /* Its applied configuration does not list it, or does not list its leader. */
     OBSTACLE_OLD_MEMBER_LIST,
-    OBSTACLE_STATE_WRONG,     /* its data differs, and the leader should answer its reads */
-    OBSTACLE_NO_SOURCE,       /* its data differs, and no leader can be reached */
-    OBSTACLE_LEADER_STARTS,   /* it leads, but has not applied an entry of its term */
+    OBSTACLE_STATE_WRONG,   /* its data differs, and the leader should answer its reads */
+    OBSTACLE_NO_SOURCE,     /* its data differs, and no leader can be reached */
+    OBSTACLE_LEADER_STARTS, /* it leads, but has not applied an entry of its term */
     OBSTACLE_LEADER_UNLINKED,
     OBSTACLE_WRITES_WAIT, /* see core/due.h */
     OBSTACLE_LAGGING,     /* member_view.lagging */

@@ -20,11 +20,11 @@ struct certificates {
     struct rotation rotation;             /* the latest replacement of the signing CA */
     /* the node's renewed certificate; empty if it uses none */
     struct buffer renewed;
-    bool unsaved;                         /* `renewed` is not in the data directory yet */
-    struct crl_summary revocations;       /* a summary of the CRLs in use */
-    uint64_t reloads;                     /* counts the calls of certificates_replace() */
+    bool unsaved;                   /* `renewed` is not in the data directory yet */
+    struct crl_summary revocations; /* a summary of the CRLs in use */
+    uint64_t reloads;               /* counts the calls of certificates_replace() */
     struct service *service;
-    uv_timer_t timer;              /* triggers the next expiry check */
+    uv_timer_t timer; /* triggers the next expiry check */
     /* The earliest expiry of each kind of certificate or CRL, as Unix time; 0 if there is none. */
     int64_t expiries[TLS_CRL + 1];
 };

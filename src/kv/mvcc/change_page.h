@@ -21,9 +21,7 @@ struct kv_change_page {
 };
 
 /* The limit on `work`. It is low enough that a page with the largest value fits in a frame. */
-enum {
-    KV_PAGE_WORK_MAX = 2 * 1024 * 1024
-};
+enum { KV_PAGE_WORK_MAX = 2 * 1024 * 1024 };
 
 /*
  * Reads the changes after the position `after`, which is as in a validated ChangesRequest. `work`

@@ -48,7 +48,7 @@ struct slice {
     size_t sample_interval, loads;
     /* The work of the last sample, and the estimated work of all events that are not loaded yet. */
     size_t sample_work, estimated_work;
-    uint64_t sample_id;                 /* the value id of the last sample in a value file */
+    uint64_t sample_id; /* the value id of the last sample in a value file */
     /* a wrong estimate has made the slice end in the wrong place */
     bool misjudged;
     struct kv_position from, next;
@@ -58,7 +58,7 @@ struct slice {
     /* The slice ends between two revisions once its work reaches `size`, and even within a revision
      * once its work reaches `size_max`. */
     size_t size, size_max;
-    bool ended;            /* the slice has ended at `next` */
+    bool ended; /* the slice has ended at `next` */
     int result;
 };
 

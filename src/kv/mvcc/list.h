@@ -34,8 +34,8 @@ struct kv_list_options {
     /* The last key of the previous page, after which the list continues. Empty for the first
      * page. */
     struct bytes behind;
-    bool reverse;        /* the last keys first */
-    uint32_t limit;      /* 1 to LIST_ITEMS_MAX items; with count_only, up to COUNT_KEYS_MAX keys */
+    bool reverse;   /* the last keys first */
+    uint32_t limit; /* 1 to LIST_ITEMS_MAX items; with count_only, up to COUNT_KEYS_MAX keys */
     /* The limit on the size of the keys and values. The first item is returned even if it is
      * larger. */
     uint64_t max_bytes;

@@ -45,7 +45,7 @@ struct http_client {
     /* NULL until the version has been detected from the first bytes, and again after the connection
      * has ended. */
     const struct http_protocol *protocol;
-    void *state;                          /* the private state of `protocol` */
+    void *state; /* the private state of `protocol` */
     size_t preface_matched;
     struct origin_check *origin; /* the origin check that first_input waits for; NULL: none */
     struct buffer first_input;
@@ -57,8 +57,8 @@ struct http_client {
     bool established; /* a request or an HTTP/2 frame has arrived */
     bool input_ended;
     uint64_t idle_since;
-    uint64_t close_at;       /* when to close an untrusted connection; 0: never */
-    const char *refusal;     /* why no further requests are served; static */
+    uint64_t close_at;   /* when to close an untrusted connection; 0: never */
+    const char *refusal; /* why no further requests are served; static */
     /* The account of the latest stream, cached to save a lookup for the next stream. */
     struct account *account;
     void *data;
@@ -79,7 +79,7 @@ struct http_stream {
     uint64_t timeout_at, request_due; /* 0: none */
     bool dispatched, is_page, request_done, paused, woken;
     bool begun, ended;
-    bool failed;  /* the request or the response was aborted */
+    bool failed; /* the request or the response was aborted */
     /* The stream was in flight when its connection began to drain, and is allowed to complete. */
     bool awaited;
 

@@ -20,7 +20,7 @@ struct http_server_options {
     const char *listen; /* HOST:PORT; port 0 picks a free one */
     bool starts_held;   /* see listen_sockets.held */
     unsigned max_connections;
-    unsigned max_streams;      /* on one connection; 0: HTTP_STREAMS_MAX */
+    unsigned max_streams; /* on one connection; 0: HTTP_STREAMS_MAX */
     /* All zero for no TLS; the caller keeps ownership of the credentials. */
     struct secure_rules rules;
 };

@@ -27,7 +27,7 @@ struct listed_node {
     /* Host time of the next request for the node's identity; UINT64_MAX while a request is in
      * flight, and for this node itself. */
     uint64_t ask_at;
-    bool was_asked;  /* a request has ended, with or without an answer */
+    bool was_asked; /* a request has ended, with or without an answer */
     struct identity identity;
     /* Why the node does not count toward a majority; ERROR_OK if it counts. */
     struct failure failure;
@@ -41,7 +41,7 @@ struct initial_node {
     struct listed_node listed[INITIAL_MEMBERS_MAX];
     /* Since when a majority has been available; 0 while no cluster can be formed. */
     uint64_t majority_since;
-    uint64_t changed_at;     /* when this node's formation state last changed */
+    uint64_t changed_at; /* when this node's formation state last changed */
     uint64_t advance_at, not_before;
     char reported[768]; /* the text that was logged last */
 

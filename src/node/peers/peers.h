@@ -26,11 +26,11 @@ struct known_member {
     uint64_t nonce; /* the random number of the incarnation; 0: unknown */
     uint64_t cluster_id;
     struct cluster_ids replaces;
-    uint32_t protocol;        /* the newest protocol version that the node supports */
-    uint64_t used;            /* when the hello arrived */
+    uint32_t protocol; /* the newest protocol version that the node supports */
+    uint64_t used;     /* when the hello arrived */
     /* The id of the last request that this incarnation has forwarded; 0: none. */
     uint64_t last_forward_id;
-    bool has_new_link;        /* no message has arrived yet on its newest link to this node */
+    bool has_new_link; /* no message has arrived yet on its newest link to this node */
     /* last_forward_id is unreliable, because an earlier entry for this node may have been evicted
      * from the full table. */
     bool forwards_forgotten;
@@ -38,7 +38,7 @@ struct known_member {
     /* The time from which this incarnation counts as silent, or 0. It is set when another
      * incarnation appears, and cleared by any sign of life from this incarnation. */
     uint64_t overdue_at;
-    bool ended;                    /* the incarnation is gone, even if its links are up */
+    bool ended; /* the incarnation is gone, even if its links are up */
     /* The nonces of incarnations that run on copied directories; unused elements are 0. */
     uint64_t copies[COPIES_KNOWN];
     unsigned copy_count;
@@ -77,7 +77,7 @@ struct announcement {
     char asked[ADDRESS_MAX + 1];          /* the address that was asked last */
     /* Until this time, announcements keep going to `asked`; 0 if they do not. */
     uint64_t repeat_until;
-    char said[512];                       /* the text that was logged last */
+    char said[512]; /* the text that was logged last */
 };
 
 /* The failed attempts to change a member's address. */
@@ -190,8 +190,8 @@ struct relocation {
      * configuration. */
     bool has_newcomer[JOIN_ADDRESSES_MAX];
     size_t hint_count, turn;
-    uint64_t patience;        /* ms without a leader before the search */
-    uint64_t ask_at; /* when to probe the next hint; UINT64_MAX while a probe is in flight */
+    uint64_t patience; /* ms without a leader before the search */
+    uint64_t ask_at;   /* when to probe the next hint; UINT64_MAX while a probe is in flight */
     struct redirection found; /* the redirection that the probe in flight is checking */
     uint64_t found_nonce;     /* the nonce of the incarnation that was found */
 
@@ -205,7 +205,7 @@ struct relocation {
 struct second_cluster {
     /* Until when the cluster counts as new; 0 unless this incarnation created the cluster. */
     uint64_t new_until;
-    bool recorded;      /* the attempt to mark the directory has ended */
+    bool recorded; /* the attempt to mark the directory has ended */
 
     /* While this node is empty: the id of the last cluster that has dialled it as one of its
      * members, and the time of that call. */
@@ -270,7 +270,7 @@ struct peers {
     /* The cluster id could not be written yet for lack of space; only the log lane uses this
      * field. */
     bool cluster_unwritten;
-    uint64_t version;       /* the member_peers_version() last passed to the host */
+    uint64_t version; /* the member_peers_version() last passed to the host */
 
     struct known_member known[KNOWN_MEMBERS_MAX];
     size_t known_count;

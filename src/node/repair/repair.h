@@ -50,7 +50,7 @@ struct holdings {
     uint64_t last_write;
     /* A read has failed, so more entries may be committed than `committed` says. */
     bool has_read_error;
-    bool hides_commit;       /* after a read error, no saved commit index is known */
+    bool hides_commit; /* after a read error, no saved commit index is known */
     /* Because of a read error, it is unknown whether the cluster has all writes that are in the
      * files. */
     bool is_unknown;

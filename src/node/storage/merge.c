@@ -14,14 +14,14 @@
 #include "store/fs/ballast.h"
 
 enum {
-    QUIET_MS = 1000,          /* the table is flushed after this long without a write */
-    AGE_MS = 30 * 1000,       /* the table is flushed this long after its first write */
+    QUIET_MS = 1000,    /* the table is flushed after this long without a write */
+    AGE_MS = 30 * 1000, /* the table is flushed this long after its first write */
     TIGHT_AGE_MS = 250, /* replaces AGE_MS on a nearly full disk, where only a flush frees space */
     IDLE_AGE_MS = 600 * 1000, /* replaces AGE_MS for a small table without changes */
     SMALL_WEIGHT = 256 * 1024,
-    PROMPT_FLUSHES = 3,        /* this many small tables in a row wait only for QUIET_MS */
-    THROTTLE_MS = 2,           /* how often to check a step's progress while applying is held up */
-    SCRATCH_RETRY_MS = 2000,   /* the pause before a merge that lacked space is retried */
+    PROMPT_FLUSHES = 3,      /* this many small tables in a row wait only for QUIET_MS */
+    THROTTLE_MS = 2,         /* how often to check a step's progress while applying is held up */
+    SCRATCH_RETRY_MS = 2000, /* the pause before a merge that lacked space is retried */
     /* How many tables' worth of changes may accumulate while a flush lacks space. */
     STUCK_TABLES = 32,
     /* If the scratch space holds fewer tables than this, merges go before flushes. */
@@ -29,7 +29,7 @@ enum {
     /* A table is flushed up to this many percent early, to get out of step with the other members'
      * flushes. */
     EARLY_PERCENT_MAX = 50,
-    DRIFT_PERCENT = 10,        /* the smaller range that is used once they are out of step */
+    DRIFT_PERCENT = 10, /* the smaller range that is used once they are out of step */
     /* After a table has grown this large, memory is returned to the system at the next pause in
      * writes. */
     TRIM_WEIGHT = 1024 * 1024,

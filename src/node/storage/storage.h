@@ -27,7 +27,7 @@ struct space_look {
 /* Why the alarm no-space is raised. */
 enum shortage {
     SHORTAGE_NONE,
-    SHORTAGE_LOW,   /* less than the reserve is free, and nothing has failed yet */
+    SHORTAGE_LOW, /* less than the reserve is free, and nothing has failed yet */
     /* For this and the following values, a write has failed and is waiting for space. */
     SHORTAGE_SPACE,
     SHORTAGE_INODES,

@@ -8,7 +8,7 @@
 struct exported_accounts {
     const struct backup_context *context;
     struct kv_access *access;
-    size_t bytes;    /* the total size of the records that were read */
+    size_t bytes; /* the total size of the records that were read */
     /* The hash of a new password for the user root; if NULL, root is exported like any other
      * user. */
     char *root_hash;

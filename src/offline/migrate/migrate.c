@@ -36,7 +36,7 @@ struct migration {
     struct loader *loader;
     /* The keys copied so far, and the bytes copied since the last report. */
     uint64_t keys, unreported_bytes;
-    unsigned percent;                /* as reported last */
+    unsigned percent; /* as reported last */
 };
 
 bool upgrade_is_needed(const char *directory) {

@@ -58,11 +58,11 @@ struct call_forwarding {
 
 /* read.c */
 struct call_read {
-    uint64_t min_revision;   /* the read waits until this revision is applied */
-    uint64_t revision;       /* at which to read; 0: the latest */
+    uint64_t min_revision; /* the read waits until this revision is applied */
+    uint64_t revision;     /* at which to read; 0: the latest */
     /* The oldest revision that any part of the request reads; 0 if no part names one. */
     uint64_t inner_revision;
-    bool was_queued;         /* it has waited for other long reads */
+    bool was_queued; /* it has waited for other long reads */
 };
 
 /* read_index_ask.c */
@@ -109,7 +109,7 @@ struct call {
     uint64_t begun, begun_microseconds; /* host time */
     unsigned holds;
     bool ended;
-    bool tried;          /* an earlier attempt may have executed this write of a session */
+    bool tried; /* an earlier attempt may have executed this write of a session */
     /* The call was not authorized; it is checked again once the read index is applied. */
     bool rechecks_roles;
 

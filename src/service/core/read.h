@@ -19,12 +19,12 @@ struct read {
 
     /* Private to the core: */
     bool started;
-    uint64_t generation;             /* kv_generation() at the first slice */
-    uint64_t view_number;            /* of the last slice; see struct reader_job */
-    uint64_t oldest;                 /* the oldest revision that the read may go back to */
-    struct kv_pin pin;               /* of a long read */
-    uint64_t work;                   /* of all slices so far */
-    uint64_t counted_work;           /* the part of the work that is already in call->cost */
+    uint64_t generation;   /* kv_generation() at the first slice */
+    uint64_t view_number;  /* of the last slice; see struct reader_job */
+    uint64_t oldest;       /* the oldest revision that the read may go back to */
+    struct kv_pin pin;     /* of a long read */
+    uint64_t work;         /* of all slices so far */
+    uint64_t counted_work; /* the part of the work that is already in call->cost */
     /* NULL if the read has not been admitted yet, or needs no admission. */
     struct admitted_read *admission;
     size_t bytes;

@@ -10,7 +10,7 @@ enum {
     /* A lease that got its full TTL back after a crash is saved at the first periodic review, so
      * that further crashes cannot extend it again. */
     IDLE_AFTER_CRASH_MS = 500,
-    PERIOD_MS = 1000,   /* between reviews; also the least time between saves of the clock */
+    PERIOD_MS = 1000, /* between reviews; also the least time between saves of the clock */
     /* How often the clock is saved within the TTL of the shortest saved lease. */
     SAVES_PER_TTL = 20,
     HANDOVER_MAX_MS = 1000,

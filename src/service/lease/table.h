@@ -42,8 +42,8 @@ struct checkpoints {
     /* When to check next whether each lease's expiry should be saved. A lease whose expiry stays
      * saved until its next renewal has no entry. */
     struct deadlines reviews;
-    struct buffer queue;      /* of struct kv_lease_expiry: the items that are not applied yet */
-    uint64_t applied;         /* the number of items that were applied before those in `queue` */
+    struct buffer queue; /* of struct kv_lease_expiry: the items that are not applied yet */
+    uint64_t applied;    /* the number of items that were applied before those in `queue` */
     struct checkpoint *in_flight;
     size_t saved; /* the number of leases whose expiry is saved */
     /* A histogram of the leases whose expiry is saved. The index is the number of review periods
@@ -61,12 +61,12 @@ struct leases {
     /* The term in which this member is the serving leader. While it is not, this is 0 and the table
      * is empty. */
     uint64_t term;
-    void *by_id;      /* a tsearch(3) tree */
-    void *owners;     /* a tsearch(3) tree with the number of leases of each owner */
+    void *by_id;  /* a tsearch(3) tree */
+    void *owners; /* a tsearch(3) tree with the number of leases of each owner */
     size_t count;
 
-    bool known;               /* all leases have been read from the state */
-    uint64_t read_from;       /* the first id of the next page */
+    bool known;         /* all leases have been read from the state */
+    uint64_t read_from; /* the first id of the next page */
     /* The total size of the keys and values attached to the leases in the pages read so far. */
     uint64_t read_bytes;
     struct leases_page *page; /* the page of leases that is being read, or NULL */

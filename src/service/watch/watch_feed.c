@@ -17,8 +17,8 @@ enum {
 
     /* The most bytes of a slice to give to one watch at a time; about what a connection accepts. */
     SLICE_BYTES_MAX = 512 * 1024,
-    RANGE_WORK = 512,             /* the cost of searching a slice, in bytes of events */
-    SELECTED_WORK = 8,            /* the cost of each event that is found, in the same unit */
+    RANGE_WORK = 512,  /* the cost of searching a slice, in bytes of events */
+    SELECTED_WORK = 8, /* the cost of each event that is found, in the same unit */
 
     ANSWER_EVENTS_MAX = 256,
     EVENT_OVERHEAD = 64, /* encoded size of an event without its keys and values */

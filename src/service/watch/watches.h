@@ -120,7 +120,7 @@ struct watch_slice {
     struct kv_event_slice content;
     /* holds copies of the keys of `from` and the interests, as watches may end */
     struct arena keys;
-    uint64_t used_at;  /* host time */
+    uint64_t used_at; /* host time */
 };
 
 enum { WATCH_SLICES_MAX = 32 };
@@ -139,11 +139,11 @@ struct watch_history {
     /* A catch-up that starts before this revision is long: it has been seen to take several
      * slices. */
     uint64_t long_before;
-    uint64_t gather_until;   /* host time; see watch_history_gather() */
+    uint64_t gather_until; /* host time; see watch_history_gather() */
     /* A watch of the next tenant starts the next slice. If false, the watch that is farthest behind
      * does. */
     bool is_tenants_turn;
-    bool is_gathering;       /* all watches that are behind wait until gather_until */
+    bool is_gathering; /* all watches that are behind wait until gather_until */
 };
 
 struct gap_job;

@@ -24,10 +24,10 @@
  * 1970. */
 struct wanted_repair {
     struct repair_request request;
-    bool unusable;        /* the member cannot run on the damaged files */
-    bool has_failed;      /* the files can be opened, but their damage has ended the process */
-    bool log_only;        /* the next start is to run the member without its state */
-    uint64_t granted_at;  /* when the granted repair began; 0: no file has been moved yet */
+    bool unusable;       /* the member cannot run on the damaged files */
+    bool has_failed;     /* the files can be opened, but their damage has ended the process */
+    bool log_only;       /* the next start is to run the member without its state */
+    uint64_t granted_at; /* when the granted repair began; 0: no file has been moved yet */
     /* If not 0, the files contain writes that the cluster may have lost. They are kept in a
      * subdirectory of REPAIR_DIVERGED_DIRECTORY that is named after this time. */
     uint64_t diverged_at;

@@ -55,8 +55,8 @@ struct row {
     struct state_record record; /* outside SPACE_KEYS, only the value is used */
     /* If not 0, the value is stored separately under this id, and record.value may be NULL. */
     uint64_t value_id;
-    bool deleted;               /* a tombstone */
-    bool fresh;                 /* no older table or run has a record that this row hides */
+    bool deleted; /* a tombstone */
+    bool fresh;   /* no older table or run has a record that this row hides */
 };
 
 enum { ROW_HEADER_MAX = 64 };
