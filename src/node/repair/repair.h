@@ -157,8 +157,8 @@ struct repair *repair_instead_of_voting(const struct node_options *options,
 struct repair *repair_new(const struct node_options *options);
 /* Gives the repair to the node, and overrides the options that do not apply during a repair. */
 void repair_attach(struct node *node, struct repair *repair, struct node_options *options);
-/* Returns the random number of this start. For a new data directory, it also becomes the member id
- * of a new directory. */
+/* Returns the random number of this start. For a new data directory, it also becomes the member
+ * id. */
 uint64_t repair_first_id(const struct node *node);
 /* The directory of the state that the node is to open. */
 const char *repair_state_path(const struct node *node);
