@@ -59,9 +59,11 @@ static void a_policy_that_forbids_the_name_is_a_failure(void **state) {
 
 static void a_bus_that_goes_away_is_an_error(void **state) {
     struct fixture *f = *state;
-    struct pollfd pollfd = {.fd = bus_fd(f->bus), .events = POLLIN};
+    struct pollfd pollfd = {.fd = bus_fd(f->bus), .events = POLLHUP};
     struct failure failure;
 
+    /* dbus-broker outlives its launcher for a moment, and may still deliver a message. So wait for
+     * the hang-up, and not only for input. */
     kill_daemon(f);
     assert_int_equal(poll(&pollfd, 1, 120 * 1000), 1);
     assert_int_equal(bus_process(f->bus, &failure), ERROR_UNAVAILABLE);
