@@ -118,13 +118,14 @@ def test_a_command_runs_for_each_change(cluster, directory):
 def test_no_change_is_lost_or_repeated_when_nodes_die(make_cluster, directory):
     cluster = make_cluster()
     leader = cluster.leader()
-    endpoints = [node.client_address for node in [*cluster.followers(), leader]]
+    watched, other = [node for node in cluster.nodes if node is not leader]
+    endpoints = [node.client_address for node in (watched, other, leader)]
     with leader.client() as client:
         revisions = [client.put(b"dies", b"").revision]
         with Watching(directory, endpoints, "dies", f"--from-revision={revisions[0]}") as watching:
             watching.lines(1)
             revisions += [client.put(b"dies", b"").revision for _ in range(10)]
-            cluster.followers()[0].kill()
+            watched.kill()
             revisions += [client.put(b"dies", b"").revision for _ in range(10)]
             lines = watching.lines(len(revisions))
             assert [int(line.split("\t")[0]) for line in lines] == revisions

@@ -3,7 +3,7 @@
 import os
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from signal import SIGCONT, SIGSTOP
 
 import pytest
@@ -45,9 +45,17 @@ def test_commands_end_in_time_when_nothing_answers(make_cluster, tmp_path, what)
     def status_of(command):
         return run(*over_bus(node), "--timeout=1", *command.split(), timeout=PROMPT).returncode
 
-    words = [*over_bus(node), "--timeout=2", "watch", "k", f"--from-revision={revision}"]
-    with Program(tmp_path, "watch", *words) as watch:
-        watch.lines(1)
+    def start_watch():
+        """Returns None if the watch's timeout has passed before the first event, as on a busy machine."""
+        words = [*over_bus(node), "--timeout=2", "watch", "k", f"--from-revision={revision}"]
+        watch = watches.enter_context(Program(tmp_path, "watch", *words))
+        if watch.lines(1)[0].startswith(f"{revision}\t"):
+            return watch
+        assert watch.wait() != 0
+        return None
+
+    with ExitStack() as watches:
+        watch = wait_until("the watch prints its first event", start_watch)
         with frozen(node.process.pid if what == "node" else cluster.bus.pid()), ThreadPoolExecutor(4) as pool:
             statuses = pool.map(status_of, commands)
             assert watch.process.wait(PROMPT) != 0 and f"--from-revision={revision + 1}" in watch.said()
