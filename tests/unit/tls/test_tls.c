@@ -128,7 +128,8 @@ static size_t size_with_certificates(enum tls_role role) {
 }
 
 static void a_client_does_not_send_the_root_ca(void **state) {
-    enum { CERTIFICATE_SIZE_MIN = 200 };
+    /* OpenSSL 3.2 and later may compress certificates. A key and a signature do not shrink. */
+    enum { CERTIFICATE_SIZE_MIN = 100 };
 
     (void)state;
     assert_true(size_with_certificates(TLS_DIALS_HOST) + CERTIFICATE_SIZE_MIN <
