@@ -245,9 +245,27 @@ static void slow_down_present_leader(void) {
     must(oracle_leader() != story.leader, "a handover that has helped delays the next");
 }
 
-static void stall_present_leader(void) {
-    struct machine *stalled = oracle_leader();
+/* Whether a majority, without the leader, reports no stall of its disks. */
+static bool followers_are_fast(void) {
+    unsigned fast = 0;
 
+    for (unsigned n = 1; n <= machine_count; n++) {
+        const struct member *member = node_member(machines[n].node);
+
+        fast += !member_is_leader(member) && member->withdrawal.own.disk_delay_ms < SLOW / MS;
+    }
+    return fast > machine_count / 2;
+}
+
+static void stall_present_leader(void) {
+    struct machine *stalled;
+
+    /* An earlier leader reports its stall for some seconds after it has ended. */
+    for (unsigned seconds = 0; !followers_are_fast(); seconds++) {
+        must(seconds < 10, "a member keeps reporting a stall that has ended");
+        write_for(1);
+    }
+    stalled = oracle_leader();
     story.sync_times[stalled->number] = 4 * SECOND;
     send_put(stalled);
     scenario_pass(2 * SECOND);
