@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from documents import REPOSITORY, STATUS_ON_TERMINAL, assert_demo_is_complete, blocks, commands, form, section
+from lib.client import Client
 from lib.cluster import BUILD, RAFTKVD, assert_no_complaint, free_port, run
 from lib.rights import refusal_of
 from lib.shell import Shell
@@ -159,6 +160,18 @@ def test_the_printed_python_command_logs_in_only_if_the_node_knows_the_user(dire
         for command in "user set me all", "user token me > token", "role set all administer read-write:":
             shell.run(f"{client} {command}")
         assert shell.run(f"{start} | grep greeting | grep -v busctl | sh")[1:] == ["hello", "hello"]
+
+
+def test_the_printed_commands_omit_an_unknown_user_also_if_its_login_is_slow(directory):
+    port = free_port()
+    start = f"scripts/quickstart --built='{BUILD}' --ports={port},{free_port()}"
+    with quickstart_shell(directory) as shell:
+        shell.run(f"{start}; echo secret > token; export RAFTKV_USER=me RAFTKV_PASSWORD_FILE=token")
+        with Client(port) as guesser:
+            for _ in range(25):  # a later login of this user waits for all of these hashes
+                guesser.send("authenticate", timeout_ms=60_000, user="me", password="wrong")
+            put, _, python, *_ = [line for line in shell.run(start) if line.startswith(" ")]
+        assert "RAFTKV_USER= " in put and "RAFTKV_USER= " in python
 
 
 def test_three_nodes_without_packages_do_what_is_shown(directory):
