@@ -148,6 +148,7 @@ def assert_is_left_running(host, package, unit, reason):
     said = host.complete("sh", f"/var/lib/dpkg/info/{package}.postinst", "configure", "0.9.0").stderr
     assert host.show(unit, "MainPID") == process != "0", said
     assert f"{unit} was not restarted" in said and reason in said, said
+    return said
 
 
 def test_an_upgrade_leaves_a_node_running_that_would_not_start_again(make_host, released, packages):
@@ -177,13 +178,30 @@ def test_an_upgrade_leaves_a_node_running_that_would_not_start_again(make_host, 
     assert_is_left_running(host, "raftkv", invalid.unit, "Permission denied")
     host.run("rm", drop_in, "/etc/raftkv/valid.conf.d/new.conf")
     restart_no_further_node_after_a_failure(host, invalid, valid)
+    check_with_errors_in_the_unit(host, valid)
     check_in_other_sandboxes(host, valid)
+
+
+def check_with_errors_in_the_unit(host, node):
+    drop_in = f"/etc/systemd/system/{node.unit}.d/errors.conf"
+    host.write(drop_in, "[Service]\nUser=unknown\n")
+    host.run("systemctl", "daemon-reload")
+    assert_is_left_running(host, "raftkv", node.unit, "no such user")
+
+    files = "EnvironmentFile=-/etc/optional.env\nEnvironmentFile=/etc/a required.env"
+    host.write(drop_in, f"[Service]\n{files}\n")
+    host.run("systemctl", "daemon-reload")
+    hint = assert_is_left_running(host, "raftkv", node.unit, "could not run").split("See: ")[1].splitlines()[0]
+    wait_until("the hint shows the cause", lambda: "Failed to load environment files" in host.run(*hint.split()))
+    host.write("/etc/a required.env", "A=1\n")
+    assert needrestart_restarts(host, node.unit)
 
 
 def check_in_other_sandboxes(host, node):
     """The check cannot run in the second sandbox, as in a container that forbids entering one."""
     drop_in = f"/etc/raftkv/{node.name}.conf.d/new.conf"
-    for sandbox in "PrivateUsers=yes\nPrivatePIDs=yes", "NoExecPaths=/usr/bin/setpriv\nEnvironment=PRICE=5$":
+    sandboxes = "PrivateUsers=yes\nPrivatePIDs=yes", "NoExecPaths=/usr/bin/setpriv\nEnvironment=PRICE=5$", "User=root"
+    for sandbox in sandboxes:
         host.write(f"/etc/systemd/system/{node.unit}.d/sandbox.conf", f"[Service]\n{sandbox}\n")
         host.run("systemctl", "daemon-reload")
         node.systemctl("restart")
