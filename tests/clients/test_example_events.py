@@ -116,8 +116,12 @@ def an_outage_outlasts_the_ttl(site, workload):
 
 
 def compact(site):
+    """Waits for every member, because one that lags behind still serves the old history to a watch."""
     site.call("put", key=b"other")
-    site.call("compact", revision=site.call("put", key=b"other").revision)
+    revision = site.call("put", key=b"other").revision
+    site.call("compact", revision=revision)
+    for member in site.members:
+        wait_until("it compacts", lambda: site.call("status", member).self.compacted_revision >= revision)
 
 
 def break_connections(site):
@@ -143,6 +147,7 @@ def the_history_is_compacted(site, workload):
     for program in behind:
         program.process.send_signal(SIGCONT)
     check_reports(workload.watches, "compacted|history|no longer")
+    assert not any("key-missed" in watch.said() for watch in workload.watches)
     workload.end_holders()
     workload.check_waiters_take_over()
 
