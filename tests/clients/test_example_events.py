@@ -116,7 +116,7 @@ def an_outage_outlasts_the_ttl(site, workload):
 
 
 def compact(site):
-    """Waits for every member, because one that lags behind still serves the old history to a watch."""
+    """Compacts the history, and waits for every member, because one that lags still serves it to a watch."""
     site.call("put", key=b"other")
     revision = site.call("put", key=b"other").revision
     site.call("compact", revision=revision)
