@@ -200,7 +200,12 @@ def check_with_errors_in_the_unit(host, node):
 def check_in_other_sandboxes(host, node):
     """The check cannot run in the second sandbox, as in a container that forbids entering one."""
     drop_in = f"/etc/raftkv/{node.name}.conf.d/new.conf"
-    sandboxes = "PrivateUsers=yes\nPrivatePIDs=yes", "NoExecPaths=/usr/bin/setpriv\nEnvironment=PRICE=5$", "User=root"
+    sandboxes = [
+        "PrivateUsers=yes\nPrivatePIDs=yes",
+        "NoExecPaths=/usr/bin/setpriv\nEnvironment=PRICE=5$",
+        "AmbientCapabilities=CAP_NET_BIND_SERVICE",  # has no effect, because the unit's bounding set is empty
+        "User=root",
+    ]
     for sandbox in sandboxes:
         host.write(f"/etc/systemd/system/{node.unit}.d/sandbox.conf", f"[Service]\n{sandbox}\n")
         host.run("systemctl", "daemon-reload")
