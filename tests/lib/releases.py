@@ -23,6 +23,7 @@ RELEASES = {
     "16e22f13": 8,
     "32cdb90d": 8,
     "21ec84d5": 8,
+    "c808d954": 8,
 }
 OLDEST, LAST_0_1, RELEASE_0_2, *FROM_0_3 = RELEASES
 LATEST = FROM_0_3[-1]
