@@ -41,7 +41,7 @@ int mapping_append_enum(sd_bus_message *message, const ProtobufCEnumDescriptor *
 /* Appends the fields one after the other. See field_at_path(). */
 static int append_fields(sd_bus_message *message, const ProtobufCMessage *from,
                          const char *const *paths, enum style style) {
-    FOREACH_NAME(path, paths) {
+    FOREACH_NAME (path, paths) {
         const ProtobufCFieldDescriptor *parent;
         const ProtobufCFieldDescriptor *field = field_at_path(from->descriptor, *path, &parent);
         const ProtobufCMessage *owner =
@@ -304,7 +304,7 @@ int mapping_append_request(sd_bus_message *message, const struct mapped_method *
 
     if (!method->options)
         return append_fields(message, body, method->arguments, STYLE_REQUEST);
-    FOREACH_NAME(name, method->arguments) {
+    FOREACH_NAME (name, method->arguments) {
         const ProtobufCFieldDescriptor *field = field_find(body->descriptor, *name, NULL);
 
         r = field->type == PROTOBUF_C_TYPE_BYTES

@@ -198,7 +198,7 @@ static char *signature_of(const struct mapped_method *method,
     struct buffer signature = BUFFER_NULL;
 
     type = protobuf_c_message_descriptor_get_field(type, body)->descriptor;
-    FOREACH_NAME(path, paths) {
+    FOREACH_NAME (path, paths) {
         const ProtobufCFieldDescriptor *field = field_at_path(type, *path, &parent);
         const char *value = field_type(field);
 
@@ -226,7 +226,7 @@ char *mapping_result_signature(const struct mapped_method *method) {
 }
 
 static void add_names(struct buffer *names, const char *const *paths) {
-    FOREACH_NAME(path, paths) {
+    FOREACH_NAME (path, paths) {
         const char *dot = strchr(*path, '.'), *name = dot ? dot + 1 : *path;
 
         buffer_append(names, name, strlen(name) + 1);

@@ -92,7 +92,7 @@ static int read_word(const struct reader *reader, const ProtobufCFieldDescriptor
 /* Reads the fields one after the other. See field_at_path(). */
 static int read_fields(const struct reader *reader, const char *const *paths,
                        ProtobufCMessage *ret) {
-    FOREACH_NAME(path, paths) {
+    FOREACH_NAME (path, paths) {
         const ProtobufCFieldDescriptor *parent;
         const ProtobufCFieldDescriptor *field = field_at_path(ret->descriptor, *path, &parent);
         ProtobufCMessage **owner = parent ? field_value(parent, ret) : &ret;
@@ -481,7 +481,7 @@ int mapping_read_request(sd_bus_message *message, const struct mapped_method *me
         return read_fields(&reader, method->arguments, body);
     if (request_kind(method->body)->flags & REQUEST_SESSION)
         options.next = &session;
-    FOREACH_NAME(name, method->arguments) {
+    FOREACH_NAME (name, method->arguments) {
         int r =
             read_argument(&reader, field_find(body->descriptor, *name, NULL), method->name, body);
 

@@ -461,7 +461,7 @@ bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) 
 static const struct connection *silent_trial(const struct raftkv_client *client) {
     const struct connection *connection;
 
-    TAILQ_FOREACH(connection, &client->connections, entry) {
+    TAILQ_FOREACH (connection, &client->connections, entry) {
         if (connection_is_attempt(connection) && !TAILQ_EMPTY(&connection->sent))
             return connection;
     }
@@ -470,7 +470,7 @@ static const struct connection *silent_trial(const struct raftkv_client *client)
 
 /* Returns an endpoint that has no address yet because its name lookup is still running, or NULL. */
 static const struct endpoint *silent_lookup(const struct raftkv_client *client) {
-    CANDIDATES_EACH(candidate, client) {
+    CANDIDATES_EACH (candidate, client) {
         if (candidate->endpoint->lookup && !candidate_is_resolved(candidate))
             return candidate->endpoint;
     }
@@ -542,7 +542,7 @@ bool calls_woken(struct raftkv_client *client, uint64_t now) {
     client->deadline = LOOP_NEVER;
     calls_expire(&client->waiting, now);
     calls_expire(&client->delayed, now);
-    TAILQ_FOREACH(connection, &client->connections, entry) {
+    TAILQ_FOREACH (connection, &client->connections, entry) {
         calls_expire(&connection->output, now);
         calls_expire(&connection->sent, now);
         calls_expire(&connection->watches, now);

@@ -17,7 +17,7 @@ void candidate_stop_dials(struct candidate *candidate) {
 
 static struct candidate *find(const struct endpoint *endpoint,
                               const union socket_address *address) {
-    CANDIDATES_EACH(candidate, endpoint->client) {
+    CANDIDATES_EACH (candidate, endpoint->client) {
         if (candidate->endpoint == endpoint && socket_addresses_equal(&candidate->address, address))
             return candidate;
     }
@@ -25,7 +25,7 @@ static struct candidate *find(const struct endpoint *endpoint,
 }
 
 struct candidate *candidate_of(const struct connection *connection) {
-    CANDIDATES_EACH(candidate, connection->client) {
+    CANDIDATES_EACH (candidate, connection->client) {
         if (socket_addresses_equal(&candidate->address, &connection->peer) &&
             strcmp(candidate->endpoint->address, connection->address) == 0)
             return candidate;
@@ -42,7 +42,7 @@ struct candidate *candidate_unresolved(const struct endpoint *endpoint) {
 static struct list *find_end(const struct endpoint *endpoint) {
     struct list *end = &endpoint->client->candidates;
 
-    CANDIDATES_EACH(candidate, endpoint->client) {
+    CANDIDATES_EACH (candidate, endpoint->client) {
         if (candidate->endpoint == endpoint)
             end = candidate->entry.next;
     }
@@ -62,7 +62,7 @@ void candidates_set(struct endpoint *endpoint, const union socket_address *addre
         added->tried = endpoint->origin >= ORIGIN_SAVED ? 0 : 1 + random_below(UNTRIED_MAX);
         list_append(find_end(endpoint), &added->entry);
     }
-    CANDIDATES_EACH(candidate, endpoint->client) {
+    CANDIDATES_EACH (candidate, endpoint->client) {
         bool stays = candidate->endpoint != endpoint;
 
         for (size_t i = 0; i < count; i++)
@@ -92,7 +92,7 @@ void candidates_copy(struct endpoint *endpoint, const struct endpoint *other) {
     union socket_address addresses[HOST_ADDRESSES_MAX] = {0};
     size_t count = 0;
 
-    CANDIDATES_EACH(candidate, other->client) {
+    CANDIDATES_EACH (candidate, other->client) {
         if (candidate->endpoint == other)
             addresses[count++] = candidate->address;
     }
@@ -102,7 +102,7 @@ void candidates_copy(struct endpoint *endpoint, const struct endpoint *other) {
 size_t candidates_count(const struct raftkv_client *client) {
     size_t count = 0;
 
-    CANDIDATES_EACH(candidate, client) {
+    CANDIDATES_EACH (candidate, client) {
         count += candidate->endpoint->origin != ORIGIN_NONE;
     }
     return count;
@@ -110,7 +110,7 @@ size_t candidates_count(const struct raftkv_client *client) {
 
 bool candidates_have_member(const struct raftkv_client *client,
                             const union socket_address *address) {
-    CANDIDATES_EACH(candidate, client) {
+    CANDIDATES_EACH (candidate, client) {
         if (client->members && socket_addresses_equal(&candidate->address, address) &&
             endpoint_list_has(client->members, candidate->endpoint->address))
             return true;
@@ -121,7 +121,7 @@ bool candidates_have_member(const struct raftkv_client *client,
 struct connection *candidate_attempt(const struct candidate *candidate) {
     struct connection *connection;
 
-    TAILQ_FOREACH(connection, &candidate->endpoint->client->connections, entry) {
+    TAILQ_FOREACH (connection, &candidate->endpoint->client->connections, entry) {
         if (connection_is_attempt(connection) &&
             socket_addresses_equal(&connection->peer, &candidate->address))
             return connection;
@@ -130,7 +130,7 @@ struct connection *candidate_attempt(const struct candidate *candidate) {
 }
 
 void candidates_forget_failures(struct raftkv_client *client) {
-    CANDIDATES_EACH(candidate, client) {
+    CANDIDATES_EACH (candidate, client) {
         candidate->failures = 0;
         candidate->retry_at = 0;
         candidate->is_exhausted = false;
@@ -144,7 +144,7 @@ uint64_t candidates_next_number(struct raftkv_client *client) {
 }
 
 void candidates_put_last(const struct connection *connection) {
-    CANDIDATES_EACH(candidate, connection->client) {
+    CANDIDATES_EACH (candidate, connection->client) {
         if (socket_addresses_equal(&candidate->address, &connection->peer))
             candidate->tried = candidates_next_number(connection->client);
     }
@@ -154,7 +154,7 @@ void candidates_shuffle(const struct connection *lost) {
     struct candidate *drawn = NULL, *next_named = NULL;
     uint32_t count = 0;
 
-    CANDIDATES_EACH(candidate, lost->client) {
+    CANDIDATES_EACH (candidate, lost->client) {
         if (socket_addresses_equal(&candidate->address, &lost->peer))
             continue;
         if (random_below(++count) == 0)

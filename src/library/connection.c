@@ -202,7 +202,7 @@ static size_t gather(const struct connection *connection,
 
     if (connection_in_handshake(connection))
         return 0;
-    TAILQ_FOREACH(call, &connection->output, entry) {
+    TAILQ_FOREACH (call, &connection->output, entry) {
         pieces[count++] = (struct iovec){call->frame + call->begin + skip, frame_size(call) - skip};
         skip = 0;
         if (count == FRAMES_AT_ONCE)
@@ -232,9 +232,9 @@ void connection_flush(struct connection *connection) {
 static struct raftkv_pending *find(struct connection *connection, uint64_t id) {
     struct raftkv_pending *call;
 
-    LIST_FOREACH(call, &connection->buckets[id % BUCKETS], bucket)
-    if (call->id == id)
-        return call;
+    LIST_FOREACH (call, &connection->buckets[id % BUCKETS], bucket)
+        if (call->id == id)
+            return call;
     return NULL;
 }
 

@@ -16,7 +16,7 @@ enum { KEPT_MS = 5000 };
 struct endpoint *endpoints_find(const struct raftkv_client *client, const char *address) {
     struct endpoint *endpoint;
 
-    TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
+    TAILQ_FOREACH (endpoint, &client->endpoints, entry) {
         if (strcmp(endpoint->address, address) == 0)
             return endpoint;
     }
@@ -73,7 +73,7 @@ static void drop(struct raftkv_client *client, struct endpoint *endpoint) {
 }
 
 static bool is_in_use(const struct endpoint *endpoint) {
-    CANDIDATES_EACH(candidate, endpoint->client) {
+    CANDIDATES_EACH (candidate, endpoint->client) {
         for (size_t i = 0; i < ATTEMPTS_MAX; i++)
             if (candidate->endpoint == endpoint && candidate->dials[i].done)
                 return true;
@@ -103,7 +103,7 @@ int endpoints_init(struct raftkv_client *client, const char *text) {
 void endpoints_copy(struct raftkv_client *client, const struct raftkv_client *other) {
     const struct endpoint *endpoint;
 
-    TAILQ_FOREACH(endpoint, &other->endpoints, entry) {
+    TAILQ_FOREACH (endpoint, &other->endpoints, entry) {
         candidates_copy(add(client, endpoint->address, endpoint->origin), endpoint);
     }
     client->members = other->members ? xstrdup(other->members) : NULL;
@@ -170,7 +170,7 @@ void endpoints_refresh(struct raftkv_client *client) {
     struct endpoint *endpoint, *next;
 
     if (client->follow_members) {
-        TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
+        TAILQ_FOREACH (endpoint, &client->endpoints, entry) {
             if (endpoint->origin != ORIGIN_GIVEN)
                 endpoint->origin = ORIGIN_NONE;
         }

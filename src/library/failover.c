@@ -22,7 +22,7 @@ enum {
 static const struct failure *most_telling(const struct candidate *best) {
     const struct raftkv_client *client = best->endpoint->client;
 
-    CANDIDATES_EACH(candidate, client) {
+    CANDIDATES_EACH (candidate, client) {
         if (candidate->failures > 0 &&
             (candidate->stage != best->stage ? candidate->stage > best->stage
                                              : candidate->endpoint->origin >= ORIGIN_SAVED &&
@@ -36,11 +36,11 @@ static const struct failure *most_telling(const struct candidate *best) {
 static void give_up_if_exhausted(struct raftkv_client *client) {
     struct call_list *const lists[] = {&client->waiting, &client->delayed};
 
-    CANDIDATES_EACH(candidate, client) {
+    CANDIDATES_EACH (candidate, client) {
         if (candidate->endpoint->origin != ORIGIN_NONE && !candidate->is_exhausted)
             return;
     }
-    CANDIDATES_EACH(candidate, client) {
+    CANDIDATES_EACH (candidate, client) {
         candidate->is_exhausted = false;
     }
     for (size_t i = 0; i < 2; i++) {
@@ -63,7 +63,7 @@ static void give_up_if_exhausted(struct raftkv_client *client) {
 static bool is_refused(const struct raftkv_client *client) {
     size_t count = 0, refusals = 0;
 
-    CANDIDATES_EACH(candidate, client) {
+    CANDIDATES_EACH (candidate, client) {
         if (candidate->endpoint->origin == ORIGIN_NONE)
             continue;
         if (candidate->failures == 0)
@@ -201,7 +201,7 @@ void client_suspect(struct connection *connection, const struct failure *failure
 
     if (connection->client->current == connection) {
         connection->trial.is_wanted = true;
-        TAILQ_FOREACH(call, &connection->watches, entry) {
+        TAILQ_FOREACH (call, &connection->watches, entry) {
             /* Cancel the watch at this node, which could otherwise serve it twice. */
             call->hooks->cancelled(call);
         }
@@ -230,7 +230,7 @@ void client_divert_renewals(struct connection *connection, const struct failure 
 static void limit_writes(struct call_list *list) {
     struct raftkv_pending *call;
 
-    TAILQ_FOREACH(call, list, entry) {
+    TAILQ_FOREACH (call, list, entry) {
         if (fits_a_session(call->kind))
             call_set_deadline(call, MIN(call->deadline, loop_now() + LAST_CHANCE_MS));
     }
@@ -244,7 +244,7 @@ void client_evacuate(struct raftkv_client *client) {
         failure_set(&failure, ERROR_NO_LEADER, "%s has no leader.", client->current->address);
         client_abandon(client->current, &failure);
     }
-    TAILQ_FOREACH(connection, &client->connections, entry) {
+    TAILQ_FOREACH (connection, &client->connections, entry) {
         if (!connection->abandoned)
             continue;
         limit_writes(&connection->sent);
@@ -270,7 +270,7 @@ void client_fail_watches(struct raftkv_client *client, const struct failure *fai
 
     fail_watches(&client->waiting, failure);
     fail_watches(&client->delayed, failure);
-    TAILQ_FOREACH(connection, &client->connections, entry) {
+    TAILQ_FOREACH (connection, &client->connections, entry) {
         fail_watches(&connection->output, failure);
         fail_watches(&connection->watches, failure);
     }

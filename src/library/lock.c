@@ -366,7 +366,7 @@ static struct raftkv_lock *next_due(struct raftkv_client *client) {
 
     if (client->all_locks_due) {
         client->all_locks_due = false;
-        TAILQ_FOREACH(lock, &client->locks, entry) {
+        TAILQ_FOREACH (lock, &client->locks, entry) {
             make_due(lock);
         }
     }

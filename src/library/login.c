@@ -83,7 +83,7 @@ static uint32_t login_timeout(const struct raftkv_client *client) {
 
     if (TAILQ_EMPTY(&client->waiting))
         return client->timeout_ms;
-    TAILQ_FOREACH(call, &client->waiting, entry) {
+    TAILQ_FOREACH (call, &client->waiting, entry) {
         if (call->deadline > end)
             end = call->deadline;
     }
@@ -185,7 +185,7 @@ static struct raftkv_pending *next_public_call(struct connection *connection) {
     uint64_t started = connection->login_started;
     struct raftkv_pending *call;
 
-    TAILQ_FOREACH(call, &connection->client->waiting, entry) {
+    TAILQ_FOREACH (call, &connection->client->waiting, entry) {
         uint64_t quarter = (call->deadline - started) / 4;
         uint64_t due = started + (quarter < LOGIN_SLOW_MS ? quarter : LOGIN_SLOW_MS);
 

@@ -77,7 +77,7 @@ void names_refresh(struct raftkv_client *client, bool is_searching, uint64_t now
     if (!is_searching && now < client->names_at)
         return;
     client->names_at = now + SEARCHING_MS;
-    TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
+    TAILQ_FOREACH (endpoint, &client->endpoints, entry) {
         if (!endpoint->name)
             continue;
         if (is_due(endpoint, is_searching, now))

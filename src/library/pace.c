@@ -74,10 +74,10 @@ uint64_t pace_next_attempt(const struct raftkv_client *client, enum pace pace) {
 
     if (client->seeks_leader && pace != PACE_URGENT)
         due = after(client, client->recovered_at, AFTER_RECOVERY_MS);
-    CANDIDATES_EACH(candidate, client) {
+    CANDIDATES_EACH (candidate, client) {
         add_dials(&dials, candidate);
     }
-    TAILQ_FOREACH(connection, &client->connections, entry) {
+    TAILQ_FOREACH (connection, &client->connections, entry) {
         if (connection_is_attempt(connection) && !connection->trial.lacks_leader)
             add(&accepted, MAX(connection->heard, connection->trial.started));
     }
@@ -97,7 +97,7 @@ uint64_t pace_next_attempt_at(const struct candidate *candidate, enum pace pace)
     add_dials(&all, candidate);
     if (all.count == ATTEMPTS_MAX)
         return LOOP_NEVER;
-    TAILQ_FOREACH(connection, &client->connections, entry) {
+    TAILQ_FOREACH (connection, &client->connections, entry) {
         if (!socket_addresses_equal(&connection->peer, &candidate->address))
             continue;
         if (is_one_node && connection == client->current)

@@ -39,7 +39,7 @@ static enum demand find_demand(const struct raftkv_client *client) {
         return demand;
     /* Calls that have to stay with a silent node count too; see client_evacuate(). */
     add_demand(&demand, &client->delayed);
-    TAILQ_FOREACH(connection, &client->connections, entry) {
+    TAILQ_FOREACH (connection, &client->connections, entry) {
         add_demand(&demand, &connection->output);
         add_demand(&demand, &connection->sent);
         add_demand(&demand, &connection->watches);
@@ -61,7 +61,7 @@ static void make_room(const struct candidate *candidate) {
     struct connection *connection;
     size_t count = 0;
 
-    TAILQ_FOREACH(connection, &candidate->endpoint->client->connections, entry) {
+    TAILQ_FOREACH (connection, &candidate->endpoint->client->connections, entry) {
         if (connection_is_attempt(connection) &&
             socket_addresses_equal(&connection->peer, &candidate->address) &&
             ++count == ATTEMPTS_MAX) {
@@ -100,7 +100,7 @@ static void on_dialled(struct dial *dial, int result) {
 static struct connection *find_kept(const struct candidate *candidate, uint64_t now) {
     struct connection *connection;
 
-    TAILQ_FOREACH(connection, &candidate->endpoint->client->connections, entry) {
+    TAILQ_FOREACH (connection, &candidate->endpoint->client->connections, entry) {
         if (connection->kept_until > now && !connection->on_trial && !connection->abandoned &&
             TAILQ_EMPTY(&connection->watches) &&
             socket_addresses_equal(&connection->peer, &candidate->address))
@@ -157,7 +157,7 @@ static bool is_available(const struct candidate *candidate, enum pace pace, uint
 static struct candidate *choose(const struct raftkv_client *client, enum pace pace, uint64_t now) {
     struct candidate *chosen = NULL;
 
-    CANDIDATES_EACH(candidate, client) {
+    CANDIDATES_EACH (candidate, client) {
         if (is_available(candidate, pace, now) && (!chosen || candidate->tried < chosen->tried))
             chosen = candidate;
     }
@@ -174,7 +174,7 @@ static bool attempt_preferred(struct raftkv_client *client, uint64_t now) {
     if (endpoint->lookup && candidate_unresolved(endpoint))
         return is_due(client, name_awaited_until(endpoint), now);
     client->preferred = NULL;
-    CANDIDATES_EACH(candidate, client) {
+    CANDIDATES_EACH (candidate, client) {
         if (candidate->endpoint != endpoint || !candidate_is_resolved(candidate) ||
             pace_next_attempt_at(candidate, PACE_NORMAL) > now)
             continue;
@@ -210,7 +210,7 @@ void search_turn(struct raftkv_client *client, uint64_t now) {
 }
 
 void search_woken(struct raftkv_client *client) {
-    CANDIDATES_EACH(candidate, client) {
+    CANDIDATES_EACH (candidate, client) {
         for (size_t i = 0; i < ATTEMPTS_MAX; i++)
             dial_woken(&candidate->dials[i]);
     }

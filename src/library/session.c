@@ -149,8 +149,8 @@ void session_take(struct raftkv_session *session, struct raftkv_pending *call) {
 void sessions_expire(struct raftkv_client *client, uint64_t now) {
     struct raftkv_session *session;
 
-    LIST_FOREACH(session, &client->sessions, entry)
-    calls_expire(&session->waiting, now);
+    LIST_FOREACH (session, &client->sessions, entry)
+        calls_expire(&session->waiting, now);
 }
 
 /* ---- the lease ---- */
@@ -373,7 +373,7 @@ void session_end_at_restore(struct raftkv_session *session) {
 static void end_outdated(struct raftkv_client *client) {
     struct raftkv_session *session;
 
-    LIST_FOREACH(session, &client->sessions, entry) {
+    LIST_FOREACH (session, &client->sessions, entry) {
         if (session->ends_at_restore && session->lease)
             abandon(session,
                     "The cluster was restored, and may have outdated keys of the session.");
@@ -402,9 +402,9 @@ static void check_time(struct raftkv_session *session, uint64_t now) {
 static struct raftkv_session *first_untold(const struct raftkv_client *client) {
     struct raftkv_session *session;
 
-    LIST_FOREACH(session, &client->sessions, entry)
-    if (session->told != session->state)
-        return session;
+    LIST_FOREACH (session, &client->sessions, entry)
+        if (session->told != session->state)
+            return session;
     return NULL;
 }
 
@@ -412,8 +412,8 @@ static void check_all(struct raftkv_client *client, uint64_t now) {
     struct raftkv_session *session;
 
     client->sessions_at = LOOP_NEVER;
-    LIST_FOREACH(session, &client->sessions, entry)
-    check_time(session, now);
+    LIST_FOREACH (session, &client->sessions, entry)
+        check_time(session, now);
     while ((session = first_untold(client))) {
         session->told = session->state;
         if (session->callback)
@@ -433,7 +433,7 @@ void sessions_turn(struct raftkv_client *client, uint64_t now) {
 bool sessions_any_alive(const struct raftkv_client *client) {
     const struct raftkv_session *session;
 
-    LIST_FOREACH(session, &client->sessions, entry) {
+    LIST_FOREACH (session, &client->sessions, entry) {
         if (session->state == RAFTKV_SESSION_ALIVE)
             return true;
     }
@@ -450,7 +450,7 @@ static bool is_overdue(const struct raftkv_session *session, uint64_t now) {
 bool sessions_any_overdue(const struct raftkv_client *client, uint64_t now) {
     const struct raftkv_session *session;
 
-    LIST_FOREACH(session, &client->sessions, entry) {
+    LIST_FOREACH (session, &client->sessions, entry) {
         if (is_overdue(session, now))
             return true;
     }
@@ -460,7 +460,7 @@ bool sessions_any_overdue(const struct raftkv_client *client, uint64_t now) {
 void sessions_renew_overdue(struct raftkv_client *client, uint64_t now) {
     struct raftkv_session *session;
 
-    LIST_FOREACH(session, &client->sessions, entry) {
+    LIST_FOREACH (session, &client->sessions, entry) {
         if (session->spare_call || now < session->spare_at || !is_overdue(session, now))
             continue;
         session->needs_spare = true;
@@ -472,7 +472,7 @@ void sessions_renew_overdue(struct raftkv_client *client, uint64_t now) {
 bool sessions_need_spare(const struct raftkv_client *client) {
     const struct raftkv_session *session;
 
-    LIST_FOREACH(session, &client->sessions, entry) {
+    LIST_FOREACH (session, &client->sessions, entry) {
         if (session->needs_spare)
             return true;
     }

@@ -36,10 +36,10 @@ void trials_stop(struct raftkv_client *client) {
     client->seeks_leader = false;
     client->preferred = NULL;
     client->attempt_at = client->refresh_at = 0;
-    CANDIDATES_EACH(candidate, client) {
+    CANDIDATES_EACH (candidate, client) {
         candidate_stop_dials(candidate);
     }
-    TAILQ_FOREACH(connection, &client->connections, entry) {
+    TAILQ_FOREACH (connection, &client->connections, entry) {
         end(connection);
     }
 }
@@ -88,7 +88,7 @@ static void ask_for_leader(struct connection *connection) {
 }
 
 static bool all_others_have_failed(const struct connection *connection) {
-    CANDIDATES_EACH(other, connection->client) {
+    CANDIDATES_EACH (other, connection->client) {
         const struct connection *attempt = candidate_attempt(other);
 
         if (other->endpoint->origin != ORIGIN_NONE && other->failures == 0 &&
@@ -194,7 +194,7 @@ static void report_silence(struct connection *connection, uint64_t now) {
 void trials_turn(struct raftkv_client *client, uint64_t now) {
     struct connection *connection;
 
-    TAILQ_FOREACH(connection, &client->connections, entry) {
+    TAILQ_FOREACH (connection, &client->connections, entry) {
         if (connection->trial.is_wanted)
             trial_begin(connection);
         if (connection->trial.awaits_handshake && !connection_in_handshake(connection))
@@ -207,7 +207,7 @@ void trials_turn(struct raftkv_client *client, uint64_t now) {
 void trials_ask_again(struct raftkv_client *client, uint64_t now) {
     struct connection *connection;
 
-    TAILQ_FOREACH(connection, &client->connections, entry) {
+    TAILQ_FOREACH (connection, &client->connections, entry) {
         if (!connection->trial.is_accepted)
             continue;
         if (connection->trial.ask_at <= now)

@@ -42,7 +42,7 @@ static void review(struct deadline *deadline) {
         deadline_start(backpressure->network, deadline, REVIEW_MS);
         return;
     }
-    LIST_FOREACH(connection, &backpressure->network->connections, entry) {
+    LIST_FOREACH (connection, &backpressure->network->connections, entry) {
         connection_touch(connection);
     }
 }
@@ -71,7 +71,7 @@ void backpressure_enforce(struct backpressure *backpressure) {
 
     if (network_unsent(backpressure->network) <= backpressure->limit)
         return;
-    LIST_FOREACH(connection, &backpressure->network->connections, entry) {
+    LIST_FOREACH (connection, &backpressure->network->connections, entry) {
         if (!largest || unsent_of(connection) > unsent_of(largest))
             largest = connection;
     }

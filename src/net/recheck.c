@@ -43,7 +43,7 @@ static void recheck_some(struct turn_task *task) {
 void recheck_all(struct network *network) {
     struct connection *c;
 
-    LIST_FOREACH(c, &network->connections, entry) {
+    LIST_FOREACH (c, &network->connections, entry) {
         if (!c->secure.tls || c->secure.recheck != RECHECK_NONE)
             continue;
         c->secure.recheck =

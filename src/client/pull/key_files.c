@@ -59,9 +59,9 @@ static char *fault_of_key(struct key_files keys, struct bytes key) {
 }
 
 bool key_files_are_pushed(struct key_files keys) {
-    KEY_EACH(item, keys.mirror)
-    if (item->lease == 0)
-        return true;
+    KEY_EACH (item, keys.mirror)
+        if (item->lease == 0)
+            return true;
     return false;
 }
 
@@ -86,7 +86,7 @@ int key_files_check(struct key_files keys, struct failure *failure) {
     size_t count = 0, unnamed = 0;
     char rest[48] = "";
 
-    KEY_EACH(item, keys.mirror) {
+    KEY_EACH (item, keys.mirror) {
         const struct bytes key = {item->key.data, item->key.size};
         _cleanup_free_ char *fault = fault_of_key(keys, key), *name = NULL, *phrase = NULL;
 
@@ -135,7 +135,7 @@ int key_files_write(struct key_files keys, int directory, const char *top,
                     struct failure *failure) {
     const size_t skipped = strlen(keys.prefix);
 
-    KEY_EACH(item, keys.mirror) {
+    KEY_EACH (item, keys.mirror) {
         _cleanup_free_ char *path = xasprintf("%.*s", (int)(item->key.size - skipped),
                                               (const char *)item->key.data + skipped);
         int r = write_key_file(directory, path, (struct bytes){item->value.data, item->value.size});

@@ -228,7 +228,7 @@ static void judge_rollout(struct fleet *fleet, struct rollout *rollout) {
 int fleet_read(struct fleet *fleet) {
     int status;
 
-    ROLLOUT_EACH(rollout, fleet) {
+    ROLLOUT_EACH (rollout, fleet) {
         rollout_drop_records(rollout);
     }
     fleet->running = fleet->current = fleet->pending = fleet->vanished = 0;
@@ -237,7 +237,7 @@ int fleet_read(struct fleet *fleet) {
     status = read_reports(fleet);
     if (status != 0)
         return status;
-    ROLLOUT_EACH(rollout, fleet) {
+    ROLLOUT_EACH (rollout, fleet) {
         if (fleet->only_trials && !rollout->trials[TRIAL_VERSION].key)
             continue;
         merge_reports(rollout);
@@ -250,7 +250,7 @@ int fleet_read(struct fleet *fleet) {
 }
 
 void fleet_deinit(struct fleet *fleet) {
-    ROLLOUT_EACH(rollout, fleet) {
+    ROLLOUT_EACH (rollout, fleet) {
         rollout_drop_records(rollout);
         free(rollout->prefix);
     }

@@ -78,7 +78,7 @@ static int retry(const struct fleet *fleet) {
     struct json_object *result;
     size_t count = 0;
 
-    ROLLOUT_EACH(rollout, fleet) {
+    ROLLOUT_EACH (rollout, fleet) {
         for (enum trial_kind kind = 0; kind < TRIAL_KIND_COUNT; kind++) {
             int status;
 
@@ -103,7 +103,7 @@ static int forget(const struct fleet *fleet, const char *host) {
     struct json_object *result;
     size_t count = 0, running = 0;
 
-    ROLLOUT_EACH(rollout, fleet) {
+    ROLLOUT_EACH (rollout, fleet) {
         for (size_t i = 0; i < rollout->machine_count; i++) {
             const struct rollout_entry *machine = &rollout->machines[i];
             int status;
@@ -215,7 +215,7 @@ static uint64_t find_completed_revision(const struct fleet *fleet, const struct 
                                         uint64_t printed) {
     uint64_t revision = if_completed_at(fleet, stopped, printed);
 
-    ROLLOUT_EACH(rollout, fleet) {
+    ROLLOUT_EACH (rollout, fleet) {
         revision = revision ?: if_completed_at(fleet, stopped, rollout->push.undo);
     }
     /* Do not search further back if the pushed prefix is wider than the stopped rollout's, such as
@@ -233,7 +233,7 @@ static uint64_t find_completed_revision(const struct fleet *fleet, const struct 
  * If push has already printed a revision for undoing its changes, pass it as `printed`, and it is
  * tried first. Otherwise pass 0. */
 static uint64_t find_way_back(const struct fleet *fleet, uint64_t printed) {
-    ROLLOUT_EACH(rollout, fleet) {
+    ROLLOUT_EACH (rollout, fleet) {
         struct version_id completed = rollout_completed(rollout)->held;
         uint64_t revision;
 

@@ -87,7 +87,7 @@ static void print_json(const struct fleet *fleet) {
     struct json_object *document = json_object_new_object();
     struct json_object *list = json_add_array(document, "rollouts");
 
-    ROLLOUT_EACH(rollout, fleet) {
+    ROLLOUT_EACH (rollout, fleet) {
         json_object_array_add(list, json_rollout(rollout));
     }
     json_add_boolean(document, "complete", fleet_is_complete(fleet));
@@ -173,7 +173,7 @@ void fleet_show(const struct fleet *fleet) {
         print_json(fleet);
         return;
     }
-    ROLLOUT_EACH(rollout, fleet) {
+    ROLLOUT_EACH (rollout, fleet) {
         if (rollout > fleet->rollouts)
             fputc('\n', output->file);
         print_heading(output->file, rollout);

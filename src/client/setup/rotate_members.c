@@ -282,7 +282,7 @@ int rotate_remove_left_out(struct rotate *rotate) {
  * member in that order therefore decides which command continues. */
 int rotate_reach(struct rotate *rotate, Raftkv__V1__RotationStage stage) {
     rotate->rotation.message->stage = stage;
-    FOR_EACH_MEMBER(member, rotate) {
+    FOR_EACH_MEMBER (member, rotate) {
         int r = member->is_done ? 0 : await_or_remove(rotate, member, rotate->rotation.message);
 
         if (r != 0)
@@ -298,7 +298,7 @@ int rotate_check_members(struct rotate *rotate) {
     for (size_t i = 0; r == 0 && i < contacts.count; i++) {
         bool took_part = false;
 
-        FOR_EACH_MEMBER(member, rotate) {
+        FOR_EACH_MEMBER (member, rotate) {
             took_part |= strcmp(member->contact.name, contacts.list[i].name) == 0;
         }
         if (!took_part)
@@ -310,7 +310,7 @@ int rotate_check_members(struct rotate *rotate) {
 }
 
 void rotate_refresh(struct rotate *rotate) {
-    FOR_EACH_MEMBER(member, rotate) {
+    FOR_EACH_MEMBER (member, rotate) {
         ask(rotate, member, rotate->rotation.message);
     }
 }
@@ -337,10 +337,10 @@ void rotate_compare_revocations(struct rotate *rotate) {
     *differ = false;
     if (rotate_has_switched(rotate))
         return;
-    FOR_EACH_MEMBER(member, rotate) {
+    FOR_EACH_MEMBER (member, rotate) {
         all_enforce &= member->answer->rotate_authority->stored_local_revocations[0] != '\0';
     }
-    FOR_EACH_MEMBER(member, rotate) {
+    FOR_EACH_MEMBER (member, rotate) {
         const Answer *answer = member->answer->rotate_authority;
         /* Release 0.5.0 does not report its CRL, so treat such a member as having no
          * revocations. */
@@ -362,7 +362,7 @@ int rotate_check_revocations(struct rotate *rotate) {
      * certificate from the new CA. */
     if (rotate->node.survey.rotation.is_stolen || rotate_has_switched(rotate))
         return 0;
-    FOR_EACH_MEMBER(member, rotate) {
+    FOR_EACH_MEMBER (member, rotate) {
         int r = await_or_remove(rotate, member, NULL);
 
         if (r != 0)

@@ -115,7 +115,7 @@ void uv_close(uv_handle_t *handle, uv_close_cb closed) {
     struct event *event;
 
     handle->close_cb = closed;
-    TAILQ_FOREACH(event, &events, entry) {
+    TAILQ_FOREACH (event, &events, entry) {
         if (event->handle == handle)
             return;
     }
@@ -258,7 +258,7 @@ void listener_close(struct listener *listener) {
     struct path *path;
 
     machine->listener = NULL;
-    TAILQ_FOREACH(path, &paths, entry) {
+    TAILQ_FOREACH (path, &paths, entry) {
         if (path->state == PATH_QUEUED && path->acceptor.machine == machine && !machine->off_since)
             path->dialler.status = UV_ECONNRESET;
     }
@@ -560,7 +560,7 @@ void fake_network_power_off(struct fake_machine *machine) {
 void fake_network_restart_proxies(void) {
     struct path *path;
 
-    TAILQ_FOREACH(path, &paths, entry) {
+    TAILQ_FOREACH (path, &paths, entry) {
         if (path->state != PATH_CONNECTING && path->proxy && !path->proxy->off_since)
             close_at_proxy(path);
     }

@@ -98,9 +98,9 @@ static void note_queued(void *data, const char *name, size_t queued) {
 
     if (queued == 0)
         return;
-    LIST_FOREACH(unread, &survey->callers, entry)
-    if (strcmp(unread->name, name) == 0)
-        unread->surveyed = queued;
+    LIST_FOREACH (unread, &survey->callers, entry)
+        if (strcmp(unread->name, name) == 0)
+            unread->surveyed = queued;
 }
 
 static int on_survey(sd_bus_message *reply, void *userdata, sd_bus_error *error) {
@@ -115,7 +115,7 @@ static int on_survey(sd_bus_message *reply, void *userdata, sd_bus_error *error)
         survey->is_used = bus_stats_read_all(reply, note_queued, survey);
         survey->is_refused = !survey->is_used;
     }
-    LIST_FOREACH(unread, &survey->callers, entry) {
+    LIST_FOREACH (unread, &survey->callers, entry) {
         update(unread, is_silent ? SIZE_MAX : unread->surveyed);
         unread->surveyed = 0;
     }
@@ -125,8 +125,8 @@ static int on_survey(sd_bus_message *reply, void *userdata, sd_bus_error *error)
 static void ask_about_all(struct survey *survey, sd_bus *connection) {
     struct unread *unread;
 
-    LIST_FOREACH(unread, &survey->callers, entry)
-    unread->later = 0;
+    LIST_FOREACH (unread, &survey->callers, entry)
+        unread->later = 0;
     bus_stats_ask_about_all(connection, &survey->question, on_survey, survey);
 }
 

@@ -232,9 +232,9 @@ int bus_watches_add(struct bus_watches *watches, uint64_t number, Raftkv__V1__Re
 struct bus_watch *bus_watches_find(const struct bus_watches *watches, uint64_t number) {
     struct bus_watch *watch;
 
-    LIST_FOREACH(watch, &watches->list, entry)
-    if (watch->number == number)
-        return watch;
+    LIST_FOREACH (watch, &watches->list, entry)
+        if (watch->number == number)
+            return watch;
     return NULL;
 }
 

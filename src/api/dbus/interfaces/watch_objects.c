@@ -144,7 +144,7 @@ static int exists(sd_bus *connection, const char *path, const char *interface, v
     (void)connection;
     (void)interface;
     (void)error;
-    TAILQ_FOREACH(sender, &bus->senders.list, entry) {
+    TAILQ_FOREACH (sender, &bus->senders.list, entry) {
         if (!bus_watches_find(&sender->watches, number))
             continue;
         *ret_found = bus;
