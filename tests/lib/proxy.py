@@ -59,6 +59,9 @@ class Proxy:
             if self.allowance < 0:
                 self.passes.clear()
 
+    def _connect(self):
+        return socket.create_connection(("127.0.0.1", self.target))
+
     def _reject(self, near):
         near.close()
 
@@ -74,7 +77,7 @@ class Proxy:
                     self.sockets.append(near)
                 continue
             try:
-                far = socket.create_connection(("127.0.0.1", self.target))
+                far = self._connect()
             except OSError:
                 self._reject(near)
                 continue
@@ -100,6 +103,9 @@ class Proxy:
                 self.on_passed(data)
         except OSError:
             pass
+        self._end(source, sink)
+
+    def _end(self, source, sink):
         if source in self.stranded:
             return
         for one in (source, sink):
