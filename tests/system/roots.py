@@ -81,7 +81,7 @@ def _create_root(suite, root):
         included = INCLUDED + FOR_TESTS
         downloaded = DEPENDENCIES + SERVERS + FOR_SINGLETONS + FOR_RECIPES
     if suite != "bookworm":
-        downloaded = [*downloaded, "libraft0"]
+        downloaded = [*downloaded, "libllhttp9.2", "libraft0", "needrestart"]
     download = "APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get -qq --download-only --no-install-recommends install"
     _run(
         "unshare", "--mount", "mmdebstrap", "--mode=root", "--variant=minbase", f"--include={','.join(included)}",
