@@ -1,9 +1,15 @@
 #include "backup/origin.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
+#include <time.h>
+#include <unistd.h>
 
 #include "base/address.h"
+
+enum { SKEW_S = 60 }; /* tolerated between the clocks of two machines */
 
 /* Parses the raft configuration in the header. docs/internals/disk-format.md has its encoding. */
 size_t backup_members(const struct backup_header *header,
@@ -37,15 +43,60 @@ struct cluster_ids backup_clusters(const struct backup_source *source,
     return clusters;
 }
 
-char *backup_describe_origin(const struct backup_source *source,
-                             const struct backup_header *header) {
-    /* For an archive, use the time of the point that is being restored. `header` belongs to the
-     * archive's base backup, which may be much older. */
-    uint64_t date =
-        source->kind == BACKUP_SOURCE_ARCHIVE ? source->point.position.time : header->taken;
+struct origin origin_of_header(const struct backup_header *header) {
+    if (header->stale && header->last_write > 0)
+        return (struct origin){header->cluster_id, header->last_write, ORIGIN_LAST_WRITE};
+    return (struct origin){header->cluster_id, header->taken,
+                           header->stale ? ORIGIN_SAVED : ORIGIN_CURRENT};
+}
 
-    if (header->cluster_id == 0)
-        return NULL;
-    return xasprintf("The data is that of cluster %016" PRIx64 " at %s.", header->cluster_id,
-                     date != 0 ? moment_format_utc((int64_t)date).text : "an unknown time");
+struct origin origin_of_source(const struct backup_source *source) {
+    _cleanup_(backup_file_deinit) struct backup_file file = {.fd = source->keys.fd};
+    _cleanup_(backup_header_deinit) struct backup_header header = {0};
+    const off_t offset = lseek(file.fd, 0, SEEK_CUR);
+    struct failure ignored;
+
+    if (source->kind == BACKUP_SOURCE_ARCHIVE)
+        return (struct origin){source->point.cluster_id, source->point.position.time,
+                               ORIGIN_CURRENT};
+    if (lseek(file.fd, 0, SEEK_SET) == 0) {
+        (void)backup_file_begin(&file, &header, &ignored);
+        lseek(file.fd, offset, SEEK_SET);
+    }
+    return origin_of_header(&header);
+}
+
+struct age_text age_format(uint64_t seconds) {
+    static const struct {
+        uint64_t seconds;
+        const char *name;
+    } units[] = {{24 * 3600, "days"}, {3600, "h"}, {60, "min"}, {1, "s"}};
+    struct age_text age;
+    size_t unit = 0;
+
+    while (units[unit].seconds > 1 && seconds < 2 * units[unit].seconds)
+        unit++;
+    snprintf(age.text, sizeof age.text, "%" PRIu64 " %s", seconds / units[unit].seconds,
+             units[unit].name);
+    return age;
+}
+
+char *origin_describe(struct origin origin) {
+    static const char *const meanings[] = {
+        [ORIGIN_CURRENT] = " at",
+        [ORIGIN_LAST_WRITE] = ", last written at",
+        [ORIGIN_SAVED] = ", of unknown age, and saved at",
+    };
+    const uint64_t now = (uint64_t)time(NULL), then = MIN(origin.time, BACKUP_TAKEN_MAX);
+    const bool is_ahead = then > now + SKEW_S;
+    _cleanup_free_ char *cluster = origin.cluster_id != 0
+                                       ? xasprintf("cluster %016" PRIx64, origin.cluster_id)
+                                       : xstrdup("an unknown cluster");
+
+    if (then == 0)
+        return xasprintf("The data is that of %s at an unknown time.", cluster);
+    return xasprintf("The data is that of %s%s %s, %s %s.", cluster, meanings[origin.meaning],
+                     moment_format_utc((int64_t)then).text,
+                     age_format(is_ahead ? then - now : now - MIN(now, then)).text,
+                     is_ahead ? "ahead of this machine's clock" : "ago");
 }

@@ -1,4 +1,4 @@
-/* origin: what a backup says about the cluster that it was taken from. */
+/* origin: which cluster a copy of the data is from, and how old it is. */
 #pragma once
 
 #include "backup/backup_source.h"
@@ -18,7 +18,27 @@ size_t backup_members(const struct backup_header *header,
 struct cluster_ids backup_clusters(const struct backup_source *source,
                                    const struct backup_header *header);
 
-/* Returns a sentence (malloc'd) with the cluster and the date of the data, so that the user can
- * notice a wrong or an old backup. Returns NULL for data of etcd, which records neither. */
-char *backup_describe_origin(const struct backup_source *source,
-                             const struct backup_header *header);
+struct origin {
+    uint64_t cluster_id; /* 0: unknown */
+    uint64_t time;       /* seconds since 1970; 0: unknown */
+    enum {
+        ORIGIN_CURRENT,    /* the cluster had this data at `time` */
+        ORIGIN_LAST_WRITE, /* the copy's last write is from `time`; the cluster may have had more */
+        ORIGIN_SAVED,      /* the copy was made at `time`, from data of any age */
+    } meaning;
+};
+
+struct origin origin_of_header(const struct backup_header *header);
+/* The source need not be verified yet. All is unknown if its header cannot be read. */
+struct origin origin_of_source(const struct backup_source *source);
+
+/* Returns a sentence (malloc'd) with the cluster, the date and the age of the data. Each command
+ * that takes data from a copy prints it first, so that the user can notice a wrong or an old one.
+ */
+char *origin_describe(struct origin origin);
+
+struct age_text {
+    char text[32];
+};
+/* Formats an age in the largest unit of which it has at least two: "90 min", "9 days". */
+struct age_text age_format(uint64_t seconds);

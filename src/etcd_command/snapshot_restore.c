@@ -28,12 +28,8 @@ static char *choose_temporary_directory(const char *data_directory) {
 
 static void report(const struct restored *restored, const struct translation *translation,
                    const struct backup_source *source) {
-    _cleanup_free_ char *origin = backup_describe_origin(source, &restored->backup.header);
-
     printf("Restored %" PRIu64 " keys of revision %" PRIu64 " to %s.\n", restored->backup.records,
            restored->backup.header.snapshot.index, translation->values[KEY_DATA_DIRECTORY]);
-    if (origin)
-        fprintf(stderr, "%s\n", origin);
     if (strchr(translation->values[KEY_INITIAL_CLUSTER], ' '))
         puts("Restore the same file on the other members. Stop all old members before you start "
              "the first new one.");
@@ -54,9 +50,12 @@ static int write_directory(const struct backup_source *source,
         .revision_step = request->bump,
         .continues = request->continues_revisions,
     };
+    _cleanup_free_ char *origin = origin_describe(origin_of_source(source));
     struct restored restored;
-    int r = data_directory_create(translation, failure) ?: owner_become(directory, failure);
+    int r;
 
+    fprintf(stderr, "%s\n", origin);
+    r = data_directory_create(translation, failure) ?: owner_become(directory, failure);
     if (r == 0)
         r = offline_restore_initial(source->keys.fd, directory, &initial, clock_us(CLOCK_REALTIME),
                                     &restored, failure);

@@ -191,6 +191,19 @@ void kv_encode_time(uint64_t time, bool clock_step, uint8_t **data, size_t *size
     append_fields(COMMAND(.time = time, .clock_step = clock_step), data, size);
 }
 
+uint64_t kv_last_time_in(const struct log_entry *entries, size_t count) {
+    while (count-- > 0) {
+        ARENA_ON_STACK(arena, 1024);
+        const struct log_entry *entry = &entries[count];
+        const Raftkv__V1__Command *command =
+            entry->type == ENTRY_COMMAND ? command_decode(&arena, entry->data, entry->size) : NULL;
+
+        if (command && command->time > 0)
+            return command->time;
+    }
+    return 0;
+}
+
 void kv_encode_compact(const Raftkv__V1__CompactCommand *compact, uint8_t **ret_data,
                        size_t *ret_size) {
     encode(COMMAND_OF(COMPACT, compact, without_const(compact)), ret_data, ret_size);

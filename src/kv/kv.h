@@ -97,3 +97,5 @@ void kv_encode_compact(const Raftkv__V1__CompactCommand *compact, uint8_t **ret_
 enum { KV_TIME_SIZE_MAX = 15 };
 /* Appends Command.time to an encoded command, which grows by at most KV_TIME_SIZE_MAX. */
 void kv_encode_time(uint64_t time, bool clock_step, uint8_t **data, size_t *size);
+/* Returns the last Command.time in these entries, or 0 if they have none. */
+uint64_t kv_last_time_in(const struct log_entry *entries, size_t count);

@@ -105,6 +105,7 @@ static int open_member(struct node *node, const struct node_options *options,
         return failure_set(failure, ERROR_INTERNAL,
                            "The log in %s contains an invalid configuration.",
                            node->directory.log_path);
+    wall_time_read_log(node, member.applied_index, recovery->last_index);
     if (term == recovery->term && vote == recovery->vote)
         return 0;
     result = log_store_set_vote(node->log, term, vote);

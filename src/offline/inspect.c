@@ -9,9 +9,12 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "kv/kv.h"
+#include "kv/mvcc/times.h"
 #include "offline/members.h"
 #include "offline/migrate/upgrade.h"
 #include "raft/configuration.h"
+#include "store/log/log_salvage.h"
 
 /* The directory under inspection, and who is told of it. */
 struct inspection {
@@ -282,10 +285,21 @@ static void check_agreement(struct inspection *inspection) {
     check_membership(inspection);
 }
 
-/* ---- the alarm data-differs ---- */
+/* ---- the alarm data-differs, and the time of the last write ---- */
 
-/* The releases whose states need a migration do not have the alarm. */
-static void read_alarm(struct inspection *inspection) {
+/* A recovery also applies the rest of the log, which may be much newer than the state. */
+static void read_last_write(struct offline *offline, struct state *state) {
+    _cleanup_(log_salvage_deinit) struct log_salvage rest =
+        log_salvage_read(offline->directory.log_path, offline->directory.member_id,
+                         offline->state.applied_index, offline->state.applied_term);
+
+    offline->last_write = kv_last_time_in(rest.entries, rest.count);
+    if (offline->last_write == 0)
+        (void)kv_current_time(state, &offline->last_write);
+}
+
+/* The releases whose states need a migration have neither. */
+static void read_records(struct inspection *inspection) {
     struct offline *offline = inspection->offline;
     const struct directory *directory = &offline->directory;
     const struct state_options options = {.directory = directory->state_path};
@@ -301,6 +315,8 @@ static void read_alarm(struct inspection *inspection) {
         return;
     }
     offline->differs = offline_data_differs(directory, state, directory->name);
+    if (!inspection->strict)
+        read_last_write(offline, state);
     state_close(state);
     if (offline->differs && (inspection->strict || inspection->wrong))
         say(inspection, true, DATA_DIFFERS_WARNING);
@@ -317,7 +333,7 @@ static void inspect(struct inspection *inspection) {
     if (state_known && log_known)
         check_agreement(inspection);
     if (state_known)
-        read_alarm(inspection);
+        read_records(inspection);
 }
 
 static int open_inspected(struct offline *ret, const char *path, const char *name,

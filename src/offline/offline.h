@@ -37,6 +37,7 @@ struct offline {
     struct log_verification log;
     struct configuration configuration; /* the newest one in log or state; count 0: none */
     bool differs;                       /* the member has the alarm data-differs */
+    uint64_t last_write;                /* seconds since 1970; 0: unknown */
 };
 
 /*

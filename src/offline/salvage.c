@@ -11,6 +11,7 @@
 #include "backup/format/snapshot_write.h"
 #include "base/version.h"
 #include "kv/backup.h"
+#include "kv/mvcc/times.h"
 #include "kv/salvage.h"
 #include "offline/members.h"
 #include "store/fs/sync.h"
@@ -72,7 +73,7 @@ static int end_chunk_if_full(struct salvage *salvage) {
 
 /* The backup has no configuration, because a restore replaces the configuration. */
 static void begin_backup(struct salvage *salvage, const struct directory *directory) {
-    const struct state *state = damaged_state_get(salvage->source.state);
+    struct state *state = damaged_state_get(salvage->source.state);
     struct backup_header header = {
         .cluster_id = directory->cluster_id,
         .replaces = directory->replaces,
@@ -87,6 +88,7 @@ static void begin_backup(struct salvage *salvage, const struct directory *direct
         header.snapshot.protocol = PROTOCOL_V5;
     snprintf(header.version, sizeof header.version, "%s", raftkv_version);
     state_applied(state, &header.snapshot.index, &header.snapshot.term);
+    (void)kv_current_time(state, &header.last_write);
     backup_writer_begin(&salvage->backup, &header, &salvage->output);
     salvage->chunks = (struct snapshot_writer){.index = header.snapshot.index,
                                                .protocol = header.snapshot.protocol};

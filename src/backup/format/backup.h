@@ -61,6 +61,7 @@ struct backup_header {
     char version[BACKUP_VERSION_MAX + 1]; /* of the raftkv that wrote it */
     struct snapshot_header snapshot;
     uint64_t taken; /* seconds since 1970, at most BACKUP_TAKEN_MAX; 0: unknown */
+    uint64_t last_write; /* when the data was last written, in the form of `taken` */
     bool stale;     /* no leader confirmed that it holds all acknowledged writes */
     struct backup_settings settings;
     struct cluster_ids replaces; /* as in struct identity */

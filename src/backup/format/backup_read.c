@@ -140,6 +140,7 @@ int backup_header_decode(struct backup_header *ret, const void *data, size_t siz
     if (r == 0) {
         header.cluster_id = message->cluster_id;
         header.taken = message->taken;
+        header.last_write = message->last_write <= BACKUP_TAKEN_MAX ? message->last_write : 0;
         header.stale = message->stale;
         cluster_ids_add_all(&header.replaces, message->replaced_clusters,
                             message->n_replaced_clusters);

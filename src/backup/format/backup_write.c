@@ -37,6 +37,7 @@ void backup_header_encode(const struct backup_header *header, struct buffer *buf
     message.version = without_const(header->version);
     message.snapshot = &snapshot;
     message.taken = header->taken;
+    message.last_write = header->last_write;
     message.stale = header->stale;
     message.replaced_clusters = without_const(header->replaces.ids);
     message.n_replaced_clusters = header->replaces.count;

@@ -1,6 +1,7 @@
 #include "client/compare/comparison.h"
 
 #include "client/compare/selection.h"
+#include "client/core/point.h"
 
 typedef Raftkv__V1__KeyValue KeyValue;
 
@@ -44,10 +45,14 @@ int comparison_open(struct comparison *comparison, struct invocation *invocation
     const char *source = invocation->arguments->source;
     int status = source ? key_stream_open_source(&comparison->before, invocation, source, from)
                         : key_stream_open_cluster(&comparison->before, invocation, from);
+    bool within_archive =
+        comparison->before.source.kind == BACKUP_SOURCE_ARCHIVE && !point_is_empty(to);
 
+    if (status == 0 && source)
+        status = point_show_origin(invocation, &comparison->before.source, !within_archive);
     if (status != 0)
         return status;
-    if (comparison->before.source.kind == BACKUP_SOURCE_ARCHIVE && !point_is_empty(to))
+    if (within_archive)
         status = key_stream_open_source(&comparison->after, invocation, source, to);
     else
         status = key_stream_open_cluster(&comparison->after, invocation, to);

@@ -4,7 +4,7 @@
 #include <sys/param.h>
 #include <time.h>
 
-#include "backup/archive/replay.h"
+#include "backup/origin.h"
 #include "base/memory.h"
 
 enum { SKEW_SEC = 2 }; /* clocks that differ by no more than this agree */
@@ -18,6 +18,31 @@ void point_show_archived(struct point point, uint64_t time, uint64_t revision) {
         return;
     progress_end();
     show_revision((int64_t)time, revision);
+}
+
+int point_show_origin(struct invocation *invocation, const struct backup_source *source,
+                      bool compares) {
+    Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    const struct origin origin = origin_of_source(source);
+    _cleanup_free_ char *sentence = origin_describe(origin);
+    struct failure failure = {0};
+    uint64_t own;
+    int r;
+
+    progress_end();
+    notice("%s", sentence);
+    if (!compares || origin.cluster_id == 0)
+        return 0;
+    body.stale = true;
+    r = invocation_try(invocation, REQUEST_OF(MEMBERS, members, &body), &response, &failure);
+    /* Without a connection, the command's next request would only wait once more. */
+    if (r != 0)
+        return fail_call(invocation, r, response, &failure);
+    own = response->error ? 0 : response->members->cluster_id;
+    if (own != 0 && own != origin.cluster_id)
+        notice("That is another cluster than this one, which is %016" PRIx64 ".", own);
+    return 0;
 }
 
 /* Asks for the revision at the time `at`, or for the latest one if `at` is 0. Sets *ret_skew to the

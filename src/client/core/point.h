@@ -10,6 +10,11 @@ int point_resolve(struct invocation *invocation, struct point point, uint64_t *r
 /* Tells the user at which time and revision an archive was read. Prints nothing if the point was
  * given as a revision. */
 void point_show_archived(struct point point, uint64_t time, uint64_t revision);
+struct backup_source;
+/* Tells the user which cluster the source is from, and how old it is. With `compares`, also asks
+ * the connected cluster for its ID, and says if that is another one. Returns an exit status. */
+int point_show_origin(struct invocation *invocation, const struct backup_source *source,
+                      bool compares);
 struct archive_point;
 /* Checks that a time given by the user reliably identifies the revision `found` in an archive. It
  * does not if the cluster's clock was set after that time, or if the leader's clock now differs

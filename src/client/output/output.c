@@ -251,6 +251,7 @@ void output_status(const struct output *output, const Raftkv__V1__StatusResponse
         json_object_object_add(object, "members", array);
         json_add_health(verdict, health);
         json_object_object_add(object, "health", verdict);
+        json_add_number(object, "last_backup", last_backup_of_status(response));
         json_print(output, object);
         return;
     }

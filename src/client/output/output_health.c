@@ -4,6 +4,7 @@
 #include <sys/param.h>
 #include <time.h>
 
+#include "backup/origin.h"
 #include "base/memory.h"
 #include "client/output/json.h"
 #include "client/output/text.h"
@@ -71,25 +72,22 @@ char *health_sentence(const Raftkv__V1__Health *health) {
     return sentence;
 }
 
+uint64_t last_backup_of_status(const Raftkv__V1__StatusResponse *status) {
+    uint64_t last = status->self->last_backup;
+
+    for (size_t i = 0; i < status->n_members; i++)
+        last = MAX(last, status->members[i]->last_backup);
+    return last;
+}
+
 void output_last_backup(const struct output *output, const Raftkv__V1__StatusResponse *status) {
-    static const struct {
-        uint64_t seconds;
-        const char *name;
-    } units[] = {{24 * 3600, "days"}, {3600, "h"}, {60, "min"}, {1, "s"}};
-    uint64_t last = status->self->last_backup, now = (uint64_t)time(NULL), age;
-    size_t unit = 0;
+    const uint64_t last = last_backup_of_status(status), now = (uint64_t)time(NULL);
 
     if (!output->terminal || output->json || status->n_members == 0)
         return;
-    for (size_t i = 0; i < status->n_members; i++)
-        last = MAX(last, status->members[i]->last_backup);
-    if (last == 0) {
+    if (last == 0)
         fputs("No backup of this cluster is known.\n", output->file);
-        return;
-    }
-    age = now - MIN(now, last);
-    while (units[unit].seconds > 1 && age < 2 * units[unit].seconds)
-        unit++;
-    fprintf(output->file, "The last backup or archived point is %" PRIu64 " %s old.\n",
-            age / units[unit].seconds, units[unit].name);
+    else
+        fprintf(output->file, "The last backup or archived point is %s old.\n",
+                age_format(now - MIN(now, last)).text);
 }

@@ -17,5 +17,7 @@ void json_add_health(struct json_object *object, const Raftkv__V1__Health *healt
 void output_health(const struct output *output, const Raftkv__V1__Health *health);
 /* Returns "The cluster is STATE: PROBLEM; PROBLEM." in a malloc'd string. */
 char *health_sentence(const Raftkv__V1__Health *health);
+/* Returns the Unix time of the cluster's last backup or archived point, or 0 if none is known. */
+uint64_t last_backup_of_status(const Raftkv__V1__StatusResponse *status);
 /* Prints the age of the cluster's last backup, but only on a terminal. */
 void output_last_backup(const struct output *output, const Raftkv__V1__StatusResponse *status);

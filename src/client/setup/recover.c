@@ -14,6 +14,7 @@
  */
 #include <inttypes.h>
 
+#include "backup/origin.h"
 #include "base/address.h"
 #include "base/saved_endpoints.h"
 #include "base/store_text.h"
@@ -99,6 +100,13 @@ static void examine(struct recovery *recovery) {
     free(TAKE(node->task->awaits));
 }
 
+static void show_origin(const struct survivors *survivors) {
+    _cleanup_free_ char *sentence = origin_describe(
+        (struct origin){survivors->cluster_id, survivors->last_write, ORIGIN_LAST_WRITE});
+
+    notice("%s", sentence);
+}
+
 static void describe(const struct recovery *recovery) {
     const struct survivors *survivors = &recovery->survivors;
 
@@ -119,6 +127,7 @@ static void describe(const struct recovery *recovery) {
 static int confirm(struct recovery *recovery) {
     struct task *task = recovery->node.task;
 
+    show_origin(&recovery->survivors);
     if (task->arguments->yes) {
         warning(STAY_OFF);
         return 0;

@@ -36,7 +36,6 @@ static bool has_note(const struct new_node *node, const char *line) {
 }
 
 void restore_deinit(struct restore *restore) {
-    free(restore->origin);
     backup_summary_deinit(&restore->summary);
     restored_access_deinit(&restore->access);
 }
@@ -116,7 +115,7 @@ static int check_source(struct restore *restore, char **ret_contents) {
         .until = task->arguments->restore_until,
     };
     _cleanup_(backup_source_close) struct backup_source source = {0};
-    _cleanup_free_ char *daemon = NULL;
+    _cleanup_free_ char *daemon = NULL, *origin = NULL;
     const struct backup_summary *summary = &restore->summary;
     struct stat status;
     int r = program_find_daemon(task, &daemon);
@@ -133,6 +132,8 @@ static int check_source(struct restore *restore, char **ret_contents) {
             ?: restored_access_read(&restore->access, &source, &task->failure);
     if (r != 0)
         return in_file(restore->label, r, &task->failure);
+    origin = origin_describe(origin_of_source(&source));
+    notice("%s", origin);
     /* A pipe can be read only once. So the verified copy of its data, an unnamed file, becomes the
      * standard input that raftkvd inherits. */
     if (restore->is_stream &&
@@ -141,7 +142,6 @@ static int check_source(struct restore *restore, char **ret_contents) {
     restore->is_archive = source.kind == BACKUP_SOURCE_ARCHIVE;
     restore->summary = source.keys.summary;
     restore->replaces = backup_clusters(&source, &summary->header);
-    restore->origin = backup_describe_origin(&source, &summary->header);
     source.keys.summary = (struct backup_summary){0};
     *ret_contents =
         xasprintf("cluster=%" PRIu64 "\nrevision=%" PRIu64 "\nbytes=%" PRIu64 "\n",
@@ -450,8 +450,6 @@ void restore_begin(const struct restore *restore) {
     }
     task_report(task, "Checked %s: %" PRIu64 " keys at revision %" PRIu64 ".", restore->label,
                 restore->summary.records, restore->summary.header.snapshot.index);
-    if (restore->origin)
-        notice("%s", restore->origin);
 }
 
 /* Options and drop-ins take precedence over the backup's settings. So does an existing NAME.conf,

@@ -10,7 +10,6 @@
 struct restore {
     struct new_node *node;
     const char *label; /* names the backup or archive in messages */
-    char *origin;      /* a sentence on the backup's source (backup_describe_origin()), or NULL */
     bool is_archive, is_stream;
     /* The IDs of the old clusters that clients are to refuse after the restore. They are used only
      * if the plan has STEP_REPLACE_CLUSTER. */

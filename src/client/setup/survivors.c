@@ -341,8 +341,10 @@ static bool search_once(struct survivors *survivors, struct new_node *node) {
     survey->has_moved = survey->has_unverified = survey->has_vanished = false;
     survey->original_serves = survey->original_may_serve = false;
     search.knows_log = member;
-    if (member)
+    if (member) {
         search.intact = search.damaged = (struct log_end){member->last_term, member->last_index};
+        survivors->last_write = member->last_write;
+    }
     ask_members(&search, member ? own : NULL);
     survey->is_damaged = member && is_damaged(member);
     survey->is_outsider =

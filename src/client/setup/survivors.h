@@ -30,6 +30,7 @@ struct survivors {
     /* The names of the other members that any search so far has found running. If a later search
      * cannot reach one of them, it sets node->survey.has_vanished. */
     char *seen;
+    uint64_t last_write; /* as this machine's node has reported it; 0: unknown */
     /* If set, survivors_find() waits until the answers stop contradicting each other. A voter may
      * report a leader although no majority answers, because it remembers a lost leader for a while.
      * The search is then repeated until that changes, or until the task's time limit. */

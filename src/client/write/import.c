@@ -251,7 +251,10 @@ static int import_backup(struct import *import, const char *directory, struct fa
     }
     if (r == 0)
         r = backup_keys_verify(&source.keys, failure);
-    return r != 0 ? r : import_keys(import, &source.keys, failure);
+    if (r != 0)
+        return r;
+    import->status = point_show_origin(import->invocation, &source, true);
+    return import->status != 0 ? -ECANCELED : import_keys(import, &source.keys, failure);
 }
 
 static void show_result(struct import *import) {

@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "backup/backup_source.h"
+#include "backup/origin.h"
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
@@ -79,6 +79,13 @@ static void say(void *data, bool wrong, const char *sentence) {
 static void warn_of_differing_data(void) {
     fflush(stdout);
     fputs("raftkvd: warning: " DATA_DIFFERS_WARNING "\n", stderr);
+}
+
+static void show_origin(struct origin origin) {
+    _cleanup_free_ char *sentence = origin_describe(origin);
+
+    fflush(stdout);
+    fprintf(stderr, "raftkvd: %s\n", sentence);
 }
 
 static uint64_t random_id(void) {
@@ -243,6 +250,7 @@ int tools_restore(const struct tool_options *options) {
     progress_end(&progress);
     if (r != 0)
         return refuse_restore(options, r, &failure);
+    show_origin(origin_of_source(&source));
     return become_owner(options) ? restore(options, &source) : EXIT_FAILURE;
 }
 
@@ -281,6 +289,8 @@ static int recover_opened(const struct tool_options *options, struct offline *of
     struct failure failure = {0};
     int r;
 
+    show_origin((struct origin){offline->directory.cluster_id, offline->last_write,
+ ORIGIN_LAST_WRITE});
     say_what_recovery_does(offline);
     if (!options->yes && !isatty(STDIN_FILENO)) {
         fputs("raftkvd: Nothing was changed: --recover requires --yes when standard input is not a "
@@ -352,6 +362,7 @@ static int create_backup(const char *file, const char *data_directory, struct fa
 }
 
 static void report_salvaged(const struct salvaged *salvaged, const char *file) {
+    show_origin(origin_of_header(&salvaged->backup.header));
     printf("Saved %" PRIu64 " keys, %" PRIu64 " bytes of keys and values, of revision %" PRIu64
            " to %s.\n",
            salvaged->backup.records, salvaged->backup.bytes, salvaged->backup.header.snapshot.index,

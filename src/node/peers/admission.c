@@ -115,6 +115,7 @@ static void remember(struct node *node, const struct identity *from) {
     known_remember(node, from);
     rollback_note_admitted(node, from);
     relocation_note_hello(node, from);
+    last_backup_note_hello(node);
     incarnations_save(node);
 }
 

@@ -4,6 +4,7 @@
  * not in the log, because a backup must neither need a leader nor create a revision.
  */
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "node/peers/peers.h"
 #include "store/fs/sync.h"
@@ -14,6 +15,7 @@ enum {
     /* How often the time is saved and sent; an archive advances every second, and syncing that
      * often would be wasteful. */
     INTERVAL_S = 60,
+    LINK_MS = 500,      /* after a hello, for the link in the other direction to come up */
     SKEW_MAX_S = 5 * 60 /* a time further in the future would hide all later backups */
 };
 
@@ -53,6 +55,12 @@ void last_backup_note(void *data, uint64_t time) {
     last->time = time;
 }
 
+void last_backup_note_hello(struct node *node) {
+    struct last_backup *last = &node->peers->last_backup;
+
+    last->share_at = MIN(last->share_at, node->host->now(node->host) + LINK_MS);
+}
+
 static void save(struct node *node) {
     static const struct node_record record = {
         .file = LAST_BACKUP_FILE, .lane = LANE_BACKGROUND, .is_optional = true};
@@ -83,7 +91,9 @@ static void send_to(struct node *node, uint64_t member_id) {
 uint64_t last_backup_deadline(const struct node *node) {
     const struct last_backup *last = &node->peers->last_backup;
 
-    return last->time == 0 || node->stopping ? UINT64_MAX : last->share_at;
+    if (last->time == 0 || node->stopping)
+        return UINT64_MAX;
+    return last->shared_with == member_configuration(node->member)->index ? last->share_at : 0;
 }
 
 void last_backup_tick(struct node *node) {
@@ -93,6 +103,7 @@ void last_backup_tick(struct node *node) {
     if (now < last_backup_deadline(node))
         return;
     node->peers->last_backup.share_at = now + INTERVAL_S * 1000;
+    node->peers->last_backup.shared_with = members->index;
     save(node);
     for (size_t i = 0; i < members->count; i++) {
         uint64_t id = members->servers[i].id;

@@ -222,8 +222,9 @@ struct other_cluster {
 /* `time` and `saved` are Unix times in seconds; 0: none. */
 struct last_backup {
     uint64_t time;
-    uint64_t saved;    /* the time that is in the file, or is being written to it */
-    uint64_t share_at; /* when to send `time` to the members again */
+    uint64_t saved;       /* the time that is in the file, or is being written to it */
+    uint64_t share_at;    /* when to send `time` to the members again */
+    uint64_t shared_with; /* the index of the configuration whose members were last sent it */
 };
 
 /* Another member's last request for a repair. */
@@ -466,6 +467,8 @@ void last_backup_load(struct node *node);
 void last_backup_note(void *data, uint64_t time);
 /* Returns the Unix time of the last backup, or 0 if none is known. */
 uint64_t last_backup_time(const struct node *node);
+/* Sends the time soon, because a member that has just connected may not know it. */
+void last_backup_note_hello(struct node *node);
 void last_backup_tick(struct node *node);
 uint64_t last_backup_deadline(const struct node *node);
 

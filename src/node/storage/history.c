@@ -437,13 +437,23 @@ void history_deinit(struct node *node) {
 
 /* ---- reporting ---- */
 
+/* Returns the age of the oldest retained change in ms. The timeline alone makes it too young on a
+ * member that has applied it late, such as a new one. */
+static uint64_t oldest_age(const struct node *node) {
+    const uint64_t recorded = node->storage->history.extent.oldest.time;
+    const uint64_t now = node->host->wall_clock(node->host);
+    const uint64_t age = (uint64_t)(now_of(node) - oldest_at(node));
+
+    return recorded > 0 && recorded < now / 1000 ? MAX(age, now - (recorded + 1) * 1000) : age;
+}
+
 void history_fill_status(const struct node *node, Raftkv__V1__MemberStatus *status) {
     const struct node_history *history = &node->storage->history;
 
     status->compacted_revision = history->extent.state.compacted_revision;
     status->history_bytes = history->extent.state.bytes;
     if (history->timeline.count > 0)
-        status->history_milliseconds = (uint64_t)(now_of(node) - oldest_at(node));
+        status->history_milliseconds = oldest_age(node);
 }
 
 void history_add_statistics(const struct node *node, struct statistics *statistics) {

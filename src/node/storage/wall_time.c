@@ -29,6 +29,27 @@ static void inherit_time(struct wall_time *wall, uint64_t time) {
         wall->start_offset - recorded <= TRUSTED_OUTAGE_MS ? wall->start_offset : recorded;
 }
 
+static void note_write(struct wall_time *wall, struct kv_moment moment) {
+    if (moment.revision >= wall->last_write.revision)
+        wall->last_write = moment;
+}
+
+void wall_time_read_log(struct node *node, uint64_t applied, uint64_t last_index) {
+    for (uint64_t index = last_index; index > applied; index--) {
+        _cleanup_free_ struct log_entry *entry = NULL;
+        uint64_t time;
+        size_t count;
+
+        if (log_store_read(node->log, index, 1, 1, &entry, &count) != 0)
+            return;
+        time = kv_last_time_in(entry, count);
+        if (time > 0) {
+            note_write(&node->storage->wall_time, (struct kv_moment){index, time});
+            return;
+        }
+    }
+}
+
 void wall_time_start(struct node *node, uint64_t applied, uint64_t time) {
     struct wall_time *wall = &node->storage->wall_time;
     struct host *host = node->host;
@@ -39,6 +60,7 @@ void wall_time_start(struct node *node, uint64_t applied, uint64_t time) {
     wall->started = (int64_t)host->now(host);
     wall->start_offset = (int64_t)host->wall_clock(host) - wall->started;
     inherit_time(wall, time);
+    note_write(wall, (struct kv_moment){applied, time});
 }
 
 void wall_time_stamp(void *data, struct proposal *proposal) {
@@ -66,6 +88,7 @@ static void check_agreement(struct node *node, uint64_t recorded) {
 void wall_time_applied(struct node *node, struct kv_moment moment) {
     struct wall_time *wall = &node->storage->wall_time;
 
+    note_write(wall, moment);
     if (moment.revision <= wall->inherited) {
         inherit_time(wall, moment.time);
         return;

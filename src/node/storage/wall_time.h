@@ -16,11 +16,16 @@ struct wall_time {
     int64_t offset;       /* recorded time minus host time, in ms; never overestimated */
     int64_t started;      /* the host time of this start or install */
     int64_t start_offset; /* the wall clock minus the host time, at `started` */
-    bool disagrees;       /* the recorded time is far ahead of the wall clock */
+    struct kv_moment last_write; /* the newest time in the state, or in the log at the start */
+    bool disagrees;              /* the recorded time is far ahead of the wall clock */
 };
 
 /* Starts from the applied index and the time of a state that was just opened or installed. */
 void wall_time_start(struct node *node, uint64_t applied, uint64_t time);
+/* Finds the time of the last write among the log's entries after `applied`. A node that starts
+ * without a leader does not apply them, but a recovery would. Blocks, so call it only at a start.
+ */
+void wall_time_read_log(struct node *node, uint64_t applied, uint64_t last_index);
 /* Implements member_effects.submitting. Adds the time to the first command of each second. */
 void wall_time_stamp(void *data, struct proposal *proposal);
 /* Updates the offset after an applied revision has changed the recorded time. */

@@ -12,6 +12,7 @@
 #include "backup/format/backup.h"
 #include "base/version.h"
 #include "kv/backup.h"
+#include "kv/mvcc/times.h"
 #include "node/storage/scrubbing.h"
 #include "node/transfer/transfer.h"
 
@@ -147,6 +148,7 @@ static void run_open(struct reader_job *job, struct state *view) {
         return;
     snprintf(header.version, sizeof header.version, "%s", raftkv_version);
     header.snapshot = *snapshot_header(backup->snapshot);
+    (void)kv_current_time(view, &header.last_write);
     backup->index = header.snapshot.index;
     backup->total = header.snapshot.bytes_estimate;
     backup_header_encode(&header, &backup->header);

@@ -153,6 +153,7 @@ def test_the_examples_of_the_guide_work(make_cluster, directory):
         return text.replace("2026-03-01 14:30:00", moment)
 
     def forms(lines):
+        lines = [re.sub(r"\d+ (s|min|h) ago", "AGE", line) for line in lines]
         return [form(re.sub(r"(\d\d:\d\d:\d\d) [\w+-]+", r"\1", line)) for line in lines]
 
     with Archiver(directory, f"--endpoints={node.client_address}") as archiver:

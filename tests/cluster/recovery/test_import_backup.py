@@ -1,5 +1,6 @@
 """raftkvctl import brings keys back from a backup into a running cluster."""
 
+import re
 import struct
 
 import pytest
@@ -54,7 +55,8 @@ def test_a_deleted_prefix_comes_back_and_other_keys_stay(ctl, client, tmp_path):
     client.put(b"app/new", b"new")
 
     result = ctl("import", "--prefix=app/", tmp_path / "backup")
-    assert (result.stdout, result.stderr) == ("imported 4 keys, left out 1 with a lease\n", "")
+    assert result.stdout == "imported 4 keys, left out 1 with a lease\n"
+    assert re.fullmatch(r"raftkvctl: The data is that of cluster .* ago\.\n", result.stderr)
     assert stored(client, b"app") == {**saved, b"app/new": b"new"}
 
 
