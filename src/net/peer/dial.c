@@ -54,7 +54,7 @@ struct dial {
     char address[ADDRESS_MAX + 1], host[ADDRESS_MAX + 1];
     unsigned port;
     enum state state;
-    struct deadline deadline; /* of the name, then of all the rest */
+    struct deadline deadline; /* starts again with each round trip */
     uint64_t allowed_ms;      /* until `deadline` */
     struct deadline next;     /* when the next address has its turn */
     struct failure failure;   /* the most telling one; code 0: none */
@@ -66,6 +66,8 @@ struct dial {
     void (*finished)(void *data);   /* after dial_finish() */
     struct sockaddr_storage reached;
     bool gets_receipts;
+    bool has_connected, has_heard; /* at any of the addresses */
+    struct resume_offer offer;
     bool was_rejected, was_left_waiting; /* at any of the addresses */
 };
 
@@ -220,6 +222,12 @@ static void on_deadline(struct deadline *deadline) {
 
 /* ---- greeting ---- */
 
+/* An address that connects and says nothing leaves half of the time to the others. */
+static void limit_greeting(struct dial *dial) {
+    if (dial->connector->next_at != CONNECTOR_NEVER)
+        deadline_start(dial->options.network, &dial->next, dial->allowed_ms / 2);
+}
+
 static void say_hello(struct attempt *attempt) {
     const struct dial *dial = attempt->dial;
     Raftkv__V1__LinkFrame frame = RAFTKV__V1__LINK_FRAME__INIT;
@@ -277,6 +285,10 @@ static void take_welcome(struct attempt *attempt, const Raftkv__V1__Welcome *wel
     stop_connecting(dial);
     move(dial, STATE_UP);
     dial->gets_receipts = welcome->sends_receipts && dial->options.receipt;
+    if (welcome->kept_digest.len == sizeof dial->offer.digest) {
+        dial->offer.size = welcome->kept_size;
+        memcpy(dial->offer.digest, welcome->kept_digest.data, sizeof dial->offer.digest);
+    }
     dial->options.up(dial->options.data, &identity, announcing ? &announced : NULL);
 }
 
@@ -312,6 +324,17 @@ static void on_frame(struct connection *connection, const uint8_t *data, size_t 
         dial->options.receipt(dial->options.data);
     else
         fail_foreign(attempt);
+}
+
+/* With TLS, the first bytes are those of the handshake, and the hello needs another round trip. */
+static void on_arrived(struct connection *connection) {
+    struct dial *dial = container_of(connection, struct attempt, connection)->dial;
+
+    if (dial->state != STATE_GREETING || dial->has_heard)
+        return;
+    dial->has_heard = true;
+    set_deadline(dial, dial->options.timeout_ms);
+    limit_greeting(dial);
 }
 
 static void on_too_large(struct connection *connection, size_t length) {
@@ -397,6 +420,7 @@ static void on_closed(struct connection *connection) {
 
 static const struct connection_events events = {
     .frame = on_frame,
+    .arrived = on_arrived,
     .too_large = on_too_large,
     .damaged = on_damaged,
     .refused = on_refused,
@@ -431,9 +455,10 @@ static void greet(struct dial *dial, int fd) {
         return;
     }
     say_hello(attempt);
-    /* One that connects and says nothing leaves half of the time to the others. */
-    if (dial->connector->next_at != CONNECTOR_NEVER)
-        deadline_start(dial->options.network, &dial->next, dial->allowed_ms / 2);
+    if (!dial->has_connected || plain)
+        set_deadline(dial, dial->options.timeout_ms);
+    dial->has_connected = true;
+    limit_greeting(dial);
 }
 
 static void fail_all_addresses(struct dial *dial) {
@@ -583,6 +608,10 @@ struct connection *dial_connection(struct dial *dial) {
 
 bool dial_gets_receipts(const struct dial *dial) {
     return dial->gets_receipts;
+}
+
+struct resume_offer *dial_offer(struct dial *dial) {
+    return &dial->offer;
 }
 
 const struct sockaddr_storage *dial_reached_address(const struct dial *dial) {

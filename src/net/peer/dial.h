@@ -8,6 +8,7 @@
 #include "base/host.h"
 #include "proto/unpack.h"
 #include "net/connection.h"
+#include "net/peer/resume.h"
 
 struct dial;
 
@@ -21,7 +22,7 @@ struct dial_options {
     uint64_t expected; /* member id, for purpose MEMBER */
     /* Its name and address in the configuration, or NULL. They must outlive the dial. */
     const char *expected_name, *expected_address;
-    uint64_t timeout_ms; /* for its name, and again from there to the welcome */
+    uint64_t timeout_ms; /* for each of its name, the connection, TLS and the welcome */
     uint64_t first;      /* the place of the address to begin with, modulo their number */
     /* Is used if the name does not resolve within HELLO_TIMEOUT_MS. May be NULL. It must outlive
      * the dial. */
@@ -64,6 +65,8 @@ struct dial *dial_close(struct dial *dial);
 struct connection *dial_connection(struct dial *dial);
 /* Whether the node has promised receipts in its welcome. */
 bool dial_gets_receipts(const struct dial *dial);
+/* What the node has offered in its welcome. */
+struct resume_offer *dial_offer(struct dial *dial);
 /* The address from which the welcome came, without its port. */
 const struct sockaddr_storage *dial_reached_address(const struct dial *dial);
 /* Whether it has a connection, and waits for the answer to its hello. Takes NULL. */

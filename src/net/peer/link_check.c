@@ -1,5 +1,7 @@
 #include "net/peer/link_check.h"
 
+#include <sys/param.h>
+
 #include "net/peer/links_private.h"
 
 enum { IDLE_MARGIN_MS = 250 };
@@ -127,14 +129,22 @@ static void send_ping(struct link_out *link) {
     frame.body_case = RAFTKV__V1__LINK_FRAME__BODY_PING;
     frame.ping = true;
     connection_send(dial_connection(link->dial), &frame.base);
+    link->check.pinged_at = now_of(link);
+}
+
+/* The receiver expects bytes at a steady pace (PING_OVERDUE_MS). Pings that only follow receipts
+ * would be late by a round trip. */
+static bool has_sent_nothing(const struct link_out *link) {
+    return link->check.liveness.state != LIVENESS_UNCHECKED &&
+           now_of(link) - MAX(link->last_used, link->check.pinged_at) >= PING_AFTER_MS;
 }
 
 bool link_check_advance(struct link_out *link) {
     enum liveness_step step = liveness_next(&link->check.liveness, now_of(link));
 
-    if (step == LIVENESS_SEND_PING)
+    if (step == LIVENESS_SEND_PING || has_sent_nothing(link))
         send_ping(link);
-    else if (step == LIVENESS_START_PROBE)
+    if (step == LIVENESS_START_PROBE)
         start_probe(link);
     return step != LIVENESS_GIVE_UP;
 }

@@ -8,6 +8,7 @@ struct link_out;
 
 struct link_check {
     struct liveness liveness; /* while the link is up */
+    uint64_t pinged_at;
     struct dial *probe;
     /* A probe without a timeout. It needs none because a proxy may take minutes to find that a
      * machine is gone and to reject the probe, and a paused member keeps the probe waiting for the

@@ -11,6 +11,7 @@
 #include "net/origin.h"
 #include "net/peer/hello.h"
 #include "net/peer/links_private.h"
+#include "net/peer/resume.h"
 
 enum { DEAD_AFTER_S = 6, STRANGERS_MIN = 4 };
 
@@ -33,6 +34,7 @@ static void leave(struct link_in *link) {
     deadline_stop(&link->deadline);
     link->origin = origin_check_cancel(link->origin);
     buffer_deinit(&link->first_frame);
+    resume_keep(link->links, link->member_id, &link->assembly[0]);
     for (int i = 0; i < 2; i++) {
         link->links->assembling -= link->assembly[i].capacity;
         buffer_deinit(&link->assembly[i]);
@@ -114,6 +116,7 @@ static void welcome(struct link_in *link, uint32_t protocol,
     struct links_handler *handler = &link->links->handler;
     Raftkv__V1__LinkFrame frame = RAFTKV__V1__LINK_FRAME__INIT;
     Raftkv__V1__Welcome message = RAFTKV__V1__WELCOME__INIT;
+    struct resume_offer offer = resume_make_offer(link->links, link->member_id);
     Raftkv__V1__Announced answer;
     Raftkv__V1__Identity identity;
     Raftkv__V1__Error error;
@@ -126,6 +129,9 @@ static void welcome(struct link_in *link, uint32_t protocol,
     message.identity = &identity;
     message.protocol = protocol;
     message.sends_receipts = link->sends_receipts;
+    message.kept_size = (uint32_t)offer.size;
+    if (offer.size > 0)
+        message.kept_digest = (ProtobufCBinaryData){sizeof offer.digest, offer.digest};
     frame.body_case = RAFTKV__V1__LINK_FRAME__BODY_WELCOME;
     frame.welcome = &message;
     connection_send(&link->connection, &frame.base);
@@ -217,8 +223,8 @@ static void take_hello(struct link_in *link, const Raftkv__V1__Hello *hello) {
     link->sends_receipts = hello->wants_receipts;
     link->arrived_at = link->receipt_at = uv_now(link->links->network.loop);
     strcpy(link->peer_address, from.peer_address);
+    links_incoming_up(link->links, link); /* first, because the older link may leave a part */
     welcome(link, protocol, NULL);
-    links_incoming_up(link->links, link);
 }
 
 /* ---- receipts ---- */
@@ -263,11 +269,25 @@ static void on_part(struct connection *connection) {
         handler->receive_part(handler->data, link->member_id);
 }
 
+static void resume_message(struct link_in *link, const Raftkv__V1__Fragment *head) {
+    bool is_valid = !head->urgent && !head->last && head->data.len == RESUME_HEAD_SIZE &&
+                    link->assembly[0].capacity == 0;
+
+    if (is_valid)
+        link->assembly[0] = resume_take(link->links, link->member_id, head->data.data);
+    if (!is_valid || link->assembly[0].size == 0)
+        reject(link, "it resumed a message that was not offered.");
+}
+
 static void take_fragment(struct link_in *link, const Raftkv__V1__Fragment *fragment) {
     struct buffer *assembly = &link->assembly[fragment->urgent ? 1 : 0];
     size_t size = fragment->data.len, capacity = assembly->capacity;
     struct buffer message;
 
+    if (fragment->resumes) {
+        resume_message(link, fragment);
+        return;
+    }
     if (size > FRAGMENT_SIZE_MAX || assembly->size + size > PEER_MESSAGE_SIZE_MAX) {
         reject(link, "a message or a fragment of it is longer than allowed.");
         return;

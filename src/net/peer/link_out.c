@@ -256,7 +256,8 @@ static void on_up(void *data, const struct identity *identity,
     link->last_failure[0] = 0;
 }
 
-static void send_fragment(struct connection *connection, const struct link_fragment *fragment) {
+static void send_fragment(struct connection *connection, const struct link_fragment *fragment,
+                          bool resumes) {
     Raftkv__V1__LinkFrame frame = RAFTKV__V1__LINK_FRAME__INIT;
     Raftkv__V1__Fragment message = RAFTKV__V1__FRAGMENT__INIT;
     union {
@@ -266,10 +267,29 @@ static void send_fragment(struct connection *connection, const struct link_fragm
 
     message.urgent = fragment->urgent;
     message.last = fragment->last;
+    message.resumes = resumes;
     message.data = (ProtobufCBinaryData){.data = data.pointer, .len = fragment->size};
     frame.body_case = RAFTKV__V1__LINK_FRAME__BODY_FRAGMENT;
     frame.fragment = &message;
     connection_send(connection, &frame.base);
+}
+
+/* Sends only the head of a message whose beginning the member has kept. Returns false, and sends
+ * nothing, if `first` does not begin such a message. */
+static bool resume_message(struct link_out *link, const struct link_fragment *first) {
+    struct link_fragment skipped = {0};
+
+    if (first->urgent || link->queue.bulk.offset > 0)
+        return false;
+    skipped.size =
+        resume_use_offer(dial_offer(link->dial), uv_now(link->links->network.loop) - link->up_since,
+                         (struct bytes){first->data, first->rest});
+    if (skipped.size == 0)
+        return false;
+    send_fragment(dial_connection(link->dial),
+                  &(struct link_fragment){.data = first->data, .size = RESUME_HEAD_SIZE}, true);
+    link_queue_advance(&link->queue, &skipped);
+    return true;
 }
 
 /* Nothing overtakes what the kernel has, so bulk messages wait here until it is about to send them.
@@ -291,7 +311,9 @@ static void on_turn(void *data, struct connection *connection) {
     if (link->room == 0 && queue->bulk.count > 0)
         deadline_start(&link->links->network, &link->refill, REFILL_MS);
     while (link_queue_peek(queue, link->room, &fragment)) {
-        send_fragment(connection, &fragment);
+        if (resume_message(link, &fragment))
+            continue;
+        send_fragment(connection, &fragment, false);
         link->room -= fragment.urgent ? 0 : fragment.size;
         link_queue_advance(queue, &fragment);
     }
@@ -411,6 +433,13 @@ static void give_up_dead(struct link_out *link) {
     fail(link, &failure);
 }
 
+/* A spare connection needs a round trip to connect, and more for its welcome. */
+static bool spare_may_succeed(const struct link_out *link, uint64_t now) {
+    uint64_t round_trip_ms = connection_round_trip(dial_connection(link->dial), UINT64_MAX) / 1000;
+
+    return dial_awaits_welcome(link->spare) || now - link->spare_since < SPARE_MS + round_trip_ms;
+}
+
 /*
  * After a cut TCP repeats what was lost at intervals that double: a link can stay silent for as
  * long again as the cut was. So new connections are tried beside one that is silent, and the first
@@ -432,7 +461,7 @@ static void on_watch(struct deadline *deadline) {
             give_up_dead(link);
         return;
     }
-    if (link->spare && now - link->spare_since < SPARE_MS)
+    if (link->spare && spare_may_succeed(link, now))
         return;
     dial_close(link->spare);
     link->spare_since = now;

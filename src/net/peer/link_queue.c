@@ -95,6 +95,7 @@ bool link_queue_peek(const struct link_queue *queue, size_t bulk_max, struct lin
         return false;
     rest = message->size - stream->offset;
     ret->urgent = urgent;
+    ret->rest = rest;
     ret->last = rest <= most;
     ret->data = message->data + stream->offset;
     ret->size = ret->last ? rest : most;

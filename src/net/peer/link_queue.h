@@ -25,6 +25,7 @@ struct link_fragment {
     bool last;
     const uint8_t *data;
     size_t size;
+    size_t rest; /* bytes from `data` to the end of the message */
 };
 
 void link_queue_init(struct link_queue *queue);

@@ -1,5 +1,6 @@
 #include "net/peer/links.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -7,6 +8,7 @@
 #include "metrics/statistics.h"
 #include "net/peer/dial.h"
 #include "net/peer/links_private.h"
+#include "net/peer/slow_addresses.h"
 #include "net/recheck.h"
 
 /* A question that ends with the welcome: one of the two callbacks is set. */
@@ -17,6 +19,9 @@ struct inquiry {
     identify_cb identify;
     announce_cb announce;
     void *data;
+    char address[ADDRESS_MAX + 1];
+    uint64_t begun, timeout_ms; /* the timeout is the node's */
+    bool has_more_time;         /* see slow_addresses.h */
     /* The reply of a node that cannot help, in case no other address has a better one. */
     bool has_fallback;
     struct announce_reply fallback;
@@ -220,17 +225,28 @@ static void end_inquiry(struct inquiry *inquiry, const struct identity *identity
     free(inquiry);
 }
 
+static void note_duration(const struct inquiry *inquiry, bool is_answered) {
+    bool is_late = uv_now(inquiry->links->network.loop) - inquiry->begun >= inquiry->timeout_ms;
+
+    if (inquiry->has_more_time && !(is_answered && is_late))
+        slow_addresses_forget(inquiry->links, inquiry->address);
+    else if (!is_answered && is_late && inquiry->timeout_ms < HELLO_TIMEOUT_MS)
+        slow_addresses_examine(inquiry->links, inquiry->address);
+}
+
 static void on_answered(void *data, const struct identity *identity,
                         const struct announce_reply *announced) {
     struct inquiry *inquiry = data;
 
     dial_close(inquiry->dial);
+    note_duration(inquiry, true);
     end_inquiry(inquiry, identity, announced, NULL);
 }
 
 static void on_unanswered(void *data, const struct failure *failure) {
     struct inquiry *inquiry = data;
 
+    note_duration(inquiry, inquiry->has_fallback);
     if (inquiry->has_fallback)
         end_inquiry(inquiry, NULL, &inquiry->fallback, NULL);
     else
@@ -264,7 +280,7 @@ static struct inquiry *inquire(struct links *links, const char *address, uint64_
         .address = address,
         .self = links->handler.identity(links->handler.data),
         .purpose = purpose,
-        .timeout_ms = timeout_ms,
+        .timeout_ms = slow_addresses_timeout(links, address, timeout_ms),
         .first = first,
         .accepts = accepts,
         .up = on_answered,
@@ -274,6 +290,10 @@ static struct inquiry *inquire(struct links *links, const char *address, uint64_
 
     inquiry->links = links;
     inquiry->data = data;
+    snprintf(inquiry->address, sizeof inquiry->address, "%s", address);
+    inquiry->begun = uv_now(links->network.loop);
+    inquiry->timeout_ms = timeout_ms;
+    inquiry->has_more_time = options.timeout_ms > timeout_ms;
     inquiry->dial = dial_start(&options);
     LIST_INSERT_HEAD(&links->inquiries, inquiry, entry);
     return inquiry;
@@ -402,6 +422,8 @@ void links_close(struct links *links, void (*closed)(void *data), void *data) {
     while ((incoming = LIST_FIRST(&links->incoming)))
         link_in_close(incoming);
     fail_inquiries(links);
+    slow_addresses_forget_all(links);
+    resume_drop_all(links);
     connection_close_all(&links->network);
     network_close(&links->network, on_network_closed, links);
 }

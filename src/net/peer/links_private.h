@@ -17,6 +17,8 @@ struct links {
     LIST_HEAD(, link_out) outgoing;
     LIST_HEAD(, link_in) incoming;
     LIST_HEAD(, inquiry) inquiries;
+    LIST_HEAD(, kept_part) kept_parts;        /* see resume.h */
+    LIST_HEAD(, slow_address) slow_addresses; /* the newest first */
     size_t incoming_count; /* those that are being closed included */
     size_t incoming_max;   /* of open connections, refused ones included */
     size_t assembling;     /* bytes of messages that are not whole yet */
@@ -30,7 +32,7 @@ struct links {
 uint64_t links_random(struct links *links);
 /* The address that the member's own link says; NULL: it has none. */
 const char *links_said_address(const struct links *links, uint64_t member_id);
-/* A link of this member was welcomed: replaces an older one, and is answered by dialling back. */
+/* A link of this member was admitted: replaces an older one, and is answered by dialling back. */
 void links_incoming_up(struct links *links, struct link_in *link);
 void links_incoming_gone(struct links *links, uint64_t member_id);
 void links_note_alive(const struct links *links, uint64_t member_id);

@@ -1,9 +1,6 @@
 #include "net/peer/liveness.h"
 
-enum {
-    PING_AFTER_MS = RECEIPT_MS + 100, /* has a margin, because the receiver uses its own clock */
-    GRACE_MS = 500,                   /* the wait for a receipt, before and after the probe */
-};
+enum { GRACE_MS = 500 }; /* the wait for a receipt, before and after the probe */
 
 void liveness_confirm(struct liveness *liveness, uint64_t now) {
     *liveness = (struct liveness){LIVENESS_CONFIRMED, now};

@@ -19,6 +19,7 @@
 
 enum {
     RECEIPT_MS = 2000,
+    PING_AFTER_MS = RECEIPT_MS + 100, /* has a margin, because the receiver uses its own clock */
     /* An incoming link that has been silent for this long has missed a ping. */
     PING_OVERDUE_MS = RECEIPT_MS + 1000,
 };

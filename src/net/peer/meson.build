@@ -9,8 +9,10 @@ lib_peer = static_library(
     'link_queue.c',
     'links.c',
     'liveness.c',
+    'resume.c',
+    'slow_addresses.c',
   ],
   link_with: [lib_net, lib_statistics],
-  dependencies: [dep_proto, libuv],
+  dependencies: [dep_proto, libuv, openssl],
   include_directories: includes,
 )

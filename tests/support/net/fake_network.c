@@ -19,6 +19,7 @@ enum {
 
 struct packet {
     STAILQ_ENTRY(packet) entry;
+    uint64_t arrives_at;
     size_t size;
     uint8_t data[];
 };
@@ -30,7 +31,7 @@ struct end {
     struct connection *connection;
     uint64_t dead_after;
     STAILQ_HEAD(, packet) unread;
-    size_t unread_count;
+    size_t unread_count, delivered;
     int status; /* reported after the unread packets; 0: the connection is open */
 };
 
@@ -344,6 +345,7 @@ void connection_send(struct connection *connection, const ProtobufCMessage *mess
     struct packet *packet = xmalloc(sizeof *packet + protobuf_c_message_get_packed_size(message));
 
     packet->size = protobuf_c_message_pack(message, packet->data);
+    packet->arrives_at = fake_network.now + fake_network.round_trip / 2;
     STAILQ_INSERT_TAIL(&receiver->unread, packet, entry);
     receiver->unread_count++;
 }
@@ -413,6 +415,8 @@ static int reach_acceptor(struct path *path, uint64_t timeout) {
 static void advance_connecting(struct path *path) {
     int r;
 
+    if (fake_network.now - path->since < fake_network.round_trip)
+        return;
     if (path->proxy && !path->proxy->off_since) {
         path->state = PATH_AT_PROXY;
         return;
@@ -451,20 +455,29 @@ static struct packet *take_packet(struct end *end) {
     return packet;
 }
 
+static bool is_broken(const struct end *end) {
+    return fake_network.breaks_after != 0 && end->delivered >= fake_network.breaks_after;
+}
+
 /* Delivers the pending events of this end. Each callback may close the connection. */
 static void advance_end(struct end *end) {
     if (!end->connection || end->machine->is_paused)
         return;
-    while (end->connection && end->unread_count > 0) {
+    while (end->connection && end->unread_count > 0 && !is_broken(end) &&
+           STAILQ_FIRST(&end->unread)->arrives_at <= fake_network.now) {
         _cleanup_free_ struct packet *packet = take_packet(end);
 
+        end->delivered += packet->size;
+        fake_network.delivered += packet->size;
         if (end->connection->events->arrived)
             end->connection->events->arrived(end->connection);
         end->connection->events->frame(end->connection, packet->data, packet->size);
     }
     if (is_off_for(end->neighbour, end->dead_after) || end->other->unread_count >= WINDOW_FRAMES)
         end->status = UV_ETIMEDOUT;
-    if (end->connection && end->status != 0)
+    if (is_broken(end))
+        end->status = UV_ECONNRESET;
+    if (end->connection && end->status != 0 && (end->status != UV_EOF || end->unread_count == 0))
         end->connection->events->ended(end->connection, end->status);
     if (end->connection && end->connection->task.queued) {
         end->connection->task.queued = false;

@@ -42,6 +42,9 @@ struct fake_network {
     bool has_arp; /* a connection to a machine without power fails after 3 s */
     enum fake_dns dns;
     uint64_t dns_timeout;
+    uint64_t round_trip;
+    size_t breaks_after; /* the bytes that a connection delivers in one direction; 0: no limit */
+    size_t delivered;    /* bytes, on all connections */
     enum fake_proxies proxies;
     uint64_t proxy_connect_timeout;
     uint64_t proxy_keepalive; /* the time until a proxy notices a machine without power; 0: never */

@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "net/peer/links_private.h"
+#include "net/peer/resume.h"
 #include "tests/support/net/links_world.h"
 
 static struct node *one_node(void **state) {
@@ -315,6 +316,24 @@ static void a_fragment_that_is_too_long_closes_the_link(void **state) {
     expect_closed(node, &wire);
 }
 
+static void resuming_a_message_that_was_not_offered_closes_the_link(void **state) {
+    struct node *node = one_node(state);
+    Raftkv__V1__LinkFrame frame = RAFTKV__V1__LINK_FRAME__INIT;
+    Raftkv__V1__Fragment fragment = RAFTKV__V1__FRAGMENT__INIT;
+    uint8_t head[RESUME_HEAD_SIZE] = {0};
+    struct hello hello;
+    struct wire wire;
+
+    fragment.resumes = true;
+    fragment.data = (ProtobufCBinaryData){sizeof head, head};
+    frame.body_case = RAFTKV__V1__LINK_FRAME__BODY_FRAGMENT;
+    frame.fragment = &fragment;
+    hello_init(&hello, 1);
+    wire_greet(&wire, node, &hello);
+    assert_true(wire_send_message(&wire, &frame.base));
+    expect_closed(node, &wire);
+}
+
 static void a_message_without_end_closes_the_link(void **state) {
     struct node *node = one_node(state);
     struct hello hello;
@@ -392,6 +411,7 @@ int main(void) {
         TEST(random_bytes_do_no_harm),
         TEST(a_second_hello_closes_the_link),
         TEST(a_fragment_that_is_too_long_closes_the_link),
+        TEST(resuming_a_message_that_was_not_offered_closes_the_link),
         TEST(a_message_without_end_closes_the_link),
         TEST(a_message_that_the_handler_refuses_closes_the_link),
         TEST(a_message_in_many_small_fragments_arrives_whole),

@@ -7,7 +7,10 @@
  * A node admits another incarnation of a member as soon as it has no link to or from that member
  * (node/peers/copies.c). That must never happen while the member is paused, and must happen soon
  * after it is lost.
+ *
+ * The last tests are about lines that are slow, or keep breaking.
  */
+#include <limits.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -19,6 +22,7 @@
 #include "base/memory.h"
 #include "net/peer/links.h"
 #include "net/peer/liveness.h"
+#include "net/peer/resume.h"
 #include "tests/support/net/fake_network.h"
 
 enum {
@@ -34,7 +38,8 @@ struct node {
     struct identity identity;
     struct links *links;
     size_t received;
-    uint64_t alive_at; /* of the last ping or receipt */
+    struct buffer large; /* the last message of more than one byte */
+    uint64_t alive_at;   /* of the last ping or receipt */
 };
 
 static struct node observer, member;
@@ -57,8 +62,14 @@ static int on_hello(void *data, const struct identity *from, uint64_t expected,
 
 static int on_receive(void *data, uint64_t from, const uint8_t *message, size_t size,
                       const char **ret_reason) {
-    (void)from, (void)message, (void)size, (void)ret_reason;
-    ((struct node *)data)->received++;
+    struct node *node = data;
+
+    (void)from, (void)ret_reason;
+    node->received++;
+    if (size > 1) {
+        node->large.size = 0;
+        buffer_append(&node->large, message, size);
+    }
     return 0;
 }
 
@@ -97,6 +108,7 @@ static void start_node(struct node *node, unsigned number, const char *address) 
 static void stop_node(struct node *node) {
     if (node->links)
         links_close(TAKE(node->links), NULL, NULL);
+    buffer_deinit(&node->large);
 }
 
 static void dial(struct node *from, const struct node *to) {
@@ -330,6 +342,106 @@ static void both_ends_of_an_idle_link_get_signs_of_life(void **state) {
     run_seeds(idle_in_one_direction);
 }
 
+/* ---- poor lines ---- */
+
+enum { SATELLITE = 1700, LARGE = 4 << 20, SHORT_TIMEOUT = 1500 };
+
+static void start_line(uint64_t round_trip) {
+    fake_network_start(1);
+    fake_network.round_trip = round_trip;
+    sends_heartbeats = false;
+    dns_fails_at = UINT64_MAX;
+    start_node(&observer, 0, "10.0.0.0:4712");
+    start_node(&member, 1, "10.0.0.1:4712");
+}
+
+/* Otherwise a clone could be admitted in the member's place. */
+static void an_idle_link_with_a_long_round_trip_is_never_silent(void **state) {
+    (void)state;
+    start_line(SATELLITE);
+    dial(&member, &observer);
+    run_for(SOON);
+    for (uint64_t end = fake_network.now + 3 * SOON; fake_network.now < end; step())
+        assert_true(fake_network.now - observer.alive_at < PING_OVERDUE_MS);
+}
+
+static void each_round_trip_of_a_dial_gets_the_whole_timeout(void **state) {
+    (void)state;
+    start_line(HELLO_TIMEOUT_MS * 2 / 3);
+    dial(&observer, &member);
+    run_for(SOON);
+    assert_true(links_linked(observer.links, member.identity.member_id));
+}
+
+static void on_identified(void *data, const struct identity *identity,
+                          const struct failure *failure) {
+    (void)failure;
+    *(int *)data = identity ? 1 : -1;
+}
+
+static bool member_answers(uint64_t *ret_duration) {
+    uint64_t begun = fake_network.now;
+    int result = 0;
+
+    links_identify(observer.links, member.identity.peer_address, SHORT_TIMEOUT, on_identified,
+                   &result);
+    while (result == 0)
+        step();
+    *ret_duration = fake_network.now - begun;
+    return result > 0;
+}
+
+static void only_an_address_that_answers_late_gets_more_time(void **state) {
+    uint64_t duration;
+
+    (void)state;
+    start_line(SATELLITE);
+    for (unsigned i = 0; i < 5 && !member_answers(&duration); i++)
+        continue;
+    for (unsigned i = 0; i < 3; i++)
+        assert_true(member_answers(&duration));
+    cut_power();
+    assert_false(member_answers(&duration));
+    for (unsigned i = 0; i < 10; i++) {
+        assert_false(member_answers(&duration));
+        assert_in_range(duration, SHORT_TIMEOUT, SHORT_TIMEOUT + FAKE_STEP_MS);
+    }
+}
+
+/* Sends the message on each new link, as raft does, until it has arrived. Each time, the byte at
+ * `changing` has another value. Returns whether it has arrived as it was last sent. */
+static bool large_message_arrives(size_t changing, unsigned links_that_break) {
+    _cleanup_free_ uint8_t *message = xmalloc(LARGE);
+    uint64_t id = member.identity.member_id, epoch = 0, end;
+
+    for (size_t i = 0; i < LARGE; i++)
+        message[i] = (uint8_t)(i ^ i >> 8 ^ i >> 16);
+    start_line(0);
+    end = fake_network.now + 6 * SOON;
+    sends_heartbeats = true;
+    dial(&observer, &member);
+    for (unsigned sent = 0; member.large.size == 0 && fake_network.now < end; step()) {
+        if (!links_linked(observer.links, id) || links_epoch(observer.links, id) == epoch)
+            continue;
+        epoch = links_epoch(observer.links, id);
+        fake_network.breaks_after = sent++ < links_that_break ? LARGE / 10 : 0;
+        message[changing]++;
+        links_send(observer.links, id, false, xmemdup(message, LARGE), LARGE);
+    }
+    return member.large.size == LARGE && memcmp(member.large.data, message, LARGE) == 0;
+}
+
+static void a_large_message_keeps_its_progress_when_links_break(void **state) {
+    (void)state;
+    assert_true(large_message_arrives(10, UINT_MAX));
+    assert_in_range(fake_network.delivered, LARGE, LARGE + LARGE / 100);
+}
+
+static void a_kept_part_is_not_joined_to_another_message(void **state) {
+    (void)state;
+    assert_true(large_message_arrives(RESUME_HEAD_SIZE, 3));
+}
+
 #define TEST(function) cmocka_unit_test_teardown(function, tear_down)
 
 int main(void) {
@@ -340,6 +452,11 @@ int main(void) {
         TEST(a_member_that_lost_power_while_it_hung_can_move),
         TEST(a_member_can_be_removed_while_it_is_probed),
         TEST(both_ends_of_an_idle_link_get_signs_of_life),
+        TEST(an_idle_link_with_a_long_round_trip_is_never_silent),
+        TEST(each_round_trip_of_a_dial_gets_the_whole_timeout),
+        TEST(only_an_address_that_answers_late_gets_more_time),
+        TEST(a_large_message_keeps_its_progress_when_links_break),
+        TEST(a_kept_part_is_not_joined_to_another_message),
     };
 
     journal_set_level(LOG_ERR);
