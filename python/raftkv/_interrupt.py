@@ -10,11 +10,12 @@ import signal
 import threading
 import time
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from functools import partial
 from itertools import chain
 from typing import Any, TypeVar, cast
 
-from ._thread_driver import waiting_threads
+from ._thread_driver import CALL, waiting_threads
 
 Method = TypeVar("Method", bound=Callable[..., None])
 
@@ -28,8 +29,23 @@ class Interrupted(BaseException):
 
 blocks: list["Block"] = []  # the with blocks that threads are currently in
 shielded: dict[int, bool] = {}  # the threads that must not be interrupted now
-os.register_at_fork(after_in_child=blocks.clear)
-os.register_at_fork(after_in_child=shielded.clear)
+interrupting = threading.RLock()  # held from the decision to interrupt a thread until its exception is set
+
+
+def reset_after_fork() -> None:
+    global interrupting
+    blocks.clear()
+    shielded.clear()
+    interrupting = threading.RLock()
+
+
+os.register_at_fork(after_in_child=reset_after_fork)
+
+
+def shield(thread: int) -> None:
+    """Prevents interruptions of the calling thread. Raises Interrupted if one was decided on already."""
+    shielded[thread] = True
+    list(map(CALL, [interrupting.acquire, interrupting.release]))  # no exception can come between these
 
 
 def blocks_of(thread: int) -> list["Block"]:
@@ -70,19 +86,22 @@ class Block:
 
     def interrupt(self) -> None:
         """Interrupts the block from another thread. Returns when it has been interrupted or left."""
-        set_exception = ctypes.pythonapi.PyThreadState_SetAsyncExc
-        thread, exception = ctypes.c_ulong(self.thread), ctypes.py_object(Interrupted)
         self.wanted = True
         while self in blocks and not self.raised:
             if self.signal:
                 signal.pthread_kill(self.thread, self.signal)
-            elif self.is_due() and self.entered and self.thread not in shielded:
-                # The last two conditions still hold here: Python switches threads only at a call, and there
-                # has been no call since they were tested.
-                self.raised = True
-                set_exception(thread, exception)
-                waiting_threads.get(self.thread, lambda: None)()
+            else:
+                self.set_exception_if_due()
             time.sleep(RETRY_SECONDS)
+
+    def set_exception_if_due(self) -> None:
+        thread, exception = ctypes.c_ulong(self.thread), ctypes.py_object(Interrupted)
+        with interrupting:
+            # In this order, because a thread leaves its block while it is shielded.
+            if self.thread not in shielded and self.is_due():
+                self.raised = True
+                ctypes.pythonapi.PyThreadState_SetAsyncExc(thread, exception)
+                waiting_threads.get(self.thread, lambda: None)()
 
     def is_left_within(self, seconds: float) -> bool:
         end = time.monotonic() + seconds
@@ -92,7 +111,7 @@ class Block:
 
     def leave(self) -> None:
         self.entered = False
-        if self in blocks:
+        with suppress(ValueError):  # two threads may call this
             blocks.remove(self)
 
     def check_outer_blocks(self) -> None:
@@ -128,15 +147,15 @@ class Shield:
     def begin(self, owner: object, thread: int) -> Iterator[object]:
         try:
             yield None
+            shield(thread)
         except Interrupted:
-            pass  # __exit__() finds the loss by itself
-        shielded[thread] = True
+            shielded[thread] = True  # __exit__() finds the loss by itself
         yield partial(self.run, owner)
 
     def run(self, *arguments: object) -> None:
         thread = threading.get_ident()
         try:
-            shielded[thread] = True
+            shield(thread)
             self.method(*arguments)
         finally:
             shielded.pop(thread, None)

@@ -113,8 +113,8 @@ class LockHandle(Handle):
 
     def watch_clock(self) -> None:
         """Polls the lock's state, so that a loss ends the process in time even if the driver is stuck, as in
-        a blocked event loop. This can run in a thread of its own, because it only reads, and the driver holds
-        the GIL while it is in the library."""
+        a blocked event loop. This can run in a thread of its own, because it only reads, and the library
+        changes the state of a held lock atomically."""
         wakes: SimpleQueue[None] = SimpleQueue()
         self.waiters.append(partial(wakes.put, None))
         while self.on_loss:

@@ -51,7 +51,7 @@ class MirrorHandle(Handle):
         await self.driver.wait(self, lambda: self.changes > seen, wait_limit(timeout))
         self.check()
         self.changes_seen = self.changes
-        return self.changes_seen > seen
+        return self.changes > seen
 
 
 on_change = MirrorCallback(MirrorHandle.take)

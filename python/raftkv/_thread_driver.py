@@ -137,10 +137,13 @@ class ThreadDriver(Driver):
         in C. Then no signal handler can run between them, where it could raise an exception or wait for
         `self.token`, which this thread holds.
         """
-        steps: list[Callable[[], object]] = [self.handles.__len__, self.token.empty]
-        steps += self.token.get_nowait, enter_library, self.mute, function
-        steps += self.unmute, leave_library, self.return_token
-        any(map(CALL, steps))
+        steps: list[Callable[[], object]] = [self.handles.__len__, enter_library, self.mute, function]
+        steps += self.unmute, leave_library
+        try:
+            # Take the token first. Without the GIL, other threads run between the steps.
+            list(map(CALL, [self.token.get_nowait, partial(any, map(CALL, steps)), self.return_token]))
+        except Empty:
+            pass
 
     def post(self, job: Callable[[], object]) -> None:
         if (pipe := self.pipe) and not self.is_inherited():

@@ -70,7 +70,8 @@ class Turn(Handle):
             await self.driver.wait(self, lambda: self.ready, seconds)
             self.check()
             self.stall_seconds = 2 * seconds  # wait longer next time, for slow functions and long queues
-        self.queue.progress += self.ready
+        if self.ready:
+            self.queue.progress += 1
 
 
 async def swap(driver: Driver, key: Data, old: Item | None, new: bytes, conditions: list[Condition]) -> bool:

@@ -27,8 +27,11 @@ struct raftkv_session {
 
     uint64_t ttl_ms;
     uint64_t lease;
-    enum raftkv_session_state state, told;
-    uint64_t confirmed_at; /* when the last successful grant or renewal was sent */
+    /* Two fields are atomic, because the Python package polls the state of a held lock from a
+     * second thread. */
+    _Atomic enum raftkv_session_state state;
+    enum raftkv_session_state told;
+    _Atomic uint64_t confirmed_at; /* when the last successful grant or renewal was sent */
     /* Set from the first renewal through the spare client until a renewal succeeds without that
      * client. */
     bool needs_spare;

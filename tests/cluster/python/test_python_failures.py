@@ -117,6 +117,34 @@ def test_a_loss_may_coincide_with_the_end_of_the_block(address):
     assert output_of(text, address) == []
 
 
+def test_an_interruption_that_is_under_way_does_not_hit_the_code_after_the_block(address):
+    """Without the GIL, the block can end at any point between the decision and the interruption."""
+    text = """
+        import ctypes, threading
+        store, decided, left, finished = raftkv.Client(), *(threading.Event() for _ in range(3))
+        set_exception = ctypes.pythonapi.PyThreadState_SetAsyncExc
+        def delayed(*arguments):
+            decided.set()
+            left.wait(1)
+            set_exception(*arguments)
+            finished.set()
+        ctypes.pythonapi.PyThreadState_SetAsyncExc = delayed
+        def hold():
+            try:
+                with store.lock("under-way", ttl=600):
+                    store.delete_prefix("locks/under-way/")
+                    decided.wait()
+            except raftkv.LockLost:
+                left.set()
+            finished.wait()
+            print(left.is_set())
+        thread = threading.Thread(target=hold)
+        thread.start()
+        thread.join()
+    """
+    assert output_of(text, address) == ["True"]
+
+
 def test_an_interruption_does_not_skip_the_release_of_a_lock(raftkv, store):
     reader, writer = os.pipe()
     outer = store.lock("loop-outer", ttl=3600)
