@@ -216,16 +216,49 @@ A session can hold or wait for any number of locks. A lock is held until it is f
 order of arrival. The lock "locks/printer" is the one that *raftkvctl lock printer* takes. Names form no hierarchy: "locks/db" and
 "locks/db/users" are independent.
 
-```
-struct raftkv_session *session = raftkv_session_new(client, 10000, NULL, NULL);
-struct raftkv_lock *lock = raftkv_lock_new(session, "locks/printer", raftkv_text("me"), NULL, NULL);
+The session is renewed only inside the library. So this program does its blocking work in a second thread, and exits as soon as
+the lock's state is no longer _RAFTKV_LOCK_HELD_:
 
-if (raftkv_lock_wait(lock, -1) == 0)
-	print_with(raftkv_lock_token(lock));
-raftkv_lock_free(lock);
+```
+#include <pthread.h>
+#include <raftkv.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <unistd.h>
+
+void print_with(uint64_t token); /* the work; it may take any time */
+static atomic_int done;
+
+static void *work(void *token) {
+	print_with(*(uint64_t *)token);
+	done = 1;
+	return NULL;
+}
+
+int main(void) {
+	struct raftkv_client *client;
+	pthread_t worker;
+
+	if (raftkv_client_new(&client, NULL) < 0)
+		return 1;
+	struct raftkv_session *session = raftkv_session_new(client, 10000, NULL, NULL);
+	struct raftkv_lock *lock = raftkv_lock_new(session, "locks/printer", raftkv_text("me"), NULL, NULL);
+	uint64_t token = raftkv_lock_wait(lock, -1) == 0 ? raftkv_lock_token(lock) : 0;
+
+	if (!token) {
+		fprintf(stderr, "%s\\n", raftkv_client_failure(client)->message);
+	} else if (pthread_create(&worker, NULL, work, &token) == 0) {
+		while (!done)
+			if (raftkv_client_wait(client, 100) < 0 || raftkv_lock_get_state(lock) != RAFTKV_LOCK_HELD)
+				_exit(1); /* another program may get the lock */
+		pthread_join(worker, NULL);
+	}
+	raftkv_client_free(client); /* releases the lock */
+	return !done;
+}
 ```
 
-Stop the protected work as soon as the lock's state is no longer _RAFTKV_LOCK_HELD_. Each holder has a higher fencing token than
+Each holder has a higher fencing token than
 the previous one. A store that refuses tokens lower than the highest it has seen is safe even from a holder that was suspended.
 
 An election is a lock named "elections/NAME", whose holder is the elected candidate. For an example, see
