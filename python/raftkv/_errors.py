@@ -4,6 +4,11 @@ from typing import Any
 
 from ._library import lib
 
+CERTIFICATE_ADVICE = (
+    " Pass config= with the client.conf of a certificate. On a node from init or join, root gets a "
+    'certificate that needs no config= with "raftkvctl invite --user=admin | raftkvctl join -".'
+)
+
 
 class Error(Exception):
     """The base class. If `outcome_unknown` is true, the write may have taken effect, or may still do so."""
@@ -126,6 +131,9 @@ def error_of(pointer: Any) -> Error:
     """Copies a struct raftkv_failure."""
     failure = pointer[0]
     kind = CLASSES.get(failure.code, Error)
-    error = kind(failure.message.decode(errors="replace"), bool(failure.outcome_unknown))
+    message = failure.message.decode(errors="replace")
+    if kind is Unauthenticated and "this port requires TLS" in message:
+        message += CERTIFICATE_ADVICE
+    error = kind(message, bool(failure.outcome_unknown))
     error.code = failure.code
     return error

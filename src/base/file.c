@@ -27,8 +27,10 @@ int fd_read(int fd, struct buffer *buffer, size_t size) {
     while (buffer->size < size) {
         size_t room = MAX(buffer->capacity - buffer->size, READ_SIZE_MIN);
         size_t wanted = MIN(size - buffer->size, room);
-        ssize_t n = TEMP_FAILURE_RETRY(read(fd, buffer_reserve(buffer, wanted), wanted));
+        ssize_t n = read(fd, buffer_reserve(buffer, wanted), wanted);
 
+        if (n < 0 && errno == EINTR)
+            continue;
         if (n <= 0)
             return n < 0 ? -errno : 0;
         buffer->size += (size_t)n;
@@ -38,8 +40,10 @@ int fd_read(int fd, struct buffer *buffer, size_t size) {
 
 int fd_write(int fd, struct bytes data) {
     for (size_t done = 0; done < data.size;) {
-        ssize_t n = TEMP_FAILURE_RETRY(write(fd, data.data + done, data.size - done));
+        ssize_t n = write(fd, data.data + done, data.size - done);
 
+        if (n < 0 && errno == EINTR)
+            continue;
         if (n < 0)
             return -errno;
         done += (size_t)n;
@@ -75,10 +79,14 @@ static int give_name(const struct new_file *file, int at, const char *path, bool
     check(file->temporary);
     if (!exclusive)
         return renameat(AT_FDCWD, file->temporary, at, path) < 0 ? -errno : 0;
+#ifdef RENAME_NOREPLACE
     if (renameat2(AT_FDCWD, file->temporary, at, path, RENAME_NOREPLACE) == 0)
         return 0;
-    /* Some file systems lack RENAME_NOREPLACE. linkat() never replaces a file either. */
-    if (errno == EEXIST || linkat(AT_FDCWD, file->temporary, at, path, 0) < 0)
+    if (errno == EEXIST)
+        return -errno;
+#endif
+    /* Some file systems, and musl, lack RENAME_NOREPLACE. linkat() never replaces a file either. */
+    if (linkat(AT_FDCWD, file->temporary, at, path, 0) < 0)
         return -errno;
     (void)unlink(file->temporary);
     return 0;

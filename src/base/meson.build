@@ -4,11 +4,13 @@ version = configure_file(
   configuration: {'VERSION': meson.project_version()},
 )
 
+# These need glibc. libraftkv does not use them, and also builds with musl.
+glibc_sources = library_only ? [] : ['allocator.c', 'data_files.c', 'sorter.c']
+
 lib_base = static_library(
   'base',
   [
     'address.c',
-    'allocator.c',
     'arena.c',
     'base64.c',
     'calendar.c',
@@ -24,7 +26,6 @@ lib_base = static_library(
     'complaints.c',
     'connector.c',
     'crc32c.c',
-    'data_files.c',
     'environment.c',
     'error.c',
     'escape.c',
@@ -39,12 +40,12 @@ lib_base = static_library(
     'progress.c',
     'resolver.c',
     'saved_endpoints.c',
-    'sorter.c',
     'spelling.c',
     'store_text.c',
     'temporary.c',
     'time_unit.c',
     'utf8.c',
+    glibc_sources,
     version,
   ],
   dependencies: [threads],

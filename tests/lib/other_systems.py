@@ -8,7 +8,12 @@ import subprocess
 from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parents[2]
-LIBRARIES = {"oldest": ["sysroot_linux-64=2.34", "libsystemd0=249", "python=3.11"], "newest": ["openssl>=4"]}
+LIBRARIES = {
+    "oldest": ["sysroot_linux-64=2.34", "libsystemd0=249", "python=3.11"],
+    "newest": ["openssl>=4"],
+    "free-threaded": ["python-freethreading=3.14"],
+    "pyinstaller": ["python=3.12", "pyinstaller"],
+}
 
 
 def why_not():

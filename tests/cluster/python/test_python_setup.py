@@ -13,8 +13,10 @@ import pytest
 from documents import REPOSITORY, blocks, document, section
 
 from lib.cluster import free_port, run
+from lib.machines import form_cluster
 from lib.python_package import GUIDE, VARIABLES, endpoints, examples_of, output_of
 from lib.releases import LATEST
+from lib.small_disks import needs_mounts
 from lib.waiting import BUILD, LIMIT, wait_until
 
 # ---- the declarations ----
@@ -79,6 +81,8 @@ def test_pip_installs_a_package_that_works_without_its_source(raftkv, address, d
     version = re.search(r"\bversion: '(.*?)'", document("meson.build"))[1]
     assert raftkv.__version__ == version
     assert (target / f"raftkv-{version}.dist-info").exists() and (target / "raftkv/py.typed").exists()
+    assert "[pyinstaller40]" in (target / f"raftkv-{version}.dist-info/entry_points.txt").read_text()
+    assert (target / "raftkv/_pyinstaller/hook-raftkv.py").exists()
     text = f"import raftkv; print(raftkv.Client({address!r}).update('pip', lambda _: raftkv.__file__))"
     result = run(sys.executable, "-c", text, cwd="/", variables=VARIABLES | {"PYTHONPATH": str(target)})
     assert result.stdout == f"{target}/raftkv/__init__.py\n", result.stderr
@@ -110,6 +114,25 @@ def test_the_library_alone_is_configured_without_the_dependencies_of_the_server(
     }
     linked = re.findall(r"/usr/lib\S*/lib([\w.-]+)\.(?:so|a)\b", (directory / "build.ninja").read_text())
     assert set(linked) == {"protobuf-c", "ssl", "crypto"}
+
+
+@pytest.mark.skipif(not shutil.which("musl-gcc"), reason="needs musl-gcc")
+def test_the_library_alone_compiles_with_musl(directory):
+    """musl-gcc sees only musl's headers, so it gets copies of those that Alpine has in other packages.
+    Nothing is linked, because Debian builds OpenSSL and protobuf-c only for glibc."""
+    multiarch = run("gcc", "-print-multiarch").stdout.strip()
+    (directory / "include/sys").mkdir(parents=True)
+    for top in Path("/usr/include"), Path("/usr/include", multiarch):
+        for name in "linux", "asm", "asm-generic", "openssl", "protobuf-c", "sys/queue.h":
+            if (top / name).exists():
+                assert run("cp", "-rLT", top / name, directory / "include" / name).returncode == 0
+    build, flags = directory / "build", f"-Dc_args=-isystem{directory}/include -Werror"
+    options = ["-Dlibrary_only=true", "-Dbuildtype=plain", flags]
+    assert run("meson", "setup", build, REPOSITORY, *options, variables={"CC": "musl-gcc"}).returncode == 0
+    objects = [entry["output"] for entry in json.loads((build / "compile_commands.json").read_text())]
+    assert any(name.endswith("/session.c.o") for name in objects)
+    compiled = subprocess.run(["ninja", "-C", build, "-j2", "-k0", *objects], capture_output=True, text=True)
+    assert compiled.returncode == 0, compiled.stdout
 
 
 @pytest.mark.parametrize("commit", sorted({"32cdb90d", LATEST}))  # 0.8.0 was the first with the package
@@ -166,6 +189,19 @@ def test_arguments_override_variables_and_those_override_files(raftkv, directory
     (directory / "other.conf").write_text("[Client]\nEndpoints=nowhere\n")
     with pytest.raises(raftkv.InvalidArgument, match="other.conf:2: .*HOST:PORT"):
         raftkv.Client()
+
+
+@needs_mounts
+def test_root_on_a_joined_member_is_told_how_to_get_a_certificate(network):
+    _, member = form_cluster(network, 2)
+    variables = member.variables | VARIABLES
+    variables["PATH"] = f"{member.raftkvctl.parent}:{variables['PATH']}"
+    program = [*member.enter, sys.executable, "-c", "import raftkv; raftkv.Client().put('key', '')"]
+    error = run(*program, variables=variables).stderr.splitlines()[-1]
+    advice = re.fullmatch(r'raftkv.Unauthenticated: .*requires TLS.* root .*"(.*)"\.', error)[1]
+    for command in [*member.enter, "sh", "-c", advice], program:
+        result = run(*command, variables=variables)
+        assert result.returncode == 0, result.stderr
 
 
 @pytest.fixture

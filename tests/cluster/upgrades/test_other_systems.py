@@ -89,14 +89,18 @@ def test_a_node_of_the_archive_is_a_full_member(make_cluster, foreign):
         assert len(node.contents()) == 513 and "damage" not in node.said()
 
 
+def install_wheel(directory, platform="linux_x86_64"):
+    options = ["--no-index", "--only-binary=:all:", f"--platform={platform}", f"--target={directory}"]
+    succeed(sys.executable, "-m", "pip", "install", *options, f"--find-links={PLACE}", "raftkv")
+
+
 @pytest.mark.parametrize(
     "system, platform, python",
     [("arm64", "linux_aarch64", "arm64/usr/bin/python3"), ("oldest", "linux_x86_64", "oldest/bin/python3")],
 )
 def test_the_wheel_runs_the_examples_of_the_guide(make_cluster, directory, system, platform, python):
     _, words = launcher(system)
-    options = ["--no-index", "--only-binary=:all:", f"--platform={platform}", f"--target={directory}"]
-    succeed(sys.executable, "-m", "pip", "install", *options, f"--find-links={PLACE}", "raftkv")
+    install_wheel(directory, platform)
     text = python_package.examples_of(document(python_package.GUIDE))
     text += "print(open('/proc/self/maps').read())"
     address = python_package.endpoints(make_cluster(1, PATIENT))
@@ -105,6 +109,67 @@ def test_the_wheel_runs_the_examples_of_the_guide(make_cluster, directory, syste
     assert output.startswith("blue ") and "\nwhite\n" in output
     assert f"{directory}/raftkv/libraftkv.so.0" in output
     assert re.search(rf"{re.escape(str(PLACE / system))}/.*/libc\.so", output)
+
+
+@pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba, for PyInstaller")
+def test_a_program_that_pyinstaller_has_frozen_has_the_library(make_cluster, directory):
+    install_wheel(directory / "site")
+    text = "import raftkv; raftkv.Client().put('key', ''); print(open('/proc/self/maps').read())"
+    (directory / "shop.py").write_text(text)
+    variables = {"PYTHONPATH": str(directory / "site"), "PYINSTALLER_CONFIG_DIR": str(directory)}
+    succeed(PLACE / "pyinstaller/bin/pyinstaller", "shop.py", cwd=directory, variables=variables)
+    shutil.rmtree(directory / "site")
+    address = python_package.endpoints(make_cluster(1, PATIENT))
+    output = succeed(directory / "dist/shop/shop", variables={"RAFTKV_ENDPOINTS": address})
+    assert re.search(f"{directory}/dist/.*/raftkv/libraftkv.so.0", output)
+
+
+THREADS = """
+import logging, sys, threading, warnings
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+import raftkv
+
+logging.disable()
+warnings.simplefilter("ignore", DeprecationWarning)
+store, together = raftkv.Client(timeout=600), threading.Barrier(16)
+
+def read(_):
+    try:
+        for _ in range(5000):
+            together.wait()
+            assert store.get("colour") == "blue"
+    except threading.BrokenBarrierError:
+        pass
+    except BaseException:
+        together.abort()
+        raise
+
+def mix(number):
+    store.update("count", lambda old: str(int(old or 0) + 1))
+    key = f"keys/{number}"
+    with store.watch(key, exact=True) as watch, store.mirror(key) as mirror:
+        store.put(key, "value", ttl=600)
+        assert watch.get().key == key and mirror.wait() and mirror[key] == store.get(key) == "value"
+    with store.lock(f"kept-{number}", ttl=600, on_lost=raftkv.END_PROCESS) as lock:
+        assert lock.held
+    with suppress(raftkv.LockLost), store.lock(f"lost-{number}", ttl=600):
+        store.delete_prefix(f"locks/lost-{number}/")
+
+store.put("colour", "blue")
+with ThreadPoolExecutor(16) as pool:
+    list(pool.map(read, range(16)))
+    list(pool.map(mix, range(1000, 1500)))
+print(sys._is_gil_enabled(), store.get("count"))
+"""
+
+
+@pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba, for free-threaded Python")
+def test_threads_share_a_client_without_the_gil(make_cluster, directory):
+    install_wheel(directory)
+    address = python_package.endpoints(make_cluster(1, PATIENT))
+    variables = {"PYTHONPATH": str(directory), "RAFTKV_ENDPOINTS": address}
+    assert succeed(PLACE / "free-threaded/bin/python", "-c", THREADS, variables=variables) == "False 500\n"
 
 
 @pytest.mark.parametrize("architecture", ["amd64", "arm64"])
