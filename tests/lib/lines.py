@@ -55,13 +55,13 @@ class Line:
             self.quality = quality
             self.began = time.monotonic() - (0 if first_gap is None else usable - first_gap)
 
-    def leading_in(self, port):
+    def leading_in(self, port, **options):
         """A proxy for a port on the far side."""
-        return LineProxy(port, self, "in", "out")
+        return LineProxy(port, self, "in", "out", **options)
 
-    def leading_out(self, port):
+    def leading_out(self, port, **options):
         """A proxy through which the far side reaches a port."""
-        return LineProxy(port, self, "out", "in")
+        return LineProxy(port, self, "out", "in", **options)
 
     def book(self, direction, size):
         """Reserves the line for `size` bytes. Returns when they have left, and when they arrive."""
@@ -91,9 +91,9 @@ class LineProxy(Proxy):
     """The kernel accepts a connection at once, so its first bytes wait for the round trip of a handshake.
     Of the faults of a Proxy, it has `cut`, `strand`, `swallows` and `passes`."""
 
-    def __init__(self, target, line, forth, back):
+    def __init__(self, target, line, forth, back, **options):
         self.line, self.forth, self.back = line, forth, back
-        super().__init__(target)
+        super().__init__(target, **options)
         _narrow(self.listener)
 
     def _connect(self):

@@ -7,7 +7,7 @@ import threading
 
 
 class Proxy:
-    def __init__(self, target=None, diallers=None):
+    def __init__(self, target=None, diallers=None, listen=("127.0.0.1", 0)):
         self.target = target  # a port
         self.diallers = diallers or {}  # an event as `passes` for each name that a connection may begin with
         self.passes = threading.Event()  # cleared: nothing comes through any more, and nothing is closed
@@ -16,8 +16,8 @@ class Proxy:
         self.swallows = 0  # further connections that lead nowhere, as to the hung backends of a load balancer
         self.connections = 0  # accepted so far
         self.on_passed = lambda data: None  # called for what has been passed on, in either direction
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.address = "127.0.0.1:%d" % self.listener.getsockname()[1]
+        self.listener = socket.create_server(listen)
+        self.address = "%s:%d" % self.listener.getsockname()
         self.lock = threading.Lock()
         self.sockets = []
         self.stranded = set()  # of those
