@@ -117,6 +117,8 @@ class Program:
 
 
 class Site(ExitStack):
+    call_seconds = 0.5  # the timeout of the test's own requests
+
     def __init__(self, directory):
         super().__init__()
         self.directory = directory
@@ -138,6 +140,7 @@ class Site(ExitStack):
         self.proxies = []
         self._start_nodes()
         self.node = self.cluster.nodes[0]  # the node that the clients use first
+        self.archive_route = ["--bus=system", f"--node={self.node.name}"]
         self.endpoints = ",".join(node.advertised for node in self.cluster.nodes)
         self.variables = self.machine.variables | {"RAFTKV_TLS": self.tls, "RAFTKV_ENDPOINTS": self.endpoints}
 
@@ -220,9 +223,9 @@ class Site(ExitStack):
         if not awake:
             raise ConnectionRefusedError("no node runs")
         node = node or awake[-1]
-        client = self.clients.pop(node.process.pid, None) or self.enter_context(node.client(limit=2))
+        client = self.clients.pop(node.process.pid, None) or self.enter_context(node.client(limit=self.call_seconds + 1.5))
         try:
-            response = client.call(kind, timeout_ms=500, **fields)
+            response = client.call(kind, timeout_ms=int(1000 * self.call_seconds), **fields)
         except BaseException:
             client.close()
             raise

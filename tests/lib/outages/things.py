@@ -281,7 +281,7 @@ class Archiver(Thing):
 
     def __init__(self, site):
         super().__init__(site)
-        words = [RAFTKVCTL, "--bus=system", f"--node={site.node.name}", "archive", self.place]
+        words = [RAFTKVCTL, *site.archive_route, "archive", self.place]
         site.start("archiver", *words, unit="raftkv-archive")
 
     def works(self, events):
