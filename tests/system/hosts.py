@@ -53,6 +53,8 @@ def make_network():
 
 
 class Host:
+    nspawn_options = []
+
     def __init__(self, work, root, number):
         self.work = work
         self.number = number
@@ -87,7 +89,7 @@ class Host:
             self.process = subprocess.Popen(
                 ["systemd-nspawn", "--quiet", "--boot", f"--directory={self.directory}/root",
                  f"--machine={self.name}", f"--network-bridge={BRIDGE}", "--register=no", "--keep-unit",
-                 "--link-journal=no", "--resolv-conf=off", "--timezone=off", "--console=pipe"],
+                 "--link-journal=no", "--resolv-conf=off", "--timezone=off", "--console=pipe", *self.nspawn_options],
                 stdin=subprocess.DEVNULL, stdout=console, stderr=console, start_new_session=True,
                 preexec_fn=lambda: (cgroup / "cgroup.procs").write_text(str(os.getpid())),
             )  # fmt: skip
