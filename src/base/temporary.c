@@ -17,11 +17,14 @@ static int fail(const char *directory, int error, struct failure *failure) {
     return -error;
 }
 
-/* Creates an unlinked file. O_TMPFILE is not used, because not all file systems have it. */
 int temporary_open(const char *directory, struct failure *failure) {
     _cleanup_free_ char *path = xasprintf("%s/.raftkv.XXXXXX", directory);
-    int fd = mkostemp(path, O_CLOEXEC);
+    int fd = open(directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
 
+    if (fd >= 0)
+        return fd;
+    /* Not all file systems have O_TMPFILE. There, the file has a name for a moment. */
+    fd = mkostemp(path, O_CLOEXEC);
     if (fd < 0)
         return fail(directory, errno, failure);
     (void)unlink(path);

@@ -127,14 +127,15 @@ int data_directory_check(const struct settings *settings, struct failure *failur
     return check_level(settings, top, failure);
 }
 
-static void find_restored_address(const struct initial_state *initial, const char *name,
-                                  char ret[static ADDRESS_MAX + 1]) {
+void data_directory_describe_restored(const struct settings *settings, const char *members,
+                                      struct stored_member *ret) {
     const struct initial_member *own = NULL;
     struct initial_cluster list;
 
-    if (initial_cluster_parse(initial->members, &list) == 0)
-        own = initial_cluster_find(&list, name);
-    strcpy(ret, own ? own->address : "");
+    if (initial_cluster_parse(members, &list) == 0)
+        own = initial_cluster_find(&list, settings_text(settings, "name"));
+    strcpy(ret->peer_address, own ? own->address : "");
+    ret->is_restored = true;
 }
 
 /* Whether the data directory belongs to a member that is being repaired. Such a member has no
@@ -159,7 +160,7 @@ bool data_directory_read(const struct settings *settings, struct stored_member *
         (void)store_text_get_cluster_id(identity, &cluster_id);
     ret->is_restored = cluster_id == 0 && initial_state_read(directory, &initial) == 0;
     if (ret->is_restored)
-        find_restored_address(&initial, settings_text(settings, "name"), ret->peer_address);
+        data_directory_describe_restored(settings, initial.members, ret);
     else
         last_address_read(directory, ret->peer_address);
     return cluster_id != 0 || ret->is_restored || is_in_repair(directory, identity != NULL);
@@ -188,9 +189,7 @@ static int fail_to_create(const char *path, int error, struct failure *failure) 
                        strerror(-error));
 }
 
-/* Creates the file ETCD_GUARD. Without it, etcd would not see the node's data, and would start as a
- * healthy, empty store. */
-static void keep_etcd_out(const char *directory) {
+void data_directory_keep_etcd_out(const char *directory) {
     _cleanup_free_ char *copy = xstrdup(directory);
     const char *top = dirname(copy);
     _cleanup_free_ char *guard = xasprintf("%s/" ETCD_GUARD, top);
@@ -215,7 +214,7 @@ int data_directory_create(const struct translation *translation, struct failure 
 
     if (r < 0)
         return fail_to_create(directory, r, failure);
-    keep_etcd_out(directory);
+    data_directory_keep_etcd_out(directory);
     return 0;
 }
 

@@ -4,14 +4,23 @@
 
 #include "etcd_command/translation.h"
 
+#define CLOCK_DOUBT_WARNING                                                                        \
+    "The system clock does not fit this data, so new revisions may overlap with those of another " \
+    "restore. See --bump-revision."
+
 /* Refuses a --data-dir or --wal-dir that holds etcd's data, and says how to move it. Also refuses a
  * --data-dir that is itself the data directory of a node, or in which etcd's tools have failed to
  * restore a raftkv backup. */
 int data_directory_check(const struct settings *settings, struct failure *failure);
 /* Returns whether the node already belongs to a cluster or was restored, and fills *ret if so. */
 bool data_directory_read(const struct settings *settings, struct stored_member *ret);
-/* Creates DataDirectory= and its parents unless they exist. Also creates a file that keeps etcd
- * from starting on --data-dir. */
+/* Fills *ret for a node that is restored for these members, which are as in InitialCluster=. */
+void data_directory_describe_restored(const struct settings *settings, const char *members,
+                                      struct stored_member *ret);
+/* Creates a file next to DataDirectory= that keeps etcd from starting on --data-dir. Without it,
+ * etcd would not see the node's data, and would start as a healthy, empty store. */
+void data_directory_keep_etcd_out(const char *directory);
+/* Creates DataDirectory= and its parents unless they exist. Also keeps etcd out. */
 int data_directory_create(const struct translation *translation, struct failure *failure);
 
 /* Creates and syncs a marker file that says that a restore has begun. The marker remains until

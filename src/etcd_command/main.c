@@ -12,6 +12,7 @@
 #include "daemon/systemd/log_sink.h"
 #include "etcd_command/data_directory.h"
 #include "etcd_command/launch.h"
+#include "etcd_command/restored_member.h"
 #include "etcd_command/snapshot.h"
 #include "etcd_command/sources.h"
 #include "etcd_command/substitute.h"
@@ -104,7 +105,7 @@ static int print_config(const struct settings *settings, const struct translatio
 
 /* Returns only if the node cannot be started. */
 static int run_node(struct settings *settings, const struct translation *translation,
-                    const struct launch *launch) {
+                    const struct launch *launch, struct restored_member *restored) {
     struct failure failure;
 
     if (launch_redirect_log(settings, &failure) != 0)
@@ -113,6 +114,9 @@ static int run_node(struct settings *settings, const struct translation *transla
     journal_set_level((int)launch->options.log_level);
     for (size_t i = 0; i < settings->notes_count; i++)
         journal(settings->notes[i].priority, "%s", settings->notes[i].text);
+    if (restored->is_found && restored_member_convert(restored, settings, &failure) != 0)
+        return fail(&failure, EX_CONFIG);
+    restored_member_deinit(restored);
     if (data_directory_create(translation, &failure) == 0 &&
         (!translation->recovers || launch_recover(launch, &failure) == 0))
         launch_node(launch, NULL, &failure);
@@ -135,6 +139,7 @@ static int check_restart(struct settings *settings, const struct launch *launch)
 static int use_settings(struct settings *settings, enum action action) {
     static struct launch launch;
     _cleanup_(translation_deinit) struct translation translation = {0};
+    _cleanup_(restored_member_deinit) struct restored_member restored = RESTORED_MEMBER_NULL;
     struct stored_member stored;
     struct failure failure;
     int r = sources_complete(settings, environ, &failure);
@@ -142,14 +147,21 @@ static int use_settings(struct settings *settings, enum action action) {
 
     substitute_names(settings);
     substitute_urls(settings);
-    has_data = r == 0 && data_directory_read(settings, &stored);
+    if (r == 0 && action == ACTION_RUN)
+        r = restored_member_resume(&restored, settings, &failure);
     if (r == 0 && action != ACTION_PRINT_CONFIG)
+        r = restored_member_find(&restored, settings, &failure);
+    has_data = restored.is_found || (r == 0 && data_directory_read(settings, &stored));
+    if (restored.is_found)
+        data_directory_describe_restored(settings, restored.translation.values[KEY_INITIAL_CLUSTER],
+                                         &stored);
+    else if (r == 0 && action != ACTION_PRINT_CONFIG)
         r = data_directory_check(settings, &failure);
     if (r == 0)
         r = translate(settings, has_data ? &stored : NULL, &translation, &failure);
     if (r == 0)
         wildcards_extend(settings, &translation);
-    if (r == 0 && action != ACTION_PRINT_CONFIG)
+    if (r == 0 && action != ACTION_PRINT_CONFIG && !restored.is_found)
         r = data_directory_check_start(
             settings, !has_data && translation.values[KEY_INITIAL_CLUSTER], &failure);
     if (r == 0)
@@ -160,7 +172,7 @@ static int use_settings(struct settings *settings, enum action action) {
         return print_config(settings, &translation);
     if (action == ACTION_CHECK_RESTART)
         return check_restart(settings, &launch);
-    return run_node(settings, &translation, &launch);
+    return run_node(settings, &translation, &launch, &restored);
 }
 
 int main(int argc, char **argv) {

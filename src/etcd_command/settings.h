@@ -1,8 +1,8 @@
 /*
  * etcd_command: raftkv-etcd, which translates etcd's flags, variables and configuration file into a
- * raftkv.conf, and then becomes raftkvd. It never serves a request, and never changes etcd's data.
- * It may use base, config, store, offline, backup, the daemon's log sink, libyaml, and the client's
- * password prompt, progress line and output files.
+ * raftkv.conf, and then becomes raftkvd. It never serves a request, and never changes data on which
+ * etcd has run. It may use base, config, store, offline, backup, the daemon's log sink and start
+ * timeout, libyaml, json-c, and the client's password prompt, progress line and output files.
  *
  * This file holds the values of the settings. Functions that take a `struct failure` return 0 or
  * ERROR_INVALID_ARGUMENT.

@@ -5,13 +5,26 @@ import re
 import subprocess
 from pathlib import Path
 
-from lib.cluster import free_port
+from lib.cluster import free_port, run
+from lib.etcd_command import initial_cluster
 from lib.processes import start_process
 from lib.waiting import LIMIT, wait_until
 
 PROGRAM = os.environ.get("RAFTKV_ETCD", "/usr/bin/etcd")
 # etcd 3.4 has no etcdutl; its etcdctl has the same commands.
 ETCDUTL = Path(PROGRAM).with_name("etcdutl" if Path(PROGRAM).with_name("etcdutl").exists() else "etcdctl")
+
+
+def can_bump():
+    return ETCDUTL.exists() and "--bump-revision" in run(ETCDUTL, "snapshot", "restore", "--help").stdout
+
+
+def restore_member(member, file, members, *options):
+    """Restores a snapshot with etcd's own tool, for a member of raftkv-etcd."""
+    flags = ["--name", member.name, "--data-dir", member.data, "--initial-cluster", initial_cluster(members)]
+    flags += ["--initial-advertise-peer-urls", member.peer_url]
+    result = run(ETCDUTL, "snapshot", "restore", file, *flags, *options)
+    assert result.returncode == 0, result.stderr
 
 
 class RealEtcd:

@@ -101,13 +101,15 @@ int etcd_file_convert(const struct etcd_file *file, int output,
 
     if (r != 0)
         return r;
-    header.snapshot.index = keys.revision;
+    /* With the bump, the revision of raftkv's own snapshot would seem to be ahead of the clock. */
+    header.snapshot.index = file->is_restored ? keys.unbumped : keys.revision;
+    contents.bump = keys.revision - header.snapshot.index;
     header.snapshot.term = MAX(file->term, 1);
     conversion.builder = backup_builder_new(output, &header, context);
     r = bolt_walk(&file->bolt, "lease", add_lease, &conversion, failure);
     if (r == 0 && !context->keys_only)
-        r = etcd_accounts_convert(file, keys.revision, conversion.builder, context, &contents,
-                                  failure);
+        r = etcd_accounts_convert(file, header.snapshot.index, conversion.builder, context,
+                                  &contents, failure);
     if (r == 0)
         r = etcd_keys_walk(&keys, add_key, &conversion, failure);
     if (r == 0)

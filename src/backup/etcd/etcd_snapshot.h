@@ -10,16 +10,19 @@
 #include "backup/etcd/bolt.h"
 #include "backup/format/backup_context.h"
 
-/* A snapshot ends with the SHA-256 of the database. A member's file does not. */
-enum digest_policy { DIGEST_IF_PRESENT, DIGEST_REQUIRED, DIGEST_IGNORED };
+/* A snapshot ends with the SHA-256 of the database. A member's file does not. DIGEST_REMOVED is for
+ * the copy of a snapshot that etcd's restore has checked and written. */
+enum digest_policy { DIGEST_IF_PRESENT, DIGEST_REQUIRED, DIGEST_IGNORED, DIGEST_REMOVED };
 
 /* An open snapshot or database of etcd. It owns no memory. */
 struct etcd_file {
     struct bolt bolt;
     uint64_t size;
     bool has_digest;
+    bool is_restored;             /* opened with DIGEST_REMOVED */
     uint64_t applied_index, term; /* 0: not recorded */
     uint64_t compacted;           /* a revision, or 0 */
+    uint64_t last_compaction;     /* the revision of the last one that has finished, or 0 */
     char version[16];             /* of the storage format, since etcd 3.6; otherwise empty */
 };
 
@@ -33,6 +36,9 @@ int etcd_file_open(struct etcd_file *ret, int fd, enum digest_policy policy,
 struct etcd_contents {
     uint64_t leases, users, roles;
     bool auth_enabled;
+    /* For a restored file: the --bump-revision of the restore, which is not part of the backup's
+     * revision. */
+    uint64_t bump;
 };
 
 /* Writes the latest revision as a backup. Users, roles and permissions that raftkv cannot represent

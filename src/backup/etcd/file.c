@@ -84,6 +84,8 @@ static int read_compaction(struct etcd_file *file, const struct bolt_item *item,
     int r = schema_read_revision(item->value, item->offset, &revision, &deletes, failure);
 
     file->compacted = MAX(file->compacted, revision);
+    if (schema_is_named(item->key, "finishedCompactRev"))
+        file->last_compaction = revision;
     return r;
 }
 
@@ -131,7 +133,7 @@ static int note_bucket(void *data, const struct bolt_item *bucket, struct failur
 }
 
 static void warn_of_doubts(const struct survey *survey, const struct backup_context *context) {
-    if (!survey->file->has_digest)
+    if (!survey->file->has_digest && !survey->file->is_restored)
         backup_warn(context,
                     "The file has no checksum, so it is a member's database and not a snapshot. It "
                     "ends at raft index %" PRIu64 ", and may lack the last writes if that member "
@@ -176,7 +178,7 @@ static int read_file(struct etcd_file *file, int fd, enum digest_policy policy,
 
 int etcd_file_open(struct etcd_file *ret, int fd, enum digest_policy policy,
                    const struct backup_context *context, struct failure *failure) {
-    struct etcd_file file = {0};
+    struct etcd_file file = {.is_restored = policy == DIGEST_REMOVED};
     struct stat found;
     int r;
 

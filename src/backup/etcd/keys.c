@@ -36,7 +36,9 @@ static int add_change(void *data, const struct bolt_item *item, struct failure *
     int r = schema_read_revision(item->key, item->offset, &revision, &deletes, failure);
 
     keys->revision = MAX(keys->revision, revision);
-    /* Skip an empty change, which etcdutl's --bump-revision leaves. */
+    /* etcdutl's --bump-revision leaves an empty change, and schedules a compaction at it. */
+    if (item->value.size > 0 || revision != keys->file->compacted)
+        keys->unbumped = MAX(keys->unbumped, revision);
     if (r != 0 || item->value.size == 0)
         return r;
     r = schema_decode(&etcd__key_value__descriptor, item->value, item->offset, &change, failure);
@@ -60,6 +62,7 @@ int etcd_keys_sort(struct etcd_keys *keys, const struct etcd_file *file,
         .file = file,
         .context = context,
         .revision = MAX(file->compacted, 1),
+        .unbumped = MAX(file->last_compaction, 1),
         .changes = sorter_new(context->temporary, SORTER_MEMORY_DEFAULT),
     };
     return bolt_walk(&file->bolt, "key", add_change, keys, failure);

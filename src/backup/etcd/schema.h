@@ -33,6 +33,7 @@ struct etcd_keys {
     const struct etcd_file *file;
     const struct backup_context *context;
     uint64_t revision; /* the latest */
+    uint64_t unbumped; /* the latest before etcdutl's --bump-revision */
     struct sorter *changes;
     uint64_t bytes; /* of all changes */
 };

@@ -15,6 +15,7 @@
 #include "base/memory.h"
 
 static bool keeps_root; /* as the saved user ID */
+static gid_t root_group;
 
 /* Data that root has written into somebody else's directory, as in a container, stays root's. */
 static int look_at(const char *path, struct stat *ret) {
@@ -98,17 +99,22 @@ int owner_become(const char *path, struct failure *failure) {
 }
 
 int owner_try_to_become(const char *path, struct failure *failure) {
-    gid_t group = getegid();
-
     if (geteuid() != 0)
         return check_files(path, failure);
     keeps_root = true;
+    root_group = getegid();
     if (owner_become(path, failure) == 0 && (access(path, R_OK | W_OK | X_OK) == 0 || errno == ENOENT))
         return 0;
+    owner_return_to_root();
+    return 0;
+}
+
+void owner_return_to_root(void) {
+    if (!keeps_root)
+        return;
     keeps_root = false;
     check(geteuid() == 0 || setresuid(0, 0, 0) == 0);
-    check(getegid() == group || setresgid(group, group, group) == 0);
-    return 0;
+    check(getegid() == root_group || setresgid(root_group, root_group, root_group) == 0);
 }
 
 /* Unlike the other IDs, this one belongs to the thread. */

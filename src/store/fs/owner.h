@@ -18,5 +18,7 @@ int owner_become_reader(const char *path, struct failure *failure);
 /* As owner_become(), but it never makes root fail: root stays root if the owner cannot use the
  * files, and may otherwise call owner_act_as_root(). */
 int owner_try_to_become(const char *path, struct failure *failure);
+/* Undoes owner_try_to_become(), except that the supplementary groups stay dropped. */
+void owner_return_to_root(void);
 /* Lets the calling thread open files as root, or ends that. Does nothing in any other case. */
 void owner_act_as_root(bool as_root);
