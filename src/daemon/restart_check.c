@@ -1,12 +1,14 @@
 #include "daemon/restart_check.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "base/address.h"
 #include "base/cleanup.h"
+#include "base/journal.h"
 #include "base/resolver.h"
 #include "daemon/ports/certificates.h"
 #include "daemon/source_record.h"
@@ -23,6 +25,7 @@ struct claim {
 
 struct survey {
     pid_t node;
+    bool is_hidden;       /* the node's descriptors cannot be inspected */
     char descriptors[32]; /* /proc/PID/fd */
     struct buffer files;  /* a struct stat for each descriptor of the node */
     struct buffer claims; /* of struct claim */
@@ -51,15 +54,25 @@ static int find_open_files(struct survey *survey, struct failure *failure) {
 
     snprintf(survey->descriptors, sizeof survey->descriptors, "/proc/%d/fd", (int)survey->node);
     r = store_each_entry(survey->descriptors, add_open_file, survey);
-    if (r < 0)
+    if (r == 0)
+        return 0;
+    /* With PrivateUsers=, each command of a unit has its own user namespace. It may then signal the
+     * node, but not inspect it. */
+    if (kill(survey->node, 0) < 0)
         return failure_set(failure, ERROR_UNAVAILABLE, "Cannot inspect the running node in %s: %s.",
                            survey->descriptors, strerror(-r));
+    survey->is_hidden = true;
+    journal(LOG_NOTICE, "It was not checked whether the data directory and the ports in use are "
+                        "the running node's, because the sandbox hides that node.");
     return 0;
 }
 
+/* Returns true also if the answer is unknown. */
 static bool node_has_open(const struct survey *survey, dev_t device, ino_t inode) {
     const struct stat *files = (const void *)survey->files.data;
 
+    if (survey->is_hidden)
+        return true;
     for (size_t i = 0; i < survey->files.size / sizeof *files; i++)
         if (files[i].st_dev == device && files[i].st_ino == inode)
             return true;
@@ -239,6 +252,19 @@ static int check_same_directory(const struct survey *survey, const char *directo
     return 0;
 }
 
+/* Copies $CREDENTIALS_DIRECTORY from the running node, because systemd 257 does not set it for
+ * ExecReload=. */
+static void inherit_credentials_directory(pid_t node) {
+    static const char prefix[] = "CREDENTIALS_DIRECTORY=";
+    _cleanup_free_ char *path = xasprintf("/proc/%d/environ", (int)node), *entry = NULL;
+    _cleanup_fclose_ FILE *variables = fopen(path, "re");
+    size_t size = 0;
+
+    while (variables && getdelim(&entry, &size, '\0', variables) > 0)
+        if (strncmp(entry, prefix, strlen(prefix)) == 0)
+            setenv("CREDENTIALS_DIRECTORY", entry + strlen(prefix), false);
+}
+
 static int check_files(const struct options *options, const char *file, struct failure *failure) {
     _cleanup_(certificates_release) struct certificates certificates = {0};
     bool in_doubt;
@@ -247,7 +273,7 @@ static int check_files(const struct options *options, const char *file, struct f
 
     if (r == 0)
         r = source_record_check(options, file, &in_doubt, failure);
-    if (r == 0)
+    if (r == 0 && certificates_can_be_checked())
         r = certificates_open(&certificates, options, file, failure);
     return r;
 }
@@ -257,6 +283,7 @@ int restart_check(const struct options *options, const char *file, pid_t node,
     _cleanup_(survey_deinit) struct survey survey = {.node = node};
     int r = find_open_files(&survey, failure);
 
+    inherit_credentials_directory(node);
     if (r == 0)
         r = check_same_directory(&survey, options->data_directory, failure);
     if (r == 0)

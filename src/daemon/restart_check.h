@@ -1,8 +1,8 @@
 /*
  * restart_check: predicts whether a running node would start again with the current settings.
- * Upgrades run the check through systemd/raftkv-restart-guard, to avoid stopping a node that cannot
- * start again. The running node may be of an earlier release, so the check learns about it only
- * from /proc.
+ * The units run the check at each reload, and upgrades read its exit status, to avoid stopping a
+ * node that cannot start again. The running node may be of an earlier release, so the check learns
+ * about it only from /proc.
  */
 #pragma once
 

@@ -115,7 +115,7 @@ def test_an_upgrade_restarts_the_running_nodes_of_a_host_one_after_the_other(mak
 
     host.write("/usr/sbin/policy-rc.d", "#!/bin/sh\nexit 101\n")
     host.run("chmod", "+x", "/usr/sbin/policy-rc.d")
-    host.run("dpkg-reconfigure", "raftkv")
+    assert "ERROR" not in host.complete("dpkg-reconfigure", "raftkv").stderr
     assert [node.show("MainPID") for node in cluster.nodes] == processes
     host.run("rm", "/usr/sbin/policy-rc.d")
 
@@ -139,7 +139,9 @@ def test_an_upgrade_restarts_the_running_nodes_of_a_host_one_after_the_other(mak
 
 
 def needrestart_restarts(host, unit):
-    rules = "do '/etc/needrestart/conf.d/raftkv.conf'; print grep { $ARGV[0] =~ $_ } keys %{$nrconf{override_rc}}"
+    """Evaluates the rule as needrestart does for a unit that it wants to restart."""
+    rules = """do '/etc/needrestart/conf.d/raftkv.conf';
+        print grep { $ARGV[0] =~ $_ && !$nrconf{override_rc}{$_} } keys %{$nrconf{override_rc}}"""
     return not host.run("perl", "-e", rules, unit)
 
 
@@ -167,7 +169,9 @@ def test_an_upgrade_leaves_a_node_running_that_would_not_start_again(make_host, 
     assert f"{invalid.unit} was not restarted" in said and "Cannot listen on 192.0.2.1:4713" in said
     wait_until("the journal has it", lambda: "was not restarted" in host.journal("--priority=err", "-t", "raftkv"))
     assert needrestart_restarts(host, valid.unit) and not needrestart_restarts(host, invalid.unit)
+    host.write(drop_in, "[Node]\nListenMetrics=192.0.2.1:4713\nMaxConnections=77\n")
     invalid.systemctl("reload")
+    wait_until("it has the setting", lambda: "MaxConnections=77 is now in effect" in invalid.journal())
 
     host.write("/etc/raftkv/valid.conf.d/new.conf", "[Node]\nListenMetrics=127.0.0.1:444\n")
     assert_is_left_running(host, "raftkv", valid.unit, "127.0.0.1:444 (ListenMetrics=): Permission denied")
@@ -186,25 +190,28 @@ def check_with_errors_in_the_unit(host, node):
     drop_in = f"/etc/systemd/system/{node.unit}.d/errors.conf"
     host.write(drop_in, "[Service]\nUser=unknown\n")
     host.run("systemctl", "daemon-reload")
-    assert_is_left_running(host, "raftkv", node.unit, "no such user")
+    assert_is_left_running(host, "raftkv", node.unit, "Failed at step USER")
 
     files = "EnvironmentFile=-/etc/optional.env\nEnvironmentFile=/etc/a required.env"
     host.write(drop_in, f"[Service]\n{files}\n")
     host.run("systemctl", "daemon-reload")
-    hint = assert_is_left_running(host, "raftkv", node.unit, "could not run").split("See: ")[1].splitlines()[0]
-    wait_until("the hint shows the cause", lambda: "Failed to load environment files" in host.run(*hint.split()))
+    assert_is_left_running(host, "raftkv", node.unit, "Failed to load environment files")
     host.write("/etc/a required.env", "A=1\n")
     assert needrestart_restarts(host, node.unit)
 
+    host.write(drop_in, "[Service]\nWorkingDirectory=/missing\n")
+    host.run("systemctl", "daemon-reload")
+    assert_is_left_running(host, "raftkv", node.unit, "Failed at step CHDIR")
+    host.run("rm", drop_in)
+
 
 def check_in_other_sandboxes(host, node):
-    """The check cannot run in the second sandbox, as in a container that forbids entering one."""
     drop_in = f"/etc/raftkv/{node.name}.conf.d/new.conf"
     sandboxes = [
-        "PrivateUsers=yes\nPrivatePIDs=yes",
-        "NoExecPaths=/usr/bin/setpriv\nEnvironment=PRICE=5$",
+        "PrivateUsers=yes",
+        "Environment=PRICE=5$\nExecStart=\nExecStart=nice /usr/sbin/raftkvd %i",
         "AmbientCapabilities=CAP_NET_BIND_SERVICE",  # has no effect, because the unit's bounding set is empty
-        "User=root",
+        "User=root\nSecureBits=noroot",
     ]
     for sandbox in sandboxes:
         host.write(f"/etc/systemd/system/{node.unit}.d/sandbox.conf", f"[Service]\n{sandbox}\n")
@@ -340,14 +347,16 @@ def test_raftkv_etcd_runs_as_a_service_with_its_environment_file(make_host, pack
         assert_is_left_running(host, "raftkv-etcd", unit, reason)
     assert not needrestart_restarts(host, unit)
 
-    # The check sees a changed command line and the unit's credentials.
+    # The unit's check says nothing about another command line.
     drop_in = f"/etc/systemd/system/{unit}.d/file.conf"
     host.write("/etc/etcd.yaml", "name: etcd-1\ndata-dir: /var/lib/raftkv-etcd\n")
     command = "ExecStart=\nExecStart=/usr/bin/raftkv-etcd --config-file=${CREDENTIALS_DIRECTORY}/settings"
     host.write(drop_in, f"[Service]\nLoadCredential=settings:/etc/etcd.yaml\n{command}\n")
     host.run("systemctl", "daemon-reload")
     host.run("systemctl", "restart", unit)
-    assert needrestart_restarts(host, unit)
+    process = host.show(unit, "MainPID")
+    assert "is not checked" in host.complete("dpkg-reconfigure", "raftkv-etcd").stderr
+    assert host.show(unit, "MainPID") not in (process, "0")
     host.run("rm", drop_in)
     host.write("/etc/default/raftkv-etcd", 'ETCD_NAME="etcd-1"\n')
 

@@ -245,22 +245,21 @@ static int prepare(const struct options *options, const struct certificates *cur
     return r;
 }
 
-/* Whether $CREDENTIALS_DIRECTORY is set but inaccessible. systemd hides the credentials from the
- * commands of ExecReload=. */
-static bool credentials_are_hidden(void) {
+bool certificates_can_be_checked(void) {
     const char *credentials = getenv("CREDENTIALS_DIRECTORY");
 
-    return credentials && access(credentials, R_OK | X_OK) < 0;
+    if (!credentials || access(credentials, R_OK | X_OK) == 0)
+        return true;
+    journal(LOG_NOTICE, "The TLS files were not checked, because only the node can read its "
+                        "credentials. It logs whether it accepts them.");
+    return false;
 }
 
 int certificates_check(const struct options *options, const char *file, struct failure *failure) {
     _cleanup_(certificates_release) struct certificates loaded = {0};
 
-    if (credentials_are_hidden()) {
-        journal(LOG_NOTICE, "The TLS files were not checked, because only the node can read its "
-                            "credentials. It logs whether it accepts them.");
+    if (!certificates_can_be_checked())
         return 0;
-    }
     return certificates_read(options, file, &loaded, failure)
                ?: prepare(options, NULL, TLS_REVOKED, &loaded, failure);
 }

@@ -29,6 +29,10 @@ struct certificates {
     int64_t expiries[TLS_CRL + 1];
 };
 
+/* Returns false, and logs that, if $CREDENTIALS_DIRECTORY is set but inaccessible. systemd hides
+ * the credentials from the commands of ExecReload=. */
+bool certificates_can_be_checked(void);
+
 /*
  * The next four functions load and validate the TLS files of all sides (tls_sides.h). They renew a
  * certificate that is due, but do not save it. They log warnings, and return 0 or

@@ -88,7 +88,7 @@ def check_rotate_units(directory, service, socket):
 def check_etcd_unit(directory, service):
     """It must never stop an etcd that runs on the machine."""
     copy, text = Path(directory) / service.name, service.read_text()
-    copy.write_text(re.sub(r"=/\S*/bin/raftkv-etcd\n", "=/bin/true\n", text))
+    copy.write_text(re.sub(r"/\S*/bin/raftkv-etcd\b", "/bin/true", text))
     assert not re.search(r"^(Conflicts|Alias)=", text, re.MULTILINE)
     check_restarts(text)
     check_exposure(copy)
@@ -114,7 +114,7 @@ def main():
         instance = Path(directory) / "raftkv@nodeA.service"
         text = unit.read_text()
         # The daemon that was built stands in for the one that is not installed.
-        instance.write_text(re.sub(r"=/\S*/raftkvd ", f'="{raftkvd.resolve()}" ', text))
+        instance.write_text(re.sub(r"=-?/\S*/raftkvd ", f'="{raftkvd.resolve()}" ', text))
         shutil.copy(target, directory)
         check_restarts(text)
         check_exposure(instance)

@@ -1,0 +1,128 @@
+"""The restarts by upgrades and needrestart, and the units at their first start, on each Debian release."""
+
+import pytest
+
+from documents import blocks, section
+from hosts import Host, wait_until
+from roots import pristine_root, suites
+
+UNIT = "raftkv@db.service"
+UNITS = "/etc/systemd/system"
+SETTINGS = "/etc/raftkv/db.conf.d/new.conf"
+INVALID = "[Node]\nListenMetrics=192.0.2.1:4713\n"
+
+
+@pytest.fixture(scope="module", params=suites())
+def installed(work, bare_hosts, packages, request):
+    """dpkg only unpacks the packages, because their libraries are missing. So the bus reads raftkv's policy
+    before the user exists."""
+    host = Host(work, pristine_root(request.param), 186 + suites().index(request.param))
+    host.boot()
+    for file in packages.files:
+        host.copy_in(file, f"/root/{file.name}")
+    host.run("sh", "-c", "dpkg --install /root/*.deb", ok=(1,))
+    host.run("apt-get", "-y", "--fix-broken", "install")
+    host.run("raftkvctl", "init", "--name=db")
+    yield host
+    host.scrap()
+
+
+@pytest.fixture
+def host(installed):
+    yield installed
+    installed.run("rm", "-rf", SETTINGS, f"{UNITS}/{UNIT}.d")
+    installed.run("systemctl", "daemon-reload")
+    installed.run("systemctl", "restart", UNIT)
+
+
+def change_unit(host, *settings):
+    host.write(f"{UNITS}/{UNIT}.d/new.conf", "\n".join(["[Service]", *settings, ""]))
+    host.run("systemctl", "daemon-reload")
+
+
+def restarts(host, *command):
+    before = host.show(UNIT, "MainPID")
+    host.run(*command or ("sh", "/var/lib/dpkg/info/raftkv.postinst", "configure", "0.10.0"))
+    assert host.show(UNIT, "ActiveState") == "active"
+    return host.show(UNIT, "MainPID") != before
+
+
+def replace_the_program(host):
+    host.run("sh", "-ec", "cd /usr/sbin; cp raftkvd raftkvd.new; mv raftkvd.new raftkvd")
+
+
+def test_the_first_node_is_on_the_bus(host):
+    wait_until("it has its name", lambda: host.run("busctl", "status", "org.raftkv1.db"))
+
+
+def test_the_check_runs_in_the_sandbox_of_the_next_start(host):
+    host.run("install", "-D", "-m", "644", "/etc/raftkv/db/ca.crt", "/home/pki/ca.crt")
+    host.write(SETTINGS, "[TLS]\nAuthority=/home/pki/ca.crt\n")
+    assert not restarts(host)
+    change_unit(host, "ProtectHome=read-only")
+    assert restarts(host)
+    change_unit(host)
+    assert not restarts(host)
+
+
+def test_a_node_with_credentials_is_checked_without_them(host):
+    host.run("mv", "/etc/raftkv/db/tls.key", "/root/db.key")
+    change_unit(host, "LoadCredential=tls.key:/root/db.key")
+    try:
+        host.run("systemctl", "restart", UNIT)
+        assert restarts(host)
+        host.write(SETTINGS, INVALID)
+        assert not restarts(host)
+    finally:
+        host.run("mv", "/root/db.key", "/etc/raftkv/db/tls.key")
+
+
+def test_needrestart_checks_only_a_node_that_it_would_restart(host):
+    def reloads():
+        host.run("journalctl", "--sync")
+        return host.journal(f"--unit={UNIT}", "--identifier=systemd").count("Reloading")
+
+    host.run("sh", "-c", "NEEDRESTART_SUSPEND=1 apt-get -y --no-install-recommends install needrestart")
+    host.run("rm", "/etc/apt/apt.conf.d/99needrestart")
+    automatic, before = ("needrestart", "-l", "-r", "a"), reloads()
+    assert not restarts(host, *automatic)
+    replace_the_program(host)
+    host.write(SETTINGS, INVALID)
+    assert UNIT in host.run("needrestart", "-l", "-b")
+    assert not restarts(host, "needrestart", "-l", "-r", "l")
+    assert "raftkv" not in host.complete("needrestart", "-l", "-p", ok=(2,)).stderr
+    assert reloads() == before
+    assert not restarts(host, *automatic) and reloads() == before + 1
+    host.run("rm", SETTINGS)
+    assert restarts(host, *automatic)
+
+
+def test_the_recipe_for_an_upgrade_fails_while_the_old_program_runs(host):
+    """A single node is never strictly healthy, and the package is installed already."""
+    [recipe] = blocks(section("docs/guide/upgrades.md", "# Upgrades"), "sh")[:1]
+    recipe = "cd /root; " + recipe.replace(" --strict", "").replace("install", "-y --reinstall install")
+    host.write(SETTINGS, INVALID)
+    assert "raftkvd" in host.fails("sh", "-c", recipe).output.splitlines()[-1]
+    host.run("rm", SETTINGS)
+    assert restarts(host, "sh", "-c", recipe)
+
+
+def test_a_unit_after_the_target_waits_for_the_node_after_rescue_mode(host):
+    def isolate(target):
+        host.run("systemctl", "isolate", target)
+        wait_until("the jobs are done", lambda: not host.run("systemctl", "list-jobs", "--no-legend"))
+
+    change_unit(host, "ExecStartPre=sleep 2")
+    service = f"[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=systemctl is-active {UNIT}\n"
+    host.write(f"{UNITS}/shop.service", f"[Unit]\nAfter=raftkv.target\n{service}")
+    host.run("systemctl", "add-wants", "multi-user.target", "shop.service")
+    # The host has no console for a rescue shell, and must keep its address.
+    host.write(f"{UNITS}/rescue.service", "[Unit]\nDefaultDependencies=no\n[Service]\nExecStart=sleep inf\n")
+    host.write(f"{UNITS}/host0.service.d/stay.conf", "[Unit]\nIgnoreOnIsolate=yes\n")
+    host.run("systemctl", "daemon-reload")
+    process = host.show(UNIT, "MainPID")
+    isolate("multi-user.target")
+    assert host.show(UNIT, "MainPID") == process
+    isolate("rescue.target")
+    isolate("multi-user.target")
+    assert host.show("shop", "ActiveState") == "active"
