@@ -111,13 +111,32 @@ def build_libraft(name: str) -> Path | None:
     return prefix / "lib"
 
 
+@cache
+def fetch_llhttp() -> Path | None:
+    """Provides llhttp on a system that lacks it, and returns the directory of the library. Returns None if
+    the system has llhttp, or if it cannot be fetched."""
+    if subprocess.run(["pkg-config", "--exists", "libllhttp"]).returncode == 0:
+        return None
+    prefix = CACHE / "llhttp"
+    with locked(prefix):
+        if not (prefix / "complete").exists():
+            result = subprocess.run([REPOSITORY / "scripts/fetch-llhttp", prefix])
+            if result.returncode == EXIT_STATUS_NO_SOURCE:
+                unrun.record_skip("the tests with llhttp", "needs Debian 13's package of llhttp")
+                return None
+            result.check_returncode()
+            (prefix / "complete").touch()
+    return prefix / "lib"
+
+
 def settings_of(name: str) -> dict[str, str]:
     """The environment in which meson sets a build directory up."""
     settings = {"CC_LD": os.environ.get("CC_LD", "mold")} if shutil.which("mold") else {}
     if name in WITH_CLANG:
         settings["CC"] = "ccache clang" if shutil.which("ccache") else "clang"
-    if name in WITH_FUZZER and (libraft := build_libraft("libraft-fuzz")):
-        settings["PKG_CONFIG_PATH"] = str(libraft / "pkgconfig")
+    libraries = [build_libraft("libraft-fuzz"), fetch_llhttp()] if name in WITH_FUZZER else []
+    if any(libraries):
+        settings["PKG_CONFIG_PATH"] = ":".join(str(path / "pkgconfig") for path in libraries if path)
     return settings
 
 

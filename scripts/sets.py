@@ -44,6 +44,7 @@ SANITIZED_SIMULATIONS = ["seeds-1-10", "seeds-11-20", "images-12", "invitations"
 SANITIZED_FILES = {
     "cluster": [
         *SHORT_FILES["cluster"],
+        "tests/cluster/interfaces/test_http1.py",  # on Debian 12, only this build has llhttp
         "tests/cluster/interfaces/test_library.py",
         "tests/cluster/interfaces/test_library_options.py",
         "tests/cluster/interfaces/test_library_registrations.py",

@@ -54,6 +54,10 @@ fuzz_targets = {
   'tls': [[], [lib_tls, lib_certificates, lib_base], [openssl, threads], 3000, 4096],
   'tls_files': [[], [lib_tls, lib_certificates, lib_base], [openssl, threads], 500, 4096],
 }
+if has_both_parsers
+  http = fuzz_targets['http']
+  fuzz_targets += {'http-with-http-parser': [http[0], http[1], [http[2], with_http_parser], http[3], http[4]]}
+endif
 
 fuzz_seeds = executable(
   'fuzz-seeds',
@@ -69,9 +73,10 @@ fuzz_seeds = executable(
 
 fuzz_executables = [fuzz_seeds]
 foreach name, how : fuzz_targets
+  subject = name.split('-with-')[0]
   target = executable(
-    'fuzz_' + name,
-    ['fuzz_' + name + '.c'] + how[0],
+    'fuzz_' + name.underscorify(),
+    ['fuzz_' + subject + '.c'] + how[0],
     link_with: [lib_fuzz] + how[1],
     dependencies: how[2],
     include_directories: includes,
@@ -81,7 +86,7 @@ foreach name, how : fuzz_targets
   test(
     name,
     find_program('run.py'),
-    args: [target, fuzz_seeds, name, '@0@'.format(how[3]), '@0@'.format(how[4])],
+    args: [target, fuzz_seeds, subject, '@0@'.format(how[3]), '@0@'.format(how[4])],
     suite: 'fuzz',
     timeout: 120,
   )

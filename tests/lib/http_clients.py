@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import re
 import socket
 from contextlib import ExitStack
 
@@ -16,6 +17,7 @@ from lib.values import MIB
 from lib.waiting import LIMIT, wait_until
 
 GRPC = "application/grpc"
+LAST = b"GET /counts HTTP/1.1\r\nConnection: close\r\n\r\n"
 
 
 def field(number, value):
@@ -30,6 +32,20 @@ def framed(message):
 
 def read_to_end(connection):
     return b"".join(iter(lambda: connection.recv(MIB), b""))
+
+
+def post(name, body=b"{}", headers=b""):
+    return b"POST /v3/%s HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n%s" % (name, headers, len(body), body)
+
+
+def statuses(connection):
+    return [int(status) for status in re.findall(rb"HTTP/1\.[01] (\d+)", read_to_end(connection))]
+
+
+def refusal(connection):
+    """The HTTP status and the gRPC code in the JSON body."""
+    head, _, body = read_to_end(connection).partition(b"\r\n\r\n")
+    return int(head.split()[1]), json.loads(body)["code"]
 
 
 class Http2:

@@ -79,21 +79,49 @@ static const char *check_byte(struct framing *framing, uint8_t byte) {
     return error;
 }
 
+/* Whether the last byte was white space or an extension after the size of a chunk. */
+static bool is_after_chunk_size(const struct framing *framing) {
+    return !framing->after_cr &&
+           (framing->part == FRAMING_CHUNK_SIZE_END || framing->part == FRAMING_CHUNK_EXTENSION);
+}
+
+static bool is_bare_lf(const struct framing *framing, uint8_t byte) {
+    return byte == '\n' && !framing->after_cr;
+}
+
+static struct bytes consume(struct bytes *input, size_t size) {
+    struct bytes piece = {input->data, size};
+
+    *input = (struct bytes){input->data + size, input->size - size};
+    return piece;
+}
+
 const char *framing_take(struct framing *framing, struct bytes *input, struct bytes *ret) {
     size_t size = 0;
+    bool omits_last = false;
 
     if (framing->data_left > 0) {
-        size = input->size < framing->data_left ? input->size : framing->data_left;
-        framing->data_left -= size;
-    } else {
-        while (size < input->size && (size == 0 || input->data[size - 1] != '\n')) {
-            const char *error = check_byte(framing, input->data[size++]);
-
-            if (error)
-                return error;
-        }
+        *ret = consume(input, input->size < framing->data_left ? input->size : framing->data_left);
+        framing->data_left -= ret->size;
+        return NULL;
     }
-    *ret = (struct bytes){input->data, size};
-    *input = (struct bytes){input->data + size, input->size - size};
+    if (is_bare_lf(framing, input->data[0])) {
+        consume(input, 1);
+        *ret = text_bytes("\r\n");
+        return end_line(framing);
+    }
+    while (size < input->size && !omits_last && !is_bare_lf(framing, input->data[size])) {
+        uint8_t byte = input->data[size++];
+        const char *error = check_byte(framing, byte);
+
+        if (error)
+            return error;
+        if (byte == '\n')
+            break;
+        omits_last = is_after_chunk_size(framing);
+    }
+    *ret = consume(input, size);
+    if (omits_last)
+        ret->size--;
     return NULL;
 }

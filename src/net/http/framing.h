@@ -1,5 +1,5 @@
 /*
- * framing: checks the lines of an HTTP/1 request before http-parser gets them. That library accepts
+ * framing: checks the lines of an HTTP/1 request before the parser gets them. http-parser accepts
  * ambiguous lines, so it and a proxy in front of the node could disagree on where a request ends
  * (RFC 9112, sections 2.2, 5 and 7.1).
  */
@@ -26,10 +26,13 @@ struct framing {
 };
 
 /*
- * Consumes the next piece of `input`: up to the end of the next line, or up to the end of the
- * announced body or chunk. On success, returns NULL and stores the piece in *ret. Otherwise returns
- * a static description of the error. Parse each piece before taking the next one. If a piece
- * announces a body or a chunk, report that with the functions below.
+ * Consumes the next piece of `input`, which must not be empty: at most up to the end of the next
+ * line, or of the announced body or chunk. On success, returns NULL and stores the piece in *ret.
+ * Otherwise returns a static description of the error. Parse each piece before taking the next one.
+ * If a piece announces a body or a chunk, report that with the functions below.
+ *
+ * llhttp refuses some lines that RFC 9112 allows. So in the pieces, each line ends with CRLF, and
+ * chunks have no extensions, which the server would ignore anyway. A piece may be empty.
  */
 const char *framing_take(struct framing *framing, struct bytes *input, struct bytes *ret);
 

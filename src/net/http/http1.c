@@ -1,17 +1,17 @@
 /* HTTP/1.0 and 1.1 (RFC 9112). A connection has one stream at a time; pipelined requests wait as
  * unparsed input. */
 #include <ctype.h>
-#include <http_parser.h>
 #include <stdio.h>
 #include <strings.h>
 
 #include "net/http/framing.h"
+#include "net/http/parser.h"
 #include "net/http/private.h"
 
 enum { BACKLOG_MAX = 16 * 1024 };
 
 struct http1 {
-    http_parser parser;
+    request_parser parser;
     struct framing framing;
     struct http_client *client;
     struct http_stream *stream;
@@ -19,9 +19,10 @@ struct http1 {
     struct buffer name, value;   /* of the header being parsed */
     unsigned transfer_encodings; /* the number of Transfer-Encoding headers in the request */
     bool in_value;
-    bool is_old;     /* HTTP/1.0 */
-    bool chunked;    /* the response is chunked */
-    bool keep_alive; /* another request may follow */
+    bool is_complete; /* the whole request has been parsed */
+    bool is_old;      /* HTTP/1.0 */
+    bool chunked;     /* the response is chunked */
+    bool keep_alive;  /* another request may follow */
     bool awaits_continue;
 };
 
@@ -31,7 +32,7 @@ static void put(struct http1 *h, const char *text) {
 
 /* ---- requests ---- */
 
-static int on_message_begin(http_parser *parser) {
+static int on_message_begin(request_parser *parser) {
     struct http1 *h = parser->data;
 
     h->stream = http_stream_new(h->client);
@@ -75,22 +76,21 @@ static int collect(struct http1 *h, bool is_value, const char *text, size_t size
     return -1;
 }
 
-static int on_name(http_parser *parser, const char *text, size_t size) {
+static int on_name(request_parser *parser, const char *text, size_t size) {
     return collect(parser->data, false, text, size);
 }
 
-static int on_value(http_parser *parser, const char *text, size_t size) {
+static int on_value(request_parser *parser, const char *text, size_t size) {
     return collect(parser->data, true, text, size);
 }
 
-/* Prepares to read the body. http-parser has already refused a Content-Length that is invalid,
+/* Prepares to read the body. The parser has already refused a Content-Length that is invalid,
  * repeated, or combined with chunked encoding. */
 static void begin_body(struct http1 *h) {
     const char *encoding = http_request_header(h->stream, "transfer-encoding");
 
     if (!encoding)
-        framing_begin_body(&h->framing,
-                           h->parser.flags & F_CONTENTLENGTH ? h->parser.content_length : 0);
+        framing_begin_body(&h->framing, parser_content_length(&h->parser));
     else if (h->is_old)
         refuse_malformed(h, "HTTP/1.0 has no Transfer-Encoding");
     else if (h->transfer_encodings > 1 || strcasecmp(encoding, "chunked") != 0)
@@ -99,20 +99,20 @@ static void begin_body(struct http1 *h) {
         framing_begin_chunks(&h->framing);
 }
 
-static int on_headers_complete(http_parser *parser) {
+static int on_headers_complete(request_parser *parser) {
     struct http1 *h = parser->data;
     struct http_stream *stream = h->stream;
     const char *expect;
 
     end_header(h);
-    stream->method = http_method_str(parser->method);
+    stream->method = parser_method(parser);
     parser->upgrade = 0; /* a server may ignore Upgrade */
     if (parser->http_major != 1)
         http_stream_fail(stream, 505, "This port speaks HTTP/1.0, HTTP/1.1 and HTTP/2.");
     h->is_old = parser->http_minor == 0;
     /* Accept lines that end with LF alone, as handwritten probes send them. But close the
      * connection afterwards, because a proxy may have split such lines differently. */
-    h->keep_alive = http_should_keep_alive(parser) && !h->framing.has_bare_lf;
+    h->keep_alive = parser_keeps_alive(parser) && !h->framing.has_bare_lf;
     begin_body(h);
     expect = http_request_header(stream, "expect");
     h->awaits_continue = !h->is_old && expect && strcasecmp(expect, "100-continue") == 0;
@@ -123,57 +123,59 @@ static int on_headers_complete(http_parser *parser) {
     return 0;
 }
 
-static int on_chunk_header(http_parser *parser) {
+static int on_chunk_header(request_parser *parser) {
     struct http1 *h = parser->data;
 
     framing_begin_chunk(&h->framing, parser->content_length);
     return 0;
 }
 
-static int on_body(http_parser *parser, const char *data, size_t size) {
+static int on_body(request_parser *parser, const char *data, size_t size) {
     struct http1 *h = parser->data;
 
     http_stream_receive(h->stream, (struct bytes){(const uint8_t *)data, size});
     return 0;
 }
 
-static int on_message_complete(http_parser *parser) {
+static int on_message_complete(request_parser *parser) {
     struct http1 *h = parser->data;
 
     h->framing = (struct framing){0};
+    h->is_complete = true;
     http_stream_receive_end(h->stream);
-    http_parser_pause(parser, 1);
     return 0;
 }
 
-/* Parses the input, but stops at the end of a request. Returns how many bytes it has consumed. */
+static const request_callbacks callbacks = {
+    .on_message_begin = on_message_begin,
+    .on_url = on_value,
+    .on_header_field = on_name,
+    .on_header_value = on_value,
+    .on_headers_complete = on_headers_complete,
+    .on_chunk_header = on_chunk_header,
+    .on_body = on_body,
+    .on_message_complete = on_message_complete,
+};
+
+static void await_request(struct http1 *h) {
+    parser_init(&h->parser, &callbacks);
+    h->parser.data = h;
+    h->is_complete = false;
+}
+
+/* Parses the input, but stops at the end of a request, which is always the end of a piece. Returns
+ * how many bytes it has consumed. */
 static size_t parse(struct http1 *h, struct bytes input) {
-    static const http_parser_settings settings = {
-        .on_message_begin = on_message_begin,
-        .on_url = on_value,
-        .on_header_field = on_name,
-        .on_header_value = on_value,
-        .on_headers_complete = on_headers_complete,
-        .on_chunk_header = on_chunk_header,
-        .on_body = on_body,
-        .on_message_complete = on_message_complete,
-    };
     struct bytes rest = input, piece;
 
-    while (rest.size > 0 && HTTP_PARSER_ERRNO(&h->parser) != HPE_PAUSED) {
+    while (rest.size > 0 && !h->is_complete) {
         const char *error;
 
         if (h->stream && h->stream->failed)
             return input.size;
         error = framing_take(&h->framing, &rest, &piece);
-        if (!error) {
-            enum http_errno result;
-
-            http_parser_execute(&h->parser, &settings, (const char *)piece.data, piece.size);
-            result = HTTP_PARSER_ERRNO(&h->parser);
-            error =
-                result == HPE_OK || result == HPE_PAUSED ? NULL : http_errno_description(result);
-        }
+        if (!error && piece.size > 0)
+            error = parser_feed(&h->parser, &callbacks, piece);
         if (error)
             refuse_malformed(h, error);
     }
@@ -198,7 +200,7 @@ static void receive(struct http_client *client, struct bytes input) {
 
 static void next_request(struct http1 *h) {
     http_stream_free(TAKE(h->stream));
-    http_parser_pause(&h->parser, 0);
+    await_request(h);
     if (h->backlog.size > 0)
         buffer_consume(&h->backlog, parse(h, buffer_bytes(&h->backlog)));
     if (h->backlog.size == 0)
@@ -223,10 +225,6 @@ static bool flush(struct http_client *client, size_t limit) {
 }
 
 /* ---- responses ---- */
-
-const char *http_status_text(unsigned status) {
-    return status == 499 ? "Client Closed Request" : http_status_str((enum http_status)status);
-}
 
 /* Writes a header with its name capitalized, as in Content-Type. Simple clients recognize no other
  * spelling. */
@@ -300,8 +298,7 @@ static void end(struct http_stream *stream, const struct http_field *trailers) {
 static void start(struct http_client *client) {
     struct http1 *h = xcalloc(1, sizeof *h);
 
-    http_parser_init(&h->parser, HTTP_REQUEST);
-    h->parser.data = h;
+    await_request(h);
     h->client = client;
     client->state = h;
 }

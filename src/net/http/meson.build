@@ -12,7 +12,11 @@ lib_http = static_library(
   ],
   c_args: '-DHAVE_NGHTTP2_QUEUE_OPTION=@0@'.format(has_queue_option.to_int()),
   link_with: [lib_net],
-  dependencies: [libuv, libnghttp2, libhttp_parser],
+  dependencies: [libuv, libnghttp2, libllhttp.found() ? libllhttp : libhttp_parser],
   include_directories: includes,
   implicit_include_directories: false, # limits.h must not hide the system's
 )
+
+# A test program with this dependency parses with http-parser, although lib_http uses llhttp.
+has_both_parsers = libllhttp.found() and libhttp_parser.found()
+with_http_parser = declare_dependency(sources: files('http1.c'), dependencies: [libhttp_parser, libnghttp2])

@@ -3,6 +3,36 @@
 #include "base/limits.h"
 #include "net/http/private.h"
 
+const char *http_status_text(unsigned status) {
+    static const struct {
+        unsigned status;
+        const char *text;
+    } phrases[] = {
+        {200, "OK"},
+        {400, "Bad Request"},
+        {401, "Unauthorized"},
+        {403, "Forbidden"},
+        {404, "Not Found"},
+        {405, "Method Not Allowed"},
+        {408, "Request Timeout"},
+        {409, "Conflict"},
+        {413, "Payload Too Large"},
+        {429, "Too Many Requests"},
+        {431, "Request Header Fields Too Large"},
+        {499, "Client Closed Request"},
+        {500, "Internal Server Error"},
+        {501, "Not Implemented"},
+        {503, "Service Unavailable"},
+        {504, "Gateway Timeout"},
+        {505, "HTTP Version Not Supported"},
+    };
+
+    for (size_t i = 0; i < sizeof phrases / sizeof *phrases; i++)
+        if (phrases[i].status == status)
+            return phrases[i].text;
+    return ""; /* the phrase is optional (RFC 9112, section 4) */
+}
+
 static void detach(struct http_stream *stream) {
     stream->events = NULL;
     stream->paused = false;

@@ -1,6 +1,7 @@
 /*
  * http: a server for HTTP/1.1 and HTTP/2 on one port, with limits on what a client can consume. It
- * never interprets a body. It may use base, net, tls, libuv, libnghttp2 and http-parser.
+ * never interprets a body. It may use base, net, tls, libuv, libnghttp2 and the library of
+ * parser.h.
  *
  * server: the listener and its routes. stream.h has the requests and responses.
  */
