@@ -91,6 +91,7 @@ def build_go(programs, file):
     source = file.read_text()
     if not (GOPATH / "src/go.etcd.io/etcd/client/v3").exists():  # etcd 3.4, in Debian 12
         source = source.replace("etcd/client/v3", "etcd/clientv3")
+        source = source.replace("etcd/client/pkg/v3", "etcd/pkg")
         source = source.replace("etcd/api/v3/v3rpc", "etcd/etcdserver/api/v3rpc")
     (programs.directory / file.name).write_text(source)
     variables = {"GO111MODULE": "off", "GOPATH": str(GOPATH), "GOCACHE": str(CACHE / "go")}

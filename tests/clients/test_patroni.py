@@ -121,7 +121,7 @@ class GuideStore:
         write(etc / "passwd", f"postgres:x:{USER.pw_uid}:{USER.pw_gid}::/:/bin/sh")
         write(etc / "group", f"postgres:x:{USER.pw_gid}:")
         self.reader = GuideReader(self.members, pg1=host)
-        self.reader.follow_on_each_member(section(GUIDE, "## Open the etcd port"))
+        self.reader.follow_on_each_member(section("docs/guide/programs.md", "## Open the etcd port"))
         self.reader.follow(section(GUIDE, "## Give Patroni a certificate"))
         self.settings = yaml.safe_load(SETTINGS.replace("/etc/", f"{etc}/"))["etcd3"]
 

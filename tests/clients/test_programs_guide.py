@@ -20,6 +20,7 @@ from programs import Programs, build_go
 
 pytestmark = needs_mounts
 
+GUIDE, OPEN_PORT = "docs/guide/programs.md", "## Open the etcd port"
 NOT_ACQUIRED = 5
 DEMOS = {
     "python": "python3 python/demo.py",
@@ -37,7 +38,7 @@ class Developer(GuideReader):
         self.spare, self.web = network.add(), network.add(with_bus=False)
         super().__init__(self.members, web=self.web)
         self.first = self.members[0]
-        self.follow_on_each_member(section("docs/guide/patroni.md", "## Open the etcd port"))
+        self.follow_on_each_member(section(GUIDE, OPEN_PORT))
         wait_until("the cluster serves", lambda: self.first.ctl("health", "--strict").returncode == 0)
         token = self.first.ok("invite", "--user=shop", "--role=app")["token"]
         self.web.ok("join", "--directory=/etc/shop/raftkv", token)
@@ -46,7 +47,7 @@ class Developer(GuideReader):
 
     def follow_guide(self, go_demo):
         """The files come from the source tree, and the Go client from Debian, without a network."""
-        text = document("docs/guide/programs.md")
+        text = document(GUIDE).replace(section(GUIDE, OPEN_PORT), "")
         text = text.replace("/usr/share/doc/raftkv-client", f"'{REPOSITORY}'")
         text = text.replace("/usr/share/raftkv-client", f"'{REPOSITORY}/proto'")
         text = re.sub("go mod init .* go build", f"cp '{go_demo}' .", text)
@@ -90,6 +91,16 @@ def developer():
     finally:
         network.close()
         shutil.rmtree(network.directory)
+
+
+def test_the_go_program_creates_and_changes_its_key(developer, directory):
+    [source] = blocks(document(GUIDE), "go")
+    (directory / "colour.go").write_text(source)
+    program = build_go(Programs(directory), directory / "colour.go")
+    for change, output in (["delete", "app/colour"], "true"), (["put", "app/colour", "red"], "red\ntrue"):
+        developer.first.ok(*change)
+        assert developer.type("web", f"exec '{program}'") == output
+        assert developer.type("db-1", "raftkvctl get app/colour") == "green"
 
 
 @pytest.mark.parametrize("demo", DEMOS)
