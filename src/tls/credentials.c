@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "tls/certificates/crl.h"
+#include "tls/certificates/spare.h"
 #include "tls/private.h"
 
 enum { CHAIN_BYTES_MAX = 32 * 1024 }; /* of the other side's certificates */
@@ -175,7 +176,11 @@ int tls_credentials_load(struct tls_credentials **ret, const struct tls_files *f
     _cleanup_(tls_contents_deinit) struct tls_contents contents = {0};
     int r = tls_contents_read(&contents, files, failure);
 
-    return r != 0 ? r : tls_credentials_new(ret, &contents, files, failure);
+    if (r == 0)
+        r = tls_credentials_new(ret, &contents, files, failure);
+    if (r == 0 && files->certificate && contents.chain)
+        (*ret)->spare = spare_load(files->certificate, sk_X509_value(contents.chain, 0));
+    return r;
 }
 
 int tls_credentials_load_for_etcd(struct tls_credentials **ret, const struct tls_files *files,
@@ -196,6 +201,7 @@ struct tls_credentials *tls_credentials_free(struct tls_credentials *credentials
         return NULL;
     SSL_CTX_free(credentials->context);
     certificates_free(&credentials->chain);
+    certificate_free(&credentials->spare);
     trust_deinit(&credentials->trust);
     tls_checks_deinit(&credentials->checks);
     free(credentials->certificate_path);

@@ -9,8 +9,7 @@ struct visitor {
 };
 
 static int64_t lifetime_of(const X509 *certificate) {
-    return certificate_seconds(X509_get0_notAfter(certificate)) -
-           certificate_seconds(X509_get0_notBefore(certificate));
+    return certificate_validity(certificate).until - certificate_start(certificate);
 }
 
 static void report(struct visitor visitor, enum tls_expiring kind, const X509_NAME *name,

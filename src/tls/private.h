@@ -36,6 +36,7 @@ int tls_checks_apply(const struct tls_checks *checks, const struct trust *trust,
 struct tls_credentials {
     SSL_CTX *context;
     STACK_OF(X509) * chain; /* NULL: no certificate */
+    X509 *spare;            /* see certificates/spare.h; may be NULL */
     struct trust trust;
     bool has_system_authorities;
     struct tls_checks checks;

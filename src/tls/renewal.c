@@ -59,7 +59,7 @@ bool tls_trusts_earlier_authority(const struct tls_credentials *credentials) {
         tls_common_name(other, name);
         if (X509_cmp(other, issuer) != 0 &&
             fnmatch(AUTHORITY_NAME_PREFIX "[0-9]*-[0-9]*", name, 0) == 0 &&
-            ASN1_TIME_compare(X509_get0_notBefore(other), X509_get0_notBefore(issuer)) <= 0)
+            authority_created_at(other) <= authority_created_at(issuer))
             return true;
     }
     return false;
@@ -68,6 +68,7 @@ bool tls_trusts_earlier_authority(const struct tls_credentials *credentials) {
 bool tls_adopt_renewed(struct tls_credentials *credentials, struct bytes pem) {
     _cleanup_(certificate_free) X509 *renewed = NULL;
     X509 *own = own_certificate(credentials), *issuer;
+    int64_t now = time(NULL);
     struct failure ignored;
     bool adopted;
 
@@ -75,7 +76,7 @@ bool tls_adopt_renewed(struct tls_credentials *credentials, struct bytes pem) {
         return false;
     issuer = certificates_find_issuer(credentials->trust.authorities, renewed);
     adopted = issuer && issuer == certificates_find_issuer(credentials->trust.authorities, own) &&
-              certificate_seconds(X509_get0_notBefore(renewed)) <= time(NULL) &&
+              (certificate_validity(renewed).from <= now || now < certificate_validity(own).from) &&
               certificate_is_renewal_of(renewed, own);
     ERR_clear_error();
     if (adopted)

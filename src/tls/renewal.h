@@ -26,8 +26,9 @@ int64_t tls_renewal_due(const struct tls_credentials *credentials, int64_t now);
 int tls_renew(struct tls_credentials *credentials, const struct signer *signer, const char *host,
               struct buffer *pem, struct failure *failure);
 /* Switches to the certificate in `pem`, which comes from an earlier renewal. Does so only if
- * certificate_is_renewal_of() accepts it as a renewal of the certificate in use. Returns whether it
- * has switched. */
+ * certificate_is_renewal_of() accepts it as a renewal of the certificate in use. A renewal that is
+ * not valid yet replaces only a certificate that is not valid yet either, as with a clock in 1970.
+ * Returns whether it has switched. */
 bool tls_adopt_renewed(struct tls_credentials *credentials, struct bytes pem);
 
 /* Read and atomically replace tls.crt in a directory. `pem` stays empty if it cannot be read. */

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/without_const.h"
 #include "tls/etcd_names.h"
+#include "tls/certificates/spare.h"
 #include "tls/private.h"
 
 enum {
@@ -262,6 +263,16 @@ static void omit_root(SSL *ssl, const struct trust *trust) {
     SSL_set_mode(ssl, SSL_MODE_NO_AUTO_CHAIN);
 }
 
+/* The choice is made for each session, because the clock may have been set since the files were
+ * loaded. If OpenSSL refuses the spare, the session keeps the ordinary certificate. */
+static void choose_certificate(SSL *ssl, const struct tls_credentials *credentials) {
+    X509 *own = sk_X509_value(credentials->chain, 0);
+
+    if (spare_choose(own, credentials->spare) != own &&
+        SSL_use_certificate(ssl, credentials->spare) != 1)
+        ERR_clear_error();
+}
+
 struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_options *options) {
     struct tls *tls = xcalloc(1, sizeof *tls);
     BIO *bio = new_bio(tls);
@@ -290,6 +301,7 @@ struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_
         /* Only alternative names count, not the common name. */
         SSL_set_hostflags(tls->ssl, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
         omit_root(tls->ssl, &tls->trust);
+        choose_certificate(tls->ssl, credentials);
     }
     if (options->role == TLS_DIALS_HOST || (options->role == TLS_DIALS_ETCD && options->host)) {
         expect_host(tls->ssl, options->host);

@@ -22,7 +22,7 @@ int authority_create(const char *directory, const char *name, unsigned days, boo
     identity.name =
         name ? xstrdup(name)
              : xasprintf(AUTHORITY_NAME_PREFIX "%.10s", certificate_time(time(NULL)).text);
-    r = subject_check(&identity, failure);
+    r = subject_check(&identity, failure) ?: certificate_check_clock(failure);
     if (r == 0 && !replace && certificate_file_refuse(directory, FILE_AUTHORITY_KEY, NULL) != 0)
         r = failure_set(failure, ERROR_ALREADY_EXISTS,
                         "%.300s/ca.key already exists, and may be the last copy of that CA's key. "

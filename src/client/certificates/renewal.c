@@ -22,10 +22,11 @@
 #include "client/settings/settings.h"
 #include "config/local_nodes.h"
 #include "tls/certificates/signer.h"
+#include "tls/certificates/spare.h"
 #include "tls/user.h"
 
 enum {
-    SLEEP_MAX_S = 60, /* the longest sleep, because the files or the clock may change meanwhile */
+    STILL_DUE_PAUSE_S = 60, /* after a renewal whose certificate is already due for the next one */
     MEMBERS_INTERVAL_S = 5,
     INCIDENTAL_TIMEOUT_MS = 1000, /* for a renewal that the user has not asked for */
 };
@@ -94,9 +95,10 @@ static int renew(const struct route *route, const char *directory, uint32_t time
                  X509 **certificate, struct failure *failure) {
     _cleanup_(response_free) Response *response = NULL;
     _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
-    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
-    _cleanup_(certificate_free) X509 *renewed = NULL;
-    int r = ask_cluster(route, transport_now() + timeout_ms, *certificate, &response, failure);
+    _cleanup_free_ char *path = certificate_path(directory, FILE_CERTIFICATE);
+    _cleanup_(certificate_free) X509 *spare = spare_load(path, *certificate), *renewed = NULL;
+    int r = ask_cluster(route, transport_now() + timeout_ms, spare_choose(*certificate, spare),
+                        &response, failure);
 
     if (r == 0)
         r = certificate_from_pem(text_bytes(response->renew_certificate->certificate), &renewed,
@@ -107,12 +109,13 @@ static int renew(const struct route *route, const char *directory, uint32_t time
         return r;
     if (X509_PUBKEY_eq(X509_get_X509_PUBKEY(renewed), X509_get_X509_PUBKEY(*certificate)) != 1)
         return failure_set(failure, ERROR_INTERNAL, "The node sent a certificate for another key.");
-    if (certificate_seconds(X509_get0_notBefore(renewed)) > time(NULL))
+    if (!wall_span_has(certificate_validity(renewed), time(NULL)))
         return failure_set(failure, ERROR_UNAVAILABLE,
-                           "The new certificate is not valid yet, so the old one is kept. Check "
-                           "the clocks of this machine and of the nodes.");
-    certificate_to_pem(renewed, &text);
-    r = certificate_file_write(directory, FILE_CERTIFICATE, CERTIFICATE_USER, &text, true, failure);
+                           "The new certificate %s, so the old one is kept. Check "
+                           "the clocks of this machine and of the nodes.",
+                           certificate_validity(renewed).from > time(NULL) ? "is not valid yet"
+                                                                           : "has expired");
+    r = spare_save_renewal(directory, *certificate, renewed, failure);
     if (r != 0)
         return r;
     X509_free(*certificate);
@@ -247,16 +250,16 @@ static unsigned note_setback(struct setbacks *setbacks, bool was_refused,
 static unsigned follow_step(const struct invocation *invocation, const char *directory,
                             struct setbacks *setbacks) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
-    int64_t now = time(NULL), left;
+    int64_t now = time(NULL), due;
     struct failure failure;
     int r;
 
     if (load_renewable(directory, &certificate, &failure) != 0)
         return note_setback(setbacks, false, &failure);
-    left = certificate_renewal_due(certificate, now) - now;
-    if (left > 0) {
+    due = certificate_renewal_due(certificate, now);
+    if (due > now) {
         *setbacks = (struct setbacks){0};
-        return left < SLEEP_MAX_S ? (unsigned)left : SLEEP_MAX_S;
+        return wall_clock_wait(due, now);
     }
     r = renew(invocation->route, directory, invocation->arguments->timeout_ms, &certificate,
               &failure);
@@ -265,9 +268,7 @@ static unsigned follow_step(const struct invocation *invocation, const char *dir
     service_log(LOG_INFO, MESSAGE_CERTIFICATE_RENEWED, "Renewed the certificate until %s.",
                 certificate_time(certificate_seconds(X509_get0_notAfter(certificate))).text);
     *setbacks = (struct setbacks){0};
-    /* Wait longer if the new certificate is already due for renewal, as with a clock that is far
-     * off. */
-    return certificate_renewal_due(certificate, time(NULL)) > now ? 1 : SLEEP_MAX_S;
+    return certificate_renewal_due(certificate, time(NULL)) > now ? 1 : STILL_DUE_PAUSE_S;
 }
 
 /* The directory with the certificate, which is also the working directory. */

@@ -15,10 +15,13 @@
 #include "tls/certificates/files.h"
 #include "tls/certificates/serial.h"
 #include "tls/certificates/signer.h"
+#include "tls/certificates/spare.h"
 #include "tls/rotation/replaced.h"
 #include "tls/user.h"
 
 enum { INTERVAL_MS = 10000 };
+
+static const char not_valid_yet[] = "is not valid yet, so this machine's clock is or was wrong";
 
 static bool sign(const char *directory, struct buffer *text) {
     const struct subject identity = {CERTIFICATE_USER, .name = without_const(ADMINISTRATOR)};
@@ -123,8 +126,30 @@ const char *local_admin_find_defect(const char *directory) {
     if (crls_list(crls, own) || (is_replaced && crls_list(replaced.crls, own)))
         defect = "has been revoked";
     else if (certificate_seconds(X509_get0_notBefore(own)) > time(NULL))
-        defect = "is not valid yet, so this machine's clock is or was wrong";
+        defect = not_valid_yet;
     return defect && (is_replaced || is_of_current_authority(own)) ? defect : NULL;
+}
+
+/* The new certificate has the same key, lifetime and time of first issue, so it escapes no
+ * revocation. A failure is left to the warning about the defect. */
+void local_admin_renew_early(const char *directory) {
+    const struct subject identity = {CERTIFICATE_USER, .name = without_const(ADMINISTRATOR)};
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    _cleanup_(certificate_free) X509 *own = NULL, *renewed = NULL;
+    struct failure ignored;
+    struct wall_span valid;
+    struct terms terms;
+
+    if (local_admin_find_defect(directory) != not_valid_yet ||
+        certificate_load(directory, &own, &ignored) != 0 ||
+        authority_load(CONFIG_AUTHORITY_DIRECTORY, &authority, &ignored) != 0 ||
+        !certificate_is_signed_by(own, authority.certificate))
+        return;
+    valid = certificate_validity(own);
+    terms = certificate_terms(own, valid.until - valid.from);
+    if (terms.renewable && certificate_issue(&identity, X509_get0_pubkey(own), &authority, NULL,
+                                             &terms, &renewed, &ignored) == 0)
+        spare_save_renewal(directory, own, renewed, &ignored);
 }
 
 void local_admin_enable(struct login *login, const char *node) {

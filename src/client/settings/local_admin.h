@@ -19,6 +19,10 @@ bool local_admin_is_available(void);
  */
 const char *local_admin_find_defect(const char *directory);
 
+/* If root's admin certificate in `directory` is not valid yet, tries to replace it with one that is
+ * valid now. This applies in the same cases as local_admin_find_defect(). */
+void local_admin_renew_early(const char *directory);
+
 /* Sets up `login` to connect as the user admin, with a temporary certificate, provided that this
  * machine's CA can sign one. Servers are then verified against the ca.crt of the local node named
  * `node`. */

@@ -148,10 +148,12 @@ static void consider_file_beside_tls(const char *directory, struct route *route,
     }
 }
 
-static void warn_of_own_certificate(const struct route *route) {
+static void review_own_certificate(const struct route *route) {
     _cleanup_free_ char *directory = tls_directory_of_user(&route->login.tls);
-    const char *defect = local_admin_find_defect(directory);
+    const char *defect;
 
+    local_admin_renew_early(directory);
+    defect = local_admin_find_defect(directory);
     if (defect)
         warning("Root's certificate %s. To replace it, run " REPLACE_ADMIN_CERTIFICATE ".", defect);
 }
@@ -188,7 +190,7 @@ static int resolve(struct invocation *invocation, struct arguments *arguments,
         status = choose_user(invocation, arguments, route);
     if (status != 0)
         return status;
-    warn_of_own_certificate(route);
+    review_own_certificate(route);
     choose_endpoints(arguments, route);
     if (route->is_local)
         is_default = !local_route_find(arguments, route);

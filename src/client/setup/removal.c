@@ -49,9 +49,9 @@ static void warn_of_former_credentials(const char *directory) {
 }
 
 int remove_credentials(struct task *task, const char *directory, const char *what) {
-    static const enum certificate_file files[] = {
-        FILE_KEY,    FILE_AUTHORITY_KEY, FILE_ROTATION,    FILE_CRLS,
-        FILE_ISSUED, FILE_REPLACED,      FILE_CERTIFICATE, FILE_AUTHORITIES};
+    static const enum certificate_file files[] = {FILE_KEY,   FILE_AUTHORITY_KEY, FILE_ROTATION,
+                                                  FILE_CRLS,  FILE_ISSUED,        FILE_REPLACED,
+                                                  FILE_SPARE, FILE_CERTIFICATE,   FILE_AUTHORITIES};
     _cleanup_free_ char *records = xasprintf("%s/" REPLACED_DIRECTORY, directory);
     _cleanup_free_ char *host = xasprintf("%s/" KEY_HOST_FILE, directory);
     bool deleted = false;

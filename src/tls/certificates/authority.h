@@ -12,8 +12,12 @@ struct authority {
 };
 
 void authority_deinit(struct authority *authority);
+/* Checks that the certificate is a CA's, and belongs to the key. */
+int authority_check_key(const struct authority *authority, struct failure *failure);
 /* Checks that the CA can sign certificates now. */
 int authority_check(const struct authority *authority, struct failure *failure);
+/* When the CA was created, in seconds since 1970, by the clock of the machine that did so. */
+int64_t authority_created_at(const X509 *authority);
 /* Whether both certificates have the same key, and so stand for the same CA. */
 bool authority_is_same(const X509 *a, const X509 *b);
 /* authority_id() of a CA equals certificate_issuer_id() of each certificate that the CA has issued.

@@ -16,6 +16,7 @@
 
 #include "base/error.h"
 #include "base/memory.h"
+#include "base/wall_clock.h"
 #include "tls/certificates/authority.h"
 
 enum certificate_kind {
@@ -59,6 +60,7 @@ struct certificate_summary {
     struct subject identity;
     char *issuer;        /* its common name; NULL for a request */
     int64_t from, until; /* seconds since 1970 */
+    int64_t dated_back;  /* certificate_start() minus `from` */
     char key_id[33];     /* as certificate_key_id(); empty for a request */
 };
 
@@ -74,6 +76,9 @@ int64_t certificate_warn_from(int64_t end, int64_t lifetime);
 int64_t certificate_renewal_due(const X509 *certificate, int64_t now);
 /* Seconds since 1970; 0 for an invalid time. */
 int64_t certificate_seconds(const ASN1_TIME *time);
+struct wall_span certificate_validity(const X509 *certificate);
+/* When the lifetime began. That is the start of the validity, unless a CA is dated back. */
+int64_t certificate_start(const X509 *certificate);
 /* Whether the certificate has the extended key usage serverAuth. OpenSSL accepts a certificate
  * without extended key usages for any purpose, which would let its user act as a node. */
 bool certificate_is_of_node(X509 *certificate);
@@ -96,6 +101,10 @@ struct certificate_text certificate_time(int64_t seconds);
  * hexadecimal. */
 struct certificate_text certificate_key_id(const X509 *certificate);
 
+/* Fails with InvalidArgument if this machine's clock is certainly wrong, so that anything signed
+ * now would have expired once it is corrected. */
+int certificate_check_clock(struct failure *failure);
+
 /* Generates an ECDSA key on P-256, which every TLS library supports. */
 int certificate_key_new(EVP_PKEY **ret, struct failure *failure);
 int certificate_request_new(const struct subject *identity, EVP_PKEY *key, X509_REQ **ret,
@@ -104,7 +113,8 @@ int certificate_request_new(const struct subject *identity, EVP_PKEY *key, X509_
 int certificate_request_check(X509_REQ *request, struct failure *failure);
 /*
  * Creates a certificate for a key, of which only the public part is needed. It expires no later
- * than the CA. If `authority` is NULL, it is a self-signed CA certificate.
+ * than the CA. If `authority` is NULL, it is a self-signed CA certificate. That is dated back to
+ * WALL_CLOCK_EARLIEST, so that it stays valid when a clock that was ahead is corrected.
  */
 int certificate_new(const struct subject *identity, EVP_PKEY *key,
                     const struct authority *authority, unsigned days, X509 **ret,
@@ -113,6 +123,7 @@ int certificate_new(const struct subject *identity, EVP_PKEY *key,
 struct terms {
     int64_t lifetime;     /* seconds */
     bool renewable;       /* nodes renew the certificate at its holder's request */
+    bool is_dated_back;   /* a CA whose start date does not tell when it was created */
     int64_t first_issued; /* when the key got its first certificate for this name; 0: now */
     /* The ID of a user's invitation, stored as the subject's serialNumber; 0: none. */
     uint64_t invitation;

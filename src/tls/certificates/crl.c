@@ -36,8 +36,11 @@ int64_t crl_entry_local_date(const X509_REVOKED *entry) {
 }
 
 bool crl_entry_set_date(X509_REVOKED *entry, int64_t seconds, int64_t local_seconds) {
-    ASN1_GENERALIZEDTIME *local = ASN1_GENERALIZEDTIME_set(NULL, (time_t)local_seconds);
-    ASN1_TIME *date = ASN1_TIME_set(NULL, (time_t)seconds);
+    /* The dates are given as offsets from 1970, because time_t may end in 2038. */
+    ASN1_GENERALIZEDTIME *local = ASN1_GENERALIZEDTIME_adj(
+        NULL, 0, (int)(local_seconds / CERTIFICATE_DAY), (long)(local_seconds % CERTIFICATE_DAY));
+    ASN1_TIME *date =
+        ASN1_TIME_adj(NULL, 0, (int)(seconds / CERTIFICATE_DAY), (long)(seconds % CERTIFICATE_DAY));
     bool has_local = X509_REVOKED_get_ext_by_NID(entry, NID_invalidity_date, -1) >= 0;
     bool set = local && date && X509_REVOKED_set_revocationDate(entry, date);
 

@@ -20,10 +20,15 @@ static int say_errno(const char *path, int error, struct failure *failure) {
 
 char *certificate_path(const char *directory, enum certificate_file file) {
     static const char *const names[] = {
-        [FILE_AUTHORITIES] = "ca.crt",    [FILE_CERTIFICATE] = "tls.crt",
-        [FILE_KEY] = "tls.key",           [FILE_AUTHORITY_KEY] = "ca.key",
-        [FILE_CRLS] = "ca.crl",           [FILE_ISSUED] = "issued.crt",
-        [FILE_REPLACED] = "replaced.crt", [FILE_ROTATION] = "rotation",
+        [FILE_AUTHORITIES] = "ca.crt",
+        [FILE_CERTIFICATE] = "tls.crt",
+        [FILE_KEY] = "tls.key",
+        [FILE_AUTHORITY_KEY] = "ca.key",
+        [FILE_CRLS] = "ca.crl",
+        [FILE_ISSUED] = "issued.crt",
+        [FILE_REPLACED] = "replaced.crt",
+        [FILE_ROTATION] = "rotation",
+        [FILE_SPARE] = ("tls.crt" SPARE_SUFFIX),
     };
 
     return xasprintf("%s/%s", directory, names[file]);

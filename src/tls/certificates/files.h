@@ -8,9 +8,12 @@
 
 #include "tls/certificates/certificates.h"
 
+#define SPARE_SUFFIX ".spare"
+
 enum certificate_file {
     FILE_AUTHORITIES,   /* ca.crt: the trusted CAs; in a CA's directory, its own certificate */
     FILE_CERTIFICATE,   /* tls.crt, followed by its intermediate CAs */
+    FILE_SPARE,         /* tls.crt.spare: see spare.h */
     FILE_KEY,           /* tls.key */
     FILE_AUTHORITY_KEY, /* ca.key */
     FILE_CRLS,          /* ca.crl */

@@ -138,7 +138,17 @@ void authority_deinit(struct authority *authority) {
     EVP_PKEY_free(TAKE(authority->key));
 }
 
-int authority_check(const struct authority *authority, struct failure *failure) {
+int certificate_check_clock(struct failure *failure) {
+    int64_t now = time(NULL);
+
+    if (now >= WALL_CLOCK_EARLIEST)
+        return 0;
+    return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                       "This machine's clock shows %s. No certificate is signed until it is set.",
+                       certificate_time(now).text);
+}
+
+int authority_check_key(const struct authority *authority, struct failure *failure) {
     if (X509_check_ca(authority->certificate) != 1)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The certificate is not a CA certificate.");
@@ -147,10 +157,21 @@ int authority_check(const struct authority *authority, struct failure *failure) 
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The CA certificate does not match the CA key.");
     }
-    if (certificate_seconds(X509_get0_notAfter(authority->certificate)) <= time(NULL))
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The CA has expired and can no longer sign.");
     return 0;
+}
+
+int authority_check(const struct authority *authority, struct failure *failure) {
+    int64_t now = time(NULL);
+    int r = authority_check_key(authority, failure);
+
+    if (r != 0)
+        return r;
+    if (certificate_validity(authority->certificate).until <= now)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The CA has expired and can no longer sign, unless this machine's clock "
+                           "is wrong. It shows %s.",
+                           certificate_time(now).text);
+    return certificate_check_clock(failure);
 }
 
 static bool set_serial(X509 *certificate, const struct terms *terms) {
@@ -166,9 +187,11 @@ static bool set_serial(X509 *certificate, const struct terms *terms) {
 static bool set_times(X509 *certificate, const X509 *issuer, int64_t lifetime) {
     const ASN1_TIME *last = X509_get0_notAfter(issuer);
     long early = lifetime / 10 < CLOCKS_DIFFER_S ? (long)(lifetime / 10) : CLOCKS_DIFFER_S;
-    time_t now = time(NULL);
+    time_t now = time(NULL), start = now - early;
 
-    if (!X509_time_adj_ex(X509_getm_notBefore(certificate), 0, -early, &now) ||
+    if (issuer == certificate)
+        start = MIN(start, (time_t)WALL_CLOCK_EARLIEST);
+    if (!ASN1_TIME_set(X509_getm_notBefore(certificate), start) ||
         !X509_time_adj_ex(X509_getm_notAfter(certificate), (int)(lifetime / CERTIFICATE_DAY),
                           (long)(lifetime % CERTIFICATE_DAY), &now))
         return false;
@@ -223,6 +246,7 @@ int certificate_new(const struct subject *identity, EVP_PKEY *key,
                     const struct authority *authority, unsigned days, X509 **ret,
                     struct failure *failure) {
     const struct terms terms = {.lifetime = (int64_t)days * CERTIFICATE_DAY,
+                                .is_dated_back = !authority,
                                 .first_issued = time(NULL)};
 
     return create(identity, key, authority, &terms, ret, failure);
@@ -243,12 +267,17 @@ int authority_extend(struct authority *authority, unsigned days, struct failure 
 
 /* Returns the time at which the CA's validity was extended, or 0. Extending a CA keeps its start
  * date, and no CA lasts less than a day. So if a CA's certificate was signed a day or more after
- * its start date, the CA has been extended. */
+ * the start of its lifetime, the CA has been extended. */
 int64_t authority_extended_at(const X509 *authority) {
     int64_t signed_at = certificate_terms(authority, 0).first_issued;
-    int64_t start = certificate_seconds(X509_get0_notBefore(authority));
 
-    return signed_at >= start + CERTIFICATE_DAY ? signed_at : 0;
+    return signed_at >= certificate_start(authority) + CERTIFICATE_DAY ? signed_at : 0;
+}
+
+int64_t authority_created_at(const X509 *authority) {
+    bool is_exact = certificate_terms(authority, 0).is_dated_back;
+
+    return certificate_start(authority) + (is_exact ? 0 : CLOCKS_DIFFER_S);
 }
 
 /* Returns `time`, raised if necessary to one second after the last revocation of the name. */

@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/escape.h"
-#include "base/moment.h"
 #include "tls/certificates/certificates.h"
 
 void certificate_free(X509 **certificate) {
@@ -114,10 +113,27 @@ static enum certificate_kind read_kind(const STACK_OF(X509_EXTENSION) * extensio
     return server ? CERTIFICATE_NODE : CERTIFICATE_USER;
 }
 
+/* Dates are converted by OpenSSL and not by the C library, whose time_t may end in 2038. */
+static const struct tm epoch = {.tm_year = 70, .tm_mday = 1};
+
 int64_t certificate_seconds(const ASN1_TIME *time) {
     struct tm parts;
+    int days, seconds;
 
-    return ASN1_TIME_to_tm(time, &parts) ? (int64_t)timegm(&parts) : 0;
+    if (!ASN1_TIME_to_tm(time, &parts) || !OPENSSL_gmtime_diff(&days, &seconds, &epoch, &parts))
+        return 0;
+    return (int64_t)days * CERTIFICATE_DAY + seconds;
+}
+
+struct wall_span certificate_validity(const X509 *certificate) {
+    return (struct wall_span){certificate_seconds(X509_get0_notBefore(certificate)),
+                              certificate_seconds(X509_get0_notAfter(certificate))};
+}
+
+int64_t certificate_start(const X509 *certificate) {
+    const struct terms terms = certificate_terms(certificate, 0);
+
+    return terms.is_dated_back ? terms.first_issued : certificate_validity(certificate).from;
 }
 
 void certificate_summary_deinit(struct certificate_summary *summary) {
@@ -137,6 +153,7 @@ void certificate_summarize(X509 *certificate, struct certificate_summary *ret) {
         .from = certificate_seconds(X509_get0_notBefore(certificate)),
         .until = certificate_seconds(X509_get0_notAfter(certificate)),
     };
+    ret->dated_back = certificate_start(certificate) - ret->from;
     ERR_clear_error();
     memcpy(ret->key_id, certificate_key_id(certificate).text, sizeof ret->key_id);
 }
@@ -160,15 +177,15 @@ int64_t certificate_warn_from(int64_t end, int64_t lifetime) {
 }
 
 int64_t certificate_renewal_due(const X509 *certificate, int64_t now) {
-    int64_t from = certificate_seconds(X509_get0_notBefore(certificate));
-    int64_t until = certificate_seconds(X509_get0_notAfter(certificate));
+    const struct wall_span valid = certificate_validity(certificate);
 
-    return now < from ? now : from + (until - from) / 2;
+    return now < valid.from ? now : valid.from + (valid.until - valid.from) / 2;
 }
 
 bool certificate_ends_soon(const struct certificate_summary *summary, int64_t now) {
-    return summary->issuer &&
-           now > certificate_warn_from(summary->until, summary->until - summary->from);
+    int64_t lifetime = summary->until - summary->from - summary->dated_back;
+
+    return summary->issuer && now > certificate_warn_from(summary->until, lifetime);
 }
 
 bool certificate_is_of_node(X509 *certificate) {
@@ -188,9 +205,14 @@ struct certificate_text certificate_label(const X509_NAME *name) {
 }
 
 struct certificate_text certificate_time(int64_t seconds) {
-    struct certificate_text date;
+    enum { DAYS_MAX = 10000 * 366 }; /* a year in a certificate has four digits */
+    struct certificate_text date = {"?"};
+    int64_t days = seconds / CERTIFICATE_DAY;
+    struct tm parts = epoch;
 
-    snprintf(date.text, sizeof date.text, "%s", moment_format_utc(seconds).text);
+    if (days > -DAYS_MAX && days < DAYS_MAX &&
+        OPENSSL_gmtime_adj(&parts, (int)days, (long)(seconds % CERTIFICATE_DAY)))
+        strftime(date.text, sizeof date.text, "%Y-%m-%dT%H:%M:%SZ", &parts);
     return date;
 }
 

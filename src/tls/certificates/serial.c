@@ -10,7 +10,16 @@
 /* Two bytes of magic, the kind, and the payload. A certificate's payload starts with the time. */
 enum { SERIAL_SIZE = CERTIFICATE_SERIAL_SIZE, KIND_AT = 2, PAYLOAD_AT = 3, TIME_SIZE = 5 };
 enum { PAYLOAD_SIZE = SERIAL_SIZE - PAYLOAD_AT };
-enum serial_kind { KIND_MANUAL, KIND_RENEWABLE, KIND_NODE_NAME, KIND_USER_NAME, KIND_KEY };
+enum serial_kind {
+    KIND_MANUAL,
+    KIND_RENEWABLE,
+    KIND_NODE_NAME,
+    KIND_USER_NAME,
+    KIND_KEY,
+    /* Releases before 0.11.0 read no time from this kind. If they did, the early start date would
+     * make them take the CA for an extended one. */
+    KIND_DATED_BACK,
+};
 
 ASN1_INTEGER *serial_from_bytes(const uint8_t bytes[static CERTIFICATE_SERIAL_SIZE]) {
     ASN1_INTEGER *serial = ASN1_INTEGER_new();
@@ -38,6 +47,8 @@ ASN1_INTEGER *serial_new(const struct terms *terms) {
         return NULL;
     for (int i = 0; i < TIME_SIZE; i++)
         payload[i] = (uint8_t)((uint64_t)terms->first_issued >> (8 * (TIME_SIZE - 1 - i)));
+    if (terms->is_dated_back)
+        return make(KIND_DATED_BACK, payload);
     return make(terms->renewable ? KIND_RENEWABLE : KIND_MANUAL, payload);
 }
 
@@ -63,8 +74,10 @@ struct terms certificate_terms(const X509 *certificate, int64_t lifetime) {
     struct terms terms = {.lifetime = lifetime};
     char invitation[24];
 
-    if (!serial_is_ours(serial) || bytes[KIND_AT] > KIND_RENEWABLE)
+    if (!serial_is_ours(serial) ||
+        (bytes[KIND_AT] > KIND_RENEWABLE && bytes[KIND_AT] != KIND_DATED_BACK))
         return terms;
+    terms.is_dated_back = bytes[KIND_AT] == KIND_DATED_BACK;
     terms.renewable = bytes[KIND_AT] == KIND_RENEWABLE;
     for (int i = 0; i < TIME_SIZE; i++)
         terms.first_issued = terms.first_issued << 8 | bytes[PAYLOAD_AT + i];

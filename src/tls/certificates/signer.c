@@ -33,15 +33,16 @@ static const struct loaded *loaded_of(const struct signer *signer) {
 static int issue(const struct signer *signer, struct subject *identity, EVP_PKEY *key,
                  struct terms terms, X509 **ret, struct failure *failure) {
     const struct loaded *loaded = loaded_of(signer);
-    const X509 *own = loaded->authority.certificate;
+    const struct wall_span valid = certificate_validity(loaded->authority.certificate);
+    int64_t now = time(NULL);
     int r = subject_check(identity, failure);
 
     if (r != 0)
         return r;
-    if (certificate_seconds(X509_get0_notBefore(own)) > time(NULL) ||
-        certificate_seconds(X509_get0_notAfter(own)) <= time(NULL))
-        return failure_set(failure, ERROR_UNSUPPORTED,
-                           "The CA has expired, or this node's clock is wrong.");
+    if (now < valid.from || now >= valid.until || now < WALL_CLOCK_EARLIEST)
+        return failure_set(
+            failure, ERROR_UNSUPPORTED, "The CA %s, or this node's clock is wrong. It shows %s.",
+            now >= valid.until ? "has expired" : "is not valid yet", certificate_time(now).text);
     terms.lifetime = (int64_t)(signer->lifetime_ms / 1000);
     terms.renewable = true;
     r = certificate_issue(identity, key, &loaded->authority, loaded->crls, &terms, ret, failure);
@@ -271,10 +272,14 @@ static void derive_invitation_key(struct loaded *loaded) {
 
 int signer_open(struct signer **ret, const char *directory, const struct trust *trust,
                 struct failure *failure) {
+    _cleanup_free_ char *path = certificate_path(directory, FILE_AUTHORITIES);
     _cleanup_(authority_deinit) struct authority authority = {0};
     struct loaded *loaded;
 
-    if (authority_load(directory, &authority, failure) != 0)
+    /* The CA's dates are checked for each certificate instead, because the clock may be wrong now.
+     */
+    if (authority_read(directory, &authority, failure) != 0 ||
+        in_file(path, authority_check_key(&authority, failure), failure) != 0)
         return ERROR_INVALID_ARGUMENT;
     if (!certificates_contain(trust->authorities, authority.certificate))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,

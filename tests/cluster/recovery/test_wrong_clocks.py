@@ -6,25 +6,10 @@ import time
 import pytest
 
 from lib.archiver import Archiver, end_of
-from lib.cluster import BUILD
+from lib.clocks import DAY, HOUR, Clock
 from lib.ctl import ctl
 from lib.scraping import metrics_of
 from lib.waiting import wait_until
-
-HOUR, DAY = 3600, 24 * 3600
-
-
-class Clock:
-    """The wall clock of the programs that get its variables."""
-
-    def __init__(self, file, error=0):
-        self.file = file
-        self.variables = dict(LD_PRELOAD=BUILD / "tests/lib/programs/wrong-clock.so", WRONG_CLOCK=file)
-        self.set(error)
-
-    def set(self, error):
-        self.file.with_suffix(".new").write_text(str(error))
-        self.file.with_suffix(".new").rename(self.file)
 
 
 @pytest.fixture

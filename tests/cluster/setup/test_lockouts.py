@@ -82,6 +82,8 @@ def test_root_outlasts_a_certificate_from_a_clock_that_was_ahead(network):
     member.stop(member.name)
     member.enter = enter
     member.launch(member.name)
+    obstacle = member.home / ".config/raftkv/tls.crt.spare"
+    obstacle.mkdir()  # so that raftkvctl cannot renew the certificate by itself
     replace_certificate(member, "is not valid yet")
 
 
