@@ -356,7 +356,7 @@
         @value: its new value (s or ay)
         @options: only_if (a{sv}): a condition on this key; previous (b): return the previous item; lease (t): attach
             the key to this lease, or detach it if the value is 0; ignore_value, ignore_lease (b): keep the value or
-            the lease of the key, which must exist
+            the lease of the key, which must exist; ttl_ms (t): delete the key this long after its last successful put
         @results: revision (t): the revision of this write; created (b): whether the key was created; previous (an
             item): present if requested and the key existed
 

@@ -17,6 +17,31 @@ bool transaction_any(const Raftkv__V1__TransactionRequest *transaction, operatio
            branch_any(transaction_branch(transaction, false), test, data);
 }
 
+Raftkv__V1__PutRequest *transaction_only_put(const Raftkv__V1__TransactionRequest *transaction) {
+    if (transaction->n_operations != 1 || transaction->n_otherwise > 0 ||
+        transaction->operations[0]->body_case != RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)
+        return NULL;
+    return transaction->operations[0]->put;
+}
+
+Raftkv__V1__PutRequest *request_put_with_ttl(const Raftkv__V1__Request *request) {
+    Raftkv__V1__PutRequest *put = NULL;
+
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_PUT)
+        put = request->put;
+    else if (request->body_case == RAFTKV__V1__REQUEST__BODY_TRANSACTION)
+        put = transaction_only_put(request->transaction);
+    return put && put->ttl_ms > 0 ? put : NULL;
+}
+
+bool put_is_conditional(const Raftkv__V1__Request *request) {
+    const Raftkv__V1__PutRequest *put = request_put_with_ttl(request);
+
+    return put->only_if || put->ignore_value ||
+           (request->body_case == RAFTKV__V1__REQUEST__BODY_TRANSACTION &&
+            request->transaction->n_compares > 0);
+}
+
 void revision_span_add(struct revision_span *span, uint64_t revision) {
     if (revision > 0 && (span->oldest == 0 || revision < span->oldest))
         span->oldest = revision;

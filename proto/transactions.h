@@ -27,6 +27,14 @@ typedef bool (*operation_test)(const Raftkv__V1__TransactionOperation *operation
 bool transaction_any(const Raftkv__V1__TransactionRequest *transaction, operation_test test,
                      void *data);
 
+/* Returns the request's put if it has a TTL, and otherwise NULL. The request may be that put, or a
+ * transaction whose only operation it is. */
+Raftkv__V1__PutRequest *request_put_with_ttl(const Raftkv__V1__Request *request);
+/* Whether the state decides if such a request puts its key. */
+bool put_is_conditional(const Raftkv__V1__Request *request);
+/* Returns the put that is the transaction's only operation, in `operations`, and otherwise NULL. */
+Raftkv__V1__PutRequest *transaction_only_put(const Raftkv__V1__TransactionRequest *transaction);
+
 /* Whether a transaction, or one of its operations, has changed any key. */
 bool transaction_has_changes(const Raftkv__V1__TransactionResponse *transaction);
 bool transaction_result_has_changes(const Raftkv__V1__TransactionResult *result);

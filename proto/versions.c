@@ -107,6 +107,8 @@ static const struct {
     {&raftkv__v1__grant_lease_request__descriptor, 4, 2},
     {&raftkv__v1__pending_grant__descriptor, 2, 2},
     {&raftkv__v1__revoke_lease_request__descriptor, 2, 2},
+    /* Since 0.11.0. */
+    {&raftkv__v1__put_request__descriptor, 8, 9},
 };
 
 uint32_t field_protocol(const ProtobufCMessageDescriptor *message, uint32_t number) {
@@ -114,6 +116,21 @@ uint32_t field_protocol(const ProtobufCMessageDescriptor *message, uint32_t numb
         if (released[i].message == message && number <= released[i].last_number)
             return released[i].protocol;
     return PROTOCOL_MAX;
+}
+
+/* Whether the leader translates the field, so that it never reaches the log. */
+static bool is_translated(const ProtobufCMessageDescriptor *message, uint32_t number) {
+    return message == &raftkv__v1__put_request__descriptor && number == 8; /* ttl_ms */
+}
+
+static void note_option(struct request_option *newest, uint32_t protocol, const char *name,
+                        bool reaches_log) {
+    if (protocol > newest->protocol) {
+        newest->protocol = protocol;
+        newest->name = name;
+    }
+    if (reaches_log && protocol > newest->log_protocol)
+        newest->log_protocol = protocol;
 }
 
 static bool is_default(ProtobufCType type, const void *value) {
@@ -153,13 +170,11 @@ static void visit_field(const ProtobufCMessage *message, const ProtobufCFieldDes
                         struct request_option *newest) {
     const void *values = (const char *)message + field->offset;
     size_t count = count_values(message, field);
-    uint32_t protocol;
 
     if (count == 0)
         return;
-    protocol = field_protocol(message->descriptor, field->id);
-    if (protocol > newest->protocol)
-        *newest = (struct request_option){.protocol = protocol, .name = field->name};
+    note_option(newest, field_protocol(message->descriptor, field->id), field->name,
+                !is_translated(message->descriptor, field->id));
     if (field->type != PROTOBUF_C_TYPE_MESSAGE)
         return;
     if (field->label == PROTOBUF_C_LABEL_REPEATED)
@@ -185,8 +200,7 @@ static void visit_new_member(const Raftkv__V1__Request *request, struct request_
         protocol = member_name_protocol(request->add_nonvoter->name);
     else
         return;
-    if (protocol > newest->protocol)
-        *newest = (struct request_option){.protocol = protocol, .name = host_name_option};
+    note_option(newest, protocol, host_name_option, true);
 }
 
 struct request_option request_newest_option(const Raftkv__V1__Request *request) {

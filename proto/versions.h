@@ -15,6 +15,9 @@
 struct request_option {
     uint32_t protocol; /* the first version that has it */
     const char *name;  /* of the field; static */
+    /* The version that all members need to apply the write. It is below `protocol` if the leader
+     * translates the field into older commands. */
+    uint32_t log_protocol;
 };
 
 /* The first protocol version that has this field of a request, or of a message inside one. */

@@ -70,7 +70,7 @@ const struct mapped_method mapped_methods[] = {
     {KV, "Watch", BODY(WATCH), READ, WATCH_KEYS},
     {KV, "WatchText", BODY(WATCH), READ, WATCH_KEYS, .text = true},
     {KV, "PutWithOptions", BODY(PUT), WRITE, ARGUMENTS("key", "value"),
-     OPTIONS("only_if", "previous", "lease", "ignore_value", "ignore_lease")},
+     OPTIONS("only_if", "previous", "lease", "ignore_value", "ignore_lease", "ttl_ms")},
     {KV, "GetWithOptions", BODY(GET), READ, ARGUMENTS("key"),
      OPTIONS("stale", "min_revision", "revision", "allow_missing")},
     {KV, "DeleteWithOptions", BODY(DELETE), WRITE, ARGUMENTS("key"),

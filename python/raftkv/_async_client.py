@@ -5,7 +5,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Self
 
-from . import _calls, _key_lease
+from . import _calls
 from ._drivers import Drivers
 from ._errors import Closed
 from ._lock import AsyncLock, claim_of_election, claim_of_lock
@@ -65,7 +65,7 @@ class AsyncClient:
     async def put(
         self, key: Data, value: Data, *, ttl: float | None = None, only_if: Conditions | None = None
     ) -> int:
-        return await _key_lease.put(self._driver, key, value, ttl, only_if)
+        return await _calls.put(self._driver, key, value, ttl, only_if)
 
     async def delete(self, key: Data, *, only_if: Conditions | None = None) -> bool:
         return await _calls.execute_if(self._driver, Delete(key), only_if)

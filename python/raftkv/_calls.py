@@ -10,7 +10,8 @@ from typing import Generic
 from ._driver import Driver, Handle, T
 from ._errors import Busy, Closed, CompareFailed, Error, NoSpace, NotFound, SessionEnded, TooLarge, error_of
 from ._library import NO_CALLBACK, Callback, lib
-from ._requests import Conditions, Get, Operation, Page, Request, RevokeLease, Transaction, TransactionResult
+from ._requests import Conditions, Get, Operation, Page, Put, PutWithTtl, Request, RevokeLease, Transaction
+from ._requests import TransactionResult
 from ._values import Data, Item, Items, encode, unsigned
 
 REVOKE_SECONDS = 5
@@ -92,6 +93,10 @@ async def execute_if(driver: Driver, operation: Operation[T], only_if: Condition
     outcome = await execute(driver, Transaction(only_if, [operation]))
     result: T = outcome.results[0]
     return result
+
+
+async def put(driver: Driver, key: Data, value: Data, ttl: float | None, only_if: Conditions | None) -> int:
+    return await execute_if(driver, Put(key, value) if ttl is None else PutWithTtl(key, value, ttl), only_if)
 
 
 async def transact(driver: Driver, transaction: Transaction) -> TransactionResult:

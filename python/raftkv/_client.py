@@ -5,7 +5,7 @@ import weakref
 from collections.abc import Callable
 from typing import Self
 
-from . import _calls, _key_lease
+from . import _calls
 from ._direct import Getter
 from ._driver import finish
 from ._drivers import Drivers
@@ -82,7 +82,7 @@ class Client:
         With `ttl`, the key expires after that time unless it is put again, whether or not the program still
         runs. Without `ttl`, the key becomes permanent, even if it was registered; see Registration.set().
         """
-        return finish(_key_lease.put(self._driver, key, value, ttl, only_if))
+        return finish(_calls.put(self._driver, key, value, ttl, only_if))
 
     def delete(self, key: Data, *, only_if: Conditions | None = None) -> bool:
         """Returns whether the key existed. Raises CompareFailed unless all conditions hold."""

@@ -10,7 +10,6 @@ the task. With a ThreadDriver, it blocks, so the coroutine finishes in its first
 import copy
 import os
 from abc import ABC, abstractmethod
-from collections import OrderedDict
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
@@ -107,8 +106,6 @@ class Driver(ABC):
         self.client = settings.new_client()
         self.descriptor: int = lib.raftkv_client_descriptor(self.client)
         self.write_session: int | None = None
-        self.last_leases: OrderedDict[int, int] = OrderedDict()  # see _key_lease.remember()
-        self.lease_owner: int | None = None  # see _key_lease.is_own()
         self.handles: set[Handle] = set()  # keeps alive what the library's callbacks refer to
         self.closed = self.had_contact = False
         self.owner = this_process()

@@ -8,7 +8,7 @@ from typing import Any
 
 SONAME = "libraftkv.so.0"
 LIBRARY_ADVICE = (
-    "raftkv needs the C library libraftkv 0.10.0 or later. Install the package libraftkv0; or install "
+    "raftkv needs the C library libraftkv 0.11.0 or later. Install the package libraftkv0; or install "
     "raftkv's wheel, which contains the library and is built by scripts/tarball; or build the library with "
     f'"meson setup -Dlibrary_only=true", and add the directory of {SONAME} to LD_LIBRARY_PATH.'
 )
@@ -18,8 +18,7 @@ WHEEL_ADVICE = (
     'the library with "meson setup -Dlibrary_only=true".'
 )
 
-ERROR_ALREADY_EXISTS = 3
-PREVIOUS, KEYS_ONLY = 2, 4
+PREVIOUS = 2
 EQUAL, NOT_EQUAL, LESS, GREATER = range(4)
 CREATE_REVISION, MODIFY_REVISION, KEY_VERSION = range(3)
 LOCK_HELD, LOCK_UNSURE = 1, 2
@@ -68,17 +67,6 @@ class Event(ctypes.Structure):
     ]
 
 
-class Lease(ctypes.Structure):
-    _fields_ = [
-        ("id", c_uint64),
-        ("ttl_ms", c_uint64),
-        ("remaining_ms", c_uint64),
-        ("key_count", c_uint64),
-        ("keys", POINTER(Bytes)),
-        ("keys_count", c_size_t),
-    ]
-
-
 Callback = CFUNCTYPE(None, py_object, c_void_p)
 StateCallback = CFUNCTYPE(None, py_object, c_void_p, c_int)
 MirrorCallback = CFUNCTYPE(None, py_object, c_void_p, c_void_p)
@@ -105,15 +93,13 @@ FUNCTIONS: dict[str, list[Any]] = {
     "raftkv_list": [c_void_p, Range],
     "raftkv_transaction": [c_void_p],
     "raftkv_watch_keys": [c_void_p],
-    "raftkv_grant_lease": [c_void_p, c_uint64],
-    "raftkv_renew_lease": [c_void_p, c_uint64],
     "raftkv_revoke_lease": [c_void_p, c_uint64],
-    "raftkv_show_leases": [c_void_p, c_uint64],
     "raftkv_request_set_flags": [None, c_void_p, c_uint],
     "raftkv_request_set_timeout": [None, c_void_p, c_uint32],
     "raftkv_request_set_revision": [None, c_void_p, c_uint64],
     "raftkv_request_set_from_revision": [None, c_void_p, c_uint64],
     "raftkv_request_set_lease": [None, c_void_p, c_uint64],
+    "raftkv_request_set_ttl": [None, c_void_p, c_uint64],
     "raftkv_request_keep_lease": [None, c_void_p],
     "raftkv_request_set_limit": [None, c_void_p, c_uint32],
     "raftkv_request_set_continuation": [None, c_void_p, BytesArgument],
@@ -136,8 +122,6 @@ FUNCTIONS: dict[str, list[Any]] = {
     "raftkv_answer_no_leader": [c_int, c_void_p],
     "raftkv_answer_item": [POINTER(Item), c_void_p, c_size_t],
     "raftkv_answer_event": [POINTER(Event), c_void_p, c_size_t],
-    "raftkv_answer_lease": [POINTER(Lease), c_void_p, c_size_t],
-    "raftkv_answer_lease_owner": [c_uint64, c_void_p, c_size_t],
     "raftkv_answer_result": [c_void_p, c_void_p, c_size_t],
     "raftkv_answer_existed": [c_int, c_void_p],
     "raftkv_answer_conditions_held": [c_int, c_void_p],

@@ -3,13 +3,11 @@
 from abc import ABC, abstractmethod
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any, Generic, Literal, NamedTuple, TypeVar
+from typing import Any, Generic, Literal, TypeVar
 
 from . import _library
 from ._library import Range, argument, lib
-from ._values import Data, Item, Items, encode, item_of, unsigned
-
-KEY_SIZE_MAX = 4096
+from ._values import TTL_MAX, Data, Item, Items, encode, item_of, milliseconds, unsigned
 
 T = TypeVar("T")
 Relation = Literal["==", "!=", "<", ">"]
@@ -147,19 +145,17 @@ class PutKeepingLease(Put):
         return request
 
 
-class GetLeaseOfKey(Operation[int]):
-    """Its result is the key's lease, or 0 if the key has no lease or does not exist. It is sent as a list
-    request, because a get cannot omit the value."""
+class PutWithTtl(Put):
+    """It must be the only operation of a transaction."""
+
+    def __init__(self, key: Data, value: Data, ttl: float) -> None:
+        self._ttl_ms = milliseconds(ttl, "ttl", 1, TTL_MAX)
+        super().__init__(key, value)
 
     def _build(self) -> Any:
-        end = self._key + b"\0" if len(self._key) < KEY_SIZE_MAX else b""
-        request = lib.raftkv_list(Range(prefix=argument(self._key), to=argument(end)))
-        lib.raftkv_request_set_flags(request, _library.KEYS_ONLY)
+        request = super()._build()
+        lib.raftkv_request_set_ttl(request, self._ttl_ms)
         return request
-
-    def _read(self, answer: int) -> int:
-        item = item_of(lib.raftkv_answer_item(answer, 0))
-        return item.lease if item else 0
 
 
 class Delete(Operation[bool]):
@@ -213,50 +209,6 @@ class Page(Request[tuple[Items, bytes]]):
         while item := item_of(lib.raftkv_answer_item(answer, len(items))):
             items.append(item)
         return items, lib.raftkv_answer_continuation(answer).read()
-
-
-@dataclass
-class GrantLease(Request[int]):
-    ttl_ms: int
-    lease: int = 0  # 0: the node chooses the ID
-    _writes = True
-
-    def _build(self) -> Any:
-        request = lib.raftkv_grant_lease(self.ttl_ms)
-        lib.raftkv_request_set_lease(request, self.lease)
-        return request
-
-    def _read(self, answer: int) -> int:
-        return int(lib.raftkv_answer_lease(answer, 0)[0].id)
-
-
-class Lease(NamedTuple):
-    ttl_ms: int
-    key_count: int
-    owner: int
-
-
-@dataclass
-class ShowLease(Request[Lease]):
-    lease: int
-
-    def _build(self) -> Any:
-        return lib.raftkv_show_leases(self.lease)
-
-    def _read(self, answer: int) -> Lease:
-        lease = lib.raftkv_answer_lease(answer, 0)[0]
-        return Lease(lease.ttl_ms, lease.key_count, lib.raftkv_answer_lease_owner(answer, 0))
-
-
-@dataclass
-class RenewLease(Request[None]):
-    lease: int
-
-    def _build(self) -> Any:
-        return lib.raftkv_renew_lease(self.lease)
-
-    def _read(self, answer: int) -> None:
-        return None
 
 
 @dataclass

@@ -188,8 +188,9 @@ enum {
                         tickets bound to the cluster, reports of slow disks and damage */
     PROTOCOL_V7 = 7, /* release 0.4.0: repairs, steps of the leader's clock */
     PROTOCOL_V8 = 8, /* release 0.5.0: see docs/reference/compatibility.md */
+    PROTOCOL_V9 = 9, /* release 0.11.0: puts with a TTL; nothing new in the log or the state */
     PROTOCOL_MIN = PROTOCOL_V1,
-    PROTOCOL_MAX = PROTOCOL_V8,
+    PROTOCOL_MAX = PROTOCOL_V9,
 };
 
 /* A restored or recovered cluster starts above this revision (offline/revision.h). Another cluster

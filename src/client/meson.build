@@ -27,7 +27,6 @@ lib_client = static_library(
     'commands/health.c',
     'commands/history.c',
     'commands/inspect.c',
-    'commands/key_lease.c',
     'commands/keys.c',
     'commands/lease.c',
     'commands/monitor.c',

@@ -252,6 +252,7 @@ uint32_t kv_protocol(const struct state *state) {
 void kv_result_deinit(struct kv_result *result) {
     if (result->transaction)
         raftkv__v1__transaction_response__free_unpacked(TAKE(result->transaction), NULL);
+    buffer_deinit(&result->lease_uses);
     result->access = kv_access_unref(result->access);
     if (result->members)
         raftkv__v1__stored_members__free_unpacked(TAKE(result->members), NULL);

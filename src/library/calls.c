@@ -39,6 +39,7 @@ static void leave_rest(struct raftkv_pending *call) {
     rest->frame = xmemdup(call->frame, FRAME_HEAD_MAX + call->size); /* the call may be retried */
     rest->is_rest = true;
     rest->reason = NULL;
+    rest->fallback = NULL;
     rest->hooks = &no_hooks;
     rest->client->calls++;
     rest->client->calls_bytes += rest->size;
@@ -82,6 +83,8 @@ static void call_deinit(struct raftkv_pending *call) {
     call->client->calls_bytes -= call->size;
     if (call->hooks->freed)
         call->hooks->freed(call);
+    if (call->fallback)
+        call_free_fallback(call);
     free(call->reason);
     free(call->frame);
 }
@@ -139,6 +142,15 @@ static void encode(struct raftkv_pending *call, const Raftkv__V1__Request *messa
     call->frame = pack(&whole.base, FRAME_HEAD_MAX, &call->size);
 }
 
+void call_set_message(struct raftkv_pending *call, const Raftkv__V1__Request *message) {
+    call->client->calls_bytes -= call->size;
+    free(call->frame);
+    call->field = 0;
+    call->option = request_newest_option(message);
+    encode(call, message);
+    call->client->calls_bytes += call->size;
+}
+
 struct raftkv_pending *client_call_new(struct raftkv_client *client,
                                        const Raftkv__V1__Request *message, uint32_t timeout_ms,
                                        struct receiver receiver) {
@@ -154,16 +166,14 @@ struct raftkv_pending *client_call_new(struct raftkv_client *client,
         .awaits_operation = request_awaits(message),
         .has_password = request_has_password(message),
         .receiver = receiver,
-        .option = request_newest_option(message),
         .needs_leader = request_needs_leader(message),
         .hooks = &no_hooks,
         .deadline = timeout_ms == CALL_WITHOUT_TIMEOUT ? LOOP_NEVER : loop_now() + timeout_ms,
         .margin = answer_margin(timeout_ms),
     };
     call->receiver.client = client;
-    encode(call, message);
+    call_set_message(call, message);
     client->calls++;
-    client->calls_bytes += call->size;
     call_move(call, &client->waiting);
     refuse_too_much(call);
     call_set_deadline(call, call->deadline);
@@ -225,6 +235,8 @@ static void finish(struct raftkv_pending *call, Raftkv__V1__Response *response,
     call->client->sent_at = call->sent_at;
     call->client->reached_node = call->reached_node;
     call->client->was_in_doubt = call->outcome_unknown;
+    if (call->fallback && failure && !failure->outcome_unknown)
+        call_undo_fallback(call);
     call_deinit(call);
     receiver_give(&receiver, &response, failure);
     free(call);
@@ -386,7 +398,8 @@ static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *resp
     /* A write of a session is safe to repeat, whatever its outcome. */
     if (call->retry == RETRY_ALWAYS)
         call->outcome_unknown |= failure.outcome_unknown;
-    if (retry_after_login(call, &failure))
+    if (retry_after_login(call, &failure) ||
+        (failure.code == ERROR_UNSUPPORTED && call_fall_back(call)))
         return false;
     is_worth_retrying = nothing_happened(&failure) ||
                         (call->retry == RETRY_ALWAYS && failure.outcome_unknown) ||

@@ -122,6 +122,8 @@ struct raftkv_pending {
     bool reached_node;      /* the last try reached a node, even if the node refused it */
     bool outcome_unknown;   /* an earlier try may have taken effect */
     struct failure *reason; /* why the last try failed; NULL during the first */
+
+    struct call_fallback *fallback; /* NULL unless call_fall_back() has taken the call */
 };
 
 TAILQ_HEAD(call_list, raftkv_pending);
@@ -604,6 +606,8 @@ void connection_prepare_close(struct connection *connection);
 /* ---- calls.c ---- */
 
 void call_set_deadline(struct raftkv_pending *call, uint64_t deadline);
+/* Replaces the request of a call that is not being sent. */
+void call_set_message(struct raftkv_pending *call, const Raftkv__V1__Request *message);
 /* Moves the call to the end of a list. */
 void call_move(struct raftkv_pending *call, struct call_list *list);
 /* A call_taker that ignores the result. */
@@ -715,3 +719,12 @@ void mirrors_drop(struct raftkv_client *client);
 /* Retries the registrations whose delay after an error is over. Call it from the loop's woken(). */
 void registrations_woken(struct raftkv_client *client, uint64_t now);
 void registrations_drop(struct raftkv_client *client);
+
+/* ---- ttl_fallback.c ---- */
+
+/* Call it when a node is too old for a call. If the call is a put with a TTL, returns true, and
+ * sends it again once it has a lease. */
+bool call_fall_back(struct raftkv_pending *call);
+/* These two are for a call that has a `fallback`: the first if its write has had no effect. */
+void call_undo_fallback(struct raftkv_pending *call);
+void call_free_fallback(struct raftkv_pending *call);

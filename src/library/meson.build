@@ -36,6 +36,7 @@ lib_library = static_library(
     'session.c',
     'spare.c',
     'trial.c',
+    'ttl_fallback.c',
     'wait.c',
     'watch.c',
   ],

@@ -18,7 +18,7 @@ static void conclude(struct connection *connection, uint32_t protocol) {
         struct failure failure;
 
         next = TAILQ_NEXT(call, entry);
-        if (call->option.protocol <= protocol)
+        if (call->option.protocol <= protocol || call_fall_back(call))
             continue;
         request_option_refuse(call->option, &failure);
         call->reached_node = true;

@@ -281,6 +281,9 @@ void raftkv_request_set_from_revision(struct raftkv_request *request, uint64_t r
 /* put: attaches the key to a lease, so that it is deleted when the lease ends.
  * grant_lease: chooses the lease's ID. Fails with RAFTKV_ERROR_ALREADY_EXISTS if it is in use. */
 void raftkv_request_set_lease(struct raftkv_request *request, uint64_t lease);
+/* put: deletes the key this long after its last successful put; at least 1000 ms. The cluster gives
+ * the key a lease of its own. In a transaction, such a put must be the only operation. */
+void raftkv_request_set_ttl(struct raftkv_request *request, uint64_t ttl_ms);
 /* put: keeps the key's lease, even if the lease belongs to another user. Fails with
  * RAFTKV_ERROR_NOT_FOUND if the key does not exist. */
 void raftkv_request_keep_lease(struct raftkv_request *request);

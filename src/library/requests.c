@@ -308,6 +308,15 @@ void raftkv_request_set_lease(struct raftkv_request *request, uint64_t lease) {
         request_refuse_setter(request, "set_lease", "a put or the grant of a lease");
 }
 
+void raftkv_request_set_ttl(struct raftkv_request *request, uint64_t ttl_ms) {
+    if (request->message.body_case != BODY(PUT))
+        request_refuse_setter(request, "set_ttl", "a put");
+    else if (ttl_ms == 0) /* the node would make the key permanent */
+        request_refuse(request, "A TTL of 0 ms is out of range; it must be at least 1000 ms.");
+    else
+        request->body.put.ttl_ms = ttl_ms;
+}
+
 void raftkv_request_keep_lease(struct raftkv_request *request) {
     if (request->message.body_case == BODY(PUT))
         request->body.put.ignore_lease = true;

@@ -101,6 +101,7 @@ lib_service = static_library(
     'lease/execute_leases.c',
     'lease/expiry.c',
     'lease/holders.c',
+    'lease/key_leases.c',
     'lease/lease.c',
     'lease/permission.c',
     'lease/table.c',

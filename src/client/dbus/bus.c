@@ -149,8 +149,9 @@ static int interpret_error(const struct bus_transport *t, const sd_bus_error *er
     }
     if (sd_bus_error_has_name(error, SD_BUS_ERROR_UNKNOWN_METHOD))
         message = too_old_message(false);
-    /* D-Bus negotiates no protocol version, and 0.2.0 takes this newer field for a mistake. */
-    if (code == ERROR_INVALID_ARGUMENT && strstr(message, "does not accept \"absent_since\""))
+    /* D-Bus negotiates no protocol version, and older nodes take these fields for a mistake. */
+    if (code == ERROR_INVALID_ARGUMENT && (strstr(message, "does not accept \"absent_since\"") ||
+                                           strstr(message, "does not accept \"ttl_ms\"")))
         code = ERROR_UNSUPPORTED;
     if (code != ERROR_OK) {
         *ret = bus_error_response(code, message);

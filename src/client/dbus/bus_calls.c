@@ -33,7 +33,8 @@ static const struct mapped_method *method_with_options(const Request *request) {
     const Raftkv__V1__PutRequest *put = request->put;
     const Raftkv__V1__DeleteRequest *delete = request->delete_;
 
-    if (request->body_case == BODY(PUT) && !put->only_if && !put->previous && put->lease == 0)
+    if (request->body_case == BODY(PUT) && !put->only_if && !put->previous && put->lease == 0 &&
+        put->ttl_ms == 0)
         return NULL;
     if (request->body_case == BODY(DELETE) && delete->range)
         return mapped_method_find("DeleteRange");

@@ -4,10 +4,17 @@
  */
 #pragma once
 
+#include "base/memory.h"
 #include "kv/core/limit.h"
 #include "proto/unpack.h"
 
 struct kv_access;
+
+/* A key lease (kv/lease/leases.h) has got its first key, or has lost its last. */
+struct kv_lease_use {
+    uint64_t lease;
+    bool has_keys;
+};
 
 /* What a command did. */
 struct kv_result {
@@ -47,6 +54,7 @@ struct kv_result {
     uint64_t ended_lease;       /* the ID of the lease that has ended */
     uint64_t unrenewable_lease; /* a lease that got a key which its owner may not write */
     bool unrenewable_others;    /* further leases also got such a key */
+    struct buffer lease_uses;   /* of struct kv_lease_use, in order */
     /* The work of applying the entry, counted as in struct kv_slice. The count can differ between
      * members. It is 0 for a plain put or delete. */
     uint64_t work;

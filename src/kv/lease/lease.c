@@ -138,68 +138,78 @@ static int expected(int r) {
     return r == ERROR_NOT_FOUND ? -EIO : r;
 }
 
+static bool is_key_lease(uint64_t lease, const Raftkv__V1__StoredLease *stored) {
+    return stored->chosen && is_key_lease_id(lease);
+}
+
 /* Updates a lease's counts of keys and bytes, and checks their limits. */
-static int count_keys(struct state *state, uint64_t lease, int64_t keys, uint64_t fewer_bytes,
-                      uint64_t more_bytes) {
+static int count_keys(const struct writer *writer, uint64_t lease, int64_t keys,
+                      uint64_t fewer_bytes, uint64_t more_bytes) {
     Raftkv__V1__StoredLease stored;
-    int r = lease_read(state, lease, &stored);
+    bool had_keys;
+    int r = lease_read(writer->state, lease, &stored);
 
     if (r != 0)
         return r;
+    had_keys = stored.keys > 0;
     stored.keys += (uint64_t)keys;
     stored.bytes += more_bytes - fewer_bytes;
     if (keys > 0 && stored.keys > LEASE_KEYS_V5_MAX)
         return KV_LIMIT_LEASE_KEYS_V5;
     if (more_bytes > fewer_bytes && stored.bytes > LEASE_BYTES_MAX)
         return KV_LIMIT_LEASE_BYTES;
-    return lease_write(state, lease, &stored);
+    if (had_keys != (stored.keys > 0) && is_key_lease(lease, &stored))
+        buffer_append(&writer->result->lease_uses, &(struct kv_lease_use){lease, !had_keys},
+                      sizeof(struct kv_lease_use));
+    return lease_write(writer->state, lease, &stored);
 }
 
-static int detach(struct state *state, struct bytes key, uint64_t lease) {
+static int detach(const struct writer *writer, struct bytes key, uint64_t lease) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     struct bytes name = shared_name(SHARED_KEY, lease, key, &memory);
     uint64_t bytes;
-    int r = shared_get_number(state, name, &bytes);
+    int r = shared_get_number(writer->state, name, &bytes);
 
     if (r == 0)
-        r = count_keys(state, lease, -1, bytes, 0);
+        r = count_keys(writer, lease, -1, bytes, 0);
     if (r == 0)
-        r = state_delete_shared(state, name);
+        r = state_delete_shared(writer->state, name);
     return expected(r);
 }
 
-static int attach(struct state *state, struct bytes key, uint64_t lease, uint64_t bytes) {
+static int attach(const struct writer *writer, struct bytes key, uint64_t lease, uint64_t bytes) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
-    int r = count_keys(state, lease, 1, 0, bytes);
+    int r = count_keys(writer, lease, 1, 0, bytes);
 
     return r != 0 ? r
-                  : shared_put_number(state, shared_name(SHARED_KEY, lease, key, &memory), bytes);
+                  : shared_put_number(writer->state, shared_name(SHARED_KEY, lease, key, &memory),
+                                      bytes);
 }
 
 /* Updates the size that a lease records for a key. Writes nothing in the common case that the size
  * is unchanged. */
-static int resize(struct state *state, struct bytes key, uint64_t lease, uint64_t bytes) {
+static int resize(const struct writer *writer, struct bytes key, uint64_t lease, uint64_t bytes) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     struct bytes name = shared_name(SHARED_KEY, lease, key, &memory);
     uint64_t before;
-    int r = expected(shared_get_number(state, name, &before));
+    int r = expected(shared_get_number(writer->state, name, &before));
 
     if (r != 0 || before == bytes)
         return r;
-    r = count_keys(state, lease, 0, before, bytes);
-    return r != 0 ? r : shared_put_number(state, name, bytes);
+    r = count_keys(writer, lease, 0, before, bytes);
+    return r != 0 ? r : shared_put_number(writer->state, name, bytes);
 }
 
-int lease_move_key(struct state *state, struct bytes key, uint64_t from, uint64_t to,
+int lease_move_key(const struct writer *writer, struct bytes key, uint64_t from, uint64_t to,
                    uint64_t bytes) {
     int r = 0;
 
     if (from == to)
-        return to ? resize(state, key, to, bytes) : 0;
+        return to ? resize(writer, key, to, bytes) : 0;
     if (from)
-        r = detach(state, key, from);
+        r = detach(writer, key, from);
     if (r == 0 && to)
-        r = attach(state, key, to, bytes);
+        r = attach(writer, key, to, bytes);
     return r;
 }
 
@@ -210,26 +220,26 @@ int lease_check_old_limit(struct state *state, uint64_t lease) {
     return r == 0 && stored.keys > LEASE_KEYS_MAX ? KV_LIMIT_LEASE_KEYS : r;
 }
 
-int lease_drop_end(struct state *state, struct lease_dropping *dropping) {
+int lease_drop_end(const struct writer *writer, struct lease_dropping *dropping) {
     if (dropping->keys == 0)
         return 0;
     return expected(
-        count_keys(state, dropping->lease, -(int64_t)dropping->keys, dropping->bytes, 0));
+        count_keys(writer, dropping->lease, -(int64_t)dropping->keys, dropping->bytes, 0));
 }
 
-int lease_drop_key(struct state *state, struct lease_dropping *dropping, uint64_t lease,
+int lease_drop_key(const struct writer *writer, struct lease_dropping *dropping, uint64_t lease,
                    struct bytes key, uint64_t bytes) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     int r = 0;
 
     if (dropping->lease != lease) {
-        r = lease_drop_end(state, dropping);
+        r = lease_drop_end(writer, dropping);
         *dropping = (struct lease_dropping){.lease = lease};
     }
     dropping->keys++;
     dropping->bytes += bytes;
     if (r == 0)
-        r = state_delete_shared(state, shared_name(SHARED_KEY, lease, key, &memory));
+        r = state_delete_shared(writer->state, shared_name(SHARED_KEY, lease, key, &memory));
     return expected(r);
 }
 
@@ -260,6 +270,7 @@ static bool add_lease(void *data, struct bytes name, struct bytes content) {
         .idle_ms = stored.idle_ms,
         .cluster_id = stored.cluster_id,
         .granted = stored.granted ?: shared_lease_of(name),
+        .is_key_lease = is_key_lease(shared_lease_of(name), &stored),
     };
     return true;
 }

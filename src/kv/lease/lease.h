@@ -2,6 +2,7 @@
 #pragma once
 
 #include "kv/core/shared.h"
+#include "kv/core/writer.h"
 #include "proto/unpack.h"
 
 /* Reads a lease's record. Returns ERROR_NOT_FOUND if the lease does not exist. */
@@ -35,7 +36,7 @@ int lease_remove(struct state *state, uint64_t lease, struct bytes key_names);
  * not exist, or a kv_limit if it would have too many keys or bytes. The caller then undoes the
  * write.
  */
-int lease_move_key(struct state *state, struct bytes key, uint64_t from, uint64_t to,
+int lease_move_key(const struct writer *writer, struct bytes key, uint64_t from, uint64_t to,
                    uint64_t bytes);
 
 /* The state for detaching many deleted keys from their leases. Call lease_drop_key() for each key,
@@ -44,9 +45,9 @@ int lease_move_key(struct state *state, struct bytes key, uint64_t from, uint64_
 struct lease_dropping {
     uint64_t lease, keys, bytes; /* not yet subtracted from the lease */
 };
-int lease_drop_key(struct state *state, struct lease_dropping *dropping, uint64_t lease,
+int lease_drop_key(const struct writer *writer, struct lease_dropping *dropping, uint64_t lease,
                    struct bytes key, uint64_t bytes);
-int lease_drop_end(struct state *state, struct lease_dropping *dropping);
+int lease_drop_end(const struct writer *writer, struct lease_dropping *dropping);
 
 /* Stores the lease clock and the leases' expiry times from a checkpoint. Returns ERROR_INTERNAL if
  * the command's lists differ in length. */

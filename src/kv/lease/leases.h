@@ -6,6 +6,14 @@
 
 #include "kv/mvcc/list.h"
 
+/* The last 2^32 IDs below 2^53 are for key leases: those that the leader grants for puts with a
+ * TTL. The state machine treats them like all other leases. */
+#define KEY_LEASE_FIRST ((UINT64_C(1) << 53) - (UINT64_C(1) << 32))
+
+static inline bool is_key_lease_id(uint64_t id) {
+    return id - KEY_LEASE_FIRST <= UINT32_MAX;
+}
+
 /* A lease as it is stored in the state. The leader keeps track of its remaining time
  * (src/service). */
 struct kv_lease {
@@ -16,6 +24,7 @@ struct kv_lease {
     uint64_t user;                            /* as in Command */
     uint64_t expires_at, idle_ms, cluster_id; /* as in StoredLease */
     uint64_t granted;                         /* the revision of the grant */
+    bool is_key_lease; /* false if a leader before 0.11.0 has generated such an ID by chance */
 };
 /* Reads the value that the lease clock had at the last checkpoint, or 0 if there was none. */
 int kv_read_lease_clock(struct state *state, uint64_t *ret);

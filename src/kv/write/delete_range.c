@@ -6,13 +6,13 @@
 #include "kv/write/session.h"
 
 /* Deletes the key as of `revision`, and detaches it from its lease. */
-static int remove_key(struct state *state, struct lease_dropping *dropping, struct bytes key,
-                      const struct state_record *record, uint64_t revision) {
-    int r = record->lease
-                ? lease_drop_key(state, dropping, record->lease, key, key.size + record->value_size)
-                : 0;
+static int remove_key(const struct writer *writer, struct lease_dropping *dropping,
+                      struct bytes key, const struct state_record *record, uint64_t revision) {
+    int r = record->lease ? lease_drop_key(writer, dropping, record->lease, key,
+                                           key.size + record->value_size)
+                          : 0;
 
-    return r != 0 ? r : keys_delete(state, key, record->modify_revision, revision);
+    return r != 0 ? r : keys_delete(writer->state, key, record->modify_revision, revision);
 }
 
 /* Returns a scan over the range `keys`. It may point into *memory, which the caller frees. */
@@ -80,8 +80,8 @@ static bool take(void *data, const uint8_t *key, size_t key_size,
     step->stored->deleted++;
     if (!step->stored->whole_range)
         write_record_delete(step->writer, (struct bytes){key, key_size}, record, 0);
-    step->result = remove_key(step->writer->state, &step->dropping, (struct bytes){key, key_size},
-                              record, step->stored->revision);
+    step->result = remove_key(step->writer, &step->dropping, (struct bytes){key, key_size}, record,
+                              step->stored->revision);
     return step->result == 0;
 }
 
@@ -122,7 +122,7 @@ static int take_step(const struct writer *writer, Raftkv__V1__StoredDelete *stor
     int r = remove_keys(&step);
 
     if (r == 0)
-        r = lease_drop_end(writer->state, &step.dropping);
+        r = lease_drop_end(writer, &step.dropping);
     if (r == 0 && step.keys_left)
         deletes_advance(stored, (struct bytes){step.at.data, step.at.size});
     buffer_deinit(&step.at);
@@ -274,7 +274,7 @@ static bool take_allowed(void *data, const uint8_t *key_data, size_t key_size,
     removal->left.bytes -= bytes;
     removal->response->deleted++;
     write_record_delete(writer, key, record, 0);
-    removal->result = remove_key(writer->state, &removal->dropping, key, record, writer->revision);
+    removal->result = remove_key(writer, &removal->dropping, key, record, writer->revision);
     return removal->result == 0;
 }
 
@@ -329,7 +329,7 @@ int delete_range_in_transaction(const struct writer *writer, const Raftkv__V1__K
     if (r == 0)
         r = removal.result;
     if (r == 0)
-        r = lease_drop_end(writer->state, &removal.dropping);
+        r = lease_drop_end(writer, &removal.dropping);
     if (r == 0 && removal.exceeded)
         r = writer->extended ? leave_rest(&removal, range, scan.before) : removal.exceeded;
     else

@@ -38,7 +38,7 @@ static int find_old(const struct writer *writer, struct bytes key, struct state_
  * needed when the key is put again, or when its lease ends. */
 static int remove_deleted(const struct writer *writer, struct bytes key,
                           const struct state_record *old, Raftkv__V1__StoredDelete *deleted_by) {
-    int r = old->lease ? lease_move_key(writer->state, key, old->lease, 0, 0) : 0;
+    int r = old->lease ? lease_move_key(writer, key, old->lease, 0, 0) : 0;
 
     if (r == 0)
         r = keys_delete(writer->state, key, old->modify_revision, deleted_by->revision);
@@ -159,9 +159,8 @@ int write_put(const struct writer *writer, struct bytes key, struct bytes value,
     };
     /* Record the change first, because the next access to the state invalidates the old value. */
     recorder_add(writer->recorder, &change, value, &old);
-    r = old.lease || lease
-            ? lease_move_key(writer->state, key, old.lease, lease, key.size + value.size)
-            : 0;
+    r = old.lease || lease ? lease_move_key(writer, key, old.lease, lease, key.size + value.size)
+                           : 0;
     return r != 0 ? r : keys_put(writer->state, key.data, key.size, &record);
 }
 
@@ -183,7 +182,7 @@ static int delete_key(const struct writer *writer, struct bytes key, uint64_t en
         return r < 0 ? r : ERROR_NOT_FOUND;
     write_record_delete(writer, key, &old, ended_lease);
     if (old.lease && !ended_lease)
-        r = lease_move_key(writer->state, key, old.lease, 0, 0);
+        r = lease_move_key(writer, key, old.lease, 0, 0);
     return r != 0 ? r : keys_delete(writer->state, key, old.modify_revision, writer->revision);
 }
 

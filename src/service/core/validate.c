@@ -20,6 +20,16 @@ struct excerpt excerpt_of(const char *text) {
     return excerpt;
 }
 
+int validate_ttl(uint64_t ttl_ms, struct failure *failure) {
+    if (ttl_ms < LEASE_TTL_MIN_MS || ttl_ms > LEASE_TTL_MAX_MS)
+        return failure_set_reason(
+            failure, ERROR_INVALID_ARGUMENT,
+            ttl_ms > LEASE_TTL_MAX_MS ? REASON(TTL_TOO_LARGE) : REASON(NONE),
+            "A TTL of %llu ms is out of range; it must be between %d ms and %llu ms.",
+            (unsigned long long)ttl_ms, LEASE_TTL_MIN_MS, LEASE_TTL_MAX_MS);
+    return 0;
+}
+
 int validate_key(const ProtobufCBinaryData *key, struct failure *failure) {
     if (key->len == 0)
         return failure_set_reason(failure, ERROR_INVALID_ARGUMENT, REASON(EMPTY_KEY),

@@ -15,6 +15,7 @@ int validate_request(const struct request_handler *handler, const Raftkv__V1__Re
 int validate_key(const ProtobufCBinaryData *key, struct failure *failure);
 int validate_range(const struct kv_range *range, struct failure *failure);
 int validate_key_range(const Raftkv__V1__KeyRange *said, struct failure *failure);
+int validate_ttl(uint64_t ttl_ms, struct failure *failure);
 int validate_member_name(const char *name, struct failure *failure);
 int validate_peer_address(const char *peer_address, struct failure *failure);
 

@@ -53,11 +53,17 @@ static void applied(struct call *call, const struct kv_result *result) {
         call->handler->applied(call, result);
 }
 
+static void settle(struct call *call, const struct kv_result *result) {
+    if (call->service && call->handler->settled)
+        call->handler->settled(call, result);
+}
+
 static void written(struct proposal *proposal, const struct failure *failure, const void *result) {
     struct call *call = container_of(proposal, struct call, proposal);
 
     check(call->service || call->ended);
     author_forget(&call->author);
+    settle(call, result);
     if (call->turn.work > 0 && call->service)
         write_queue_completed(call, result);
     /* If the call has already ended, only the proposal still holds a reference to it. */
@@ -113,6 +119,19 @@ static const struct phase phase_proposed = {
     .activity = proposal_activity,
 };
 
+/* Fails a call with an option that some member does not know, because all members must apply the
+ * command in the same way. */
+static bool members_know_options(struct call *call) {
+    uint32_t protocol;
+
+    if (service_members_speak(call->service, PROTOCOL_MAX))
+        return true;
+    protocol = request_newest_option(call->request).log_protocol;
+    if (!service_members_speak(call->service, protocol))
+        settle(call, NULL);
+    return call_require_protocol(call, protocol, "the options of this request");
+}
+
 void write_propose_deferred(struct call *call, uint8_t *data, size_t size, enum deferral deferral) {
     const struct kv_session_write write = {
         .session = call->request->session,
@@ -122,10 +141,7 @@ void write_propose_deferred(struct call *call, uint8_t *data, size_t size, enum 
     uint64_t access =
         call->service->authorizer->version(call->service->access, &call->caller.asker);
 
-    /* Refuse options that some member does not know: all must apply the command in the same way. */
-    if (!service_members_speak(call->service, PROTOCOL_MAX) &&
-        !call_require_protocol(call, request_newest_option(call->request).protocol,
-                               "the options of this request")) {
+    if (!members_know_options(call)) {
         free(data);
         return;
     }
@@ -138,6 +154,7 @@ void write_propose_deferred(struct call *call, uint8_t *data, size_t size, enum 
         kv_encode_quota(data_limit_of(call), &data, &size);
     if (size > ENTRY_SIZE_MAX) {
         free(data);
+        settle(call, NULL);
         call_fail_with(call, ERROR_TOO_LARGE,
                        "The write needs a log entry of %zu bytes; the limit is %d.", size,
                        ENTRY_SIZE_MAX);

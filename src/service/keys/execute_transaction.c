@@ -12,19 +12,40 @@
 #include "service/keys/continuation.h"
 #include "service/keys/delete_log.h"
 #include "service/keys/keys.h"
+#include "service/lease/key_leases.h"
 
 enum { SENTENCE_MAX = 256 };
 
 /* ---- proposing ---- */
 
+/* Encodes a transaction whose only operation is a put with a TTL, with a lease in its place. */
+static void encode_with_lease(Raftkv__V1__TransactionRequest transaction, uint64_t lease,
+                              uint8_t **ret_data, size_t *ret_size) {
+    Raftkv__V1__TransactionOperation operation = *transaction.operations[0];
+    Raftkv__V1__TransactionOperation *operations[] = {&operation};
+    Raftkv__V1__PutRequest put = *operation.put;
+
+    put.ttl_ms = 0;
+    put.lease = lease;
+    operation.put = &put;
+    transaction.operations = operations;
+    kv_encode_transaction(&transaction, ret_data, ret_size);
+}
+
 static void propose(struct call *call, uint32_t protocol,
                     const Raftkv__V1__TransactionRequest *transaction) {
+    uint64_t lease;
     uint8_t *data;
     size_t size;
 
     if (!call_require_protocol(call, PROTOCOL_V2, "transactions and conditions"))
         return;
-    kv_encode_transaction(transaction, &data, &size);
+    if (!key_leases_hold(call, &lease))
+        return;
+    if (lease > 0)
+        encode_with_lease(*transaction, lease, &data, &size);
+    else
+        kv_encode_transaction(transaction, &data, &size);
     if (service_members_speak(call->service, protocol))
         kv_encode_rules(protocol, call->reservation.limit, &data, &size);
     write_propose(call, data, size);

@@ -12,6 +12,7 @@
 #include "service/keys/keys.h"
 #include "service/keys/range_deletes.h"
 #include "service/keys/validate_keys.h"
+#include "service/lease/key_leases.h"
 
 /* The lease of a single put; otherwise 0. */
 static uint64_t lease_of(const Raftkv__V1__Request *request) {
@@ -44,6 +45,11 @@ static void fail_foreign_lease(struct call *call) {
     refuse_call(call, &failure);
 }
 
+static bool lacks_own_lease(const struct call *call, const struct kv_result *result) {
+    return result->code == ERROR_NOT_FOUND && result->reason != REASON(KEY_NOT_FOUND) &&
+           request_put_with_ttl(call->request);
+}
+
 static void fail_write(struct call *call, const struct kv_result *result) {
     if (result->code == ERROR_TOO_LARGE)
         fail_too_large(call, result->limit);
@@ -53,6 +59,8 @@ static void fail_write(struct call *call, const struct kv_result *result) {
                        RANGE_DELETES_MAX);
     else if (result->foreign_lease)
         fail_foreign_lease(call);
+    else if (lacks_own_lease(call, result))
+        key_leases_fail_missing(call);
     else if (result->code == ERROR_NOT_FOUND)
         fail_missing(call, result);
     else if (result->code == ERROR_COMPACTED)
@@ -96,12 +104,17 @@ static void answer_written(struct call *call, const struct kv_result *result) {
         answer_deleted(call, result->revision, result->existed, false);
 }
 
+static bool put_without_lease(const Raftkv__V1__Request *request) {
+    return request->put->lease == 0 && request->put->ttl_ms == 0;
+}
+
 static void execute_put(struct call *call) {
     const Raftkv__V1__PutRequest *put = call->request->put;
     uint8_t *data;
     size_t size;
 
-    if (put->only_if || put->previous || put->lease > 0 || put->ignore_value || put->ignore_lease) {
+    if (put->only_if || put->previous || put->ignore_value || put->ignore_lease ||
+        !put_without_lease(call->request)) {
         transaction_propose(call, PROTOCOL_V5);
         return;
     }
@@ -152,10 +165,6 @@ static void execute_transaction(struct call *call) {
         read_start(call, transaction->stale, 0);
 }
 
-static bool put_without_lease(const Raftkv__V1__Request *request) {
-    return request->put->lease == 0;
-}
-
 static bool delete_without_lease(const Raftkv__V1__Request *request) {
     (void)request;
     return true;
@@ -202,6 +211,7 @@ static bool transaction_returns_values(const Raftkv__V1__Request *request) {
 const struct request_handler write_handlers[] = {
     {
         .body = RAFTKV__V1__REQUEST__BODY_PUT,
+        .state_size = sizeof(struct key_lease_hold),
         .needs = NEEDS_KEYS,
         .validate = validate_put_request,
         .returns_values = put_returns_values,
@@ -210,6 +220,7 @@ const struct request_handler write_handlers[] = {
         .measure = measure_write,
         .lock_write = lock_write_of,
         .execute = execute_put,
+        .settled = key_leases_settle,
         .applied = answer_written,
         .without_lease = put_without_lease,
     },
@@ -228,6 +239,7 @@ const struct request_handler write_handlers[] = {
     },
     {
         .body = RAFTKV__V1__REQUEST__BODY_TRANSACTION,
+        .state_size = sizeof(struct key_lease_hold),
         .needs = NEEDS_KEYS,
         .validate = validate_transaction_request,
         .returns_values = transaction_returns_values,
@@ -238,6 +250,7 @@ const struct request_handler write_handlers[] = {
         .execute = execute_transaction,
         .reads_state = true,
         .reader = &transaction_reader,
+        .settled = key_leases_settle,
         .applied = answer_written,
     },
     {0},

@@ -35,10 +35,10 @@ static bool is_named_after_lease(const Raftkv__V1__PutRequest *put) {
 /* Adds a put to the summary. Returns false if the put rules out that the write takes a lock. */
 static bool add_put(struct put_summary *summary, const Raftkv__V1__PutRequest *put) {
     summary->bytes += put->key.len + put->value.len;
-    if (put->lease == 0 || summary->bytes > LOCK_WRITE_SIZE_MAX ||
+    if ((put->lease == 0 && put->ttl_ms == 0) || summary->bytes > LOCK_WRITE_SIZE_MAX ||
         !(summary->is_conditional || put->only_if))
         return false;
-    summary->has_other_name |= !is_named_after_lease(put);
+    summary->has_other_name |= put->lease == 0 || !is_named_after_lease(put);
     return true;
 }
 

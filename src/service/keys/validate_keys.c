@@ -78,6 +78,13 @@ int validate_size(size_t size, struct failure *failure) {
 
 /* ---- single keys ---- */
 
+static int validate_ttl_of_put(const Raftkv__V1__PutRequest *put, struct failure *failure) {
+    if (put->lease > 0 || put->ignore_lease)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "A put takes only one of ttl_ms, lease and ignore_lease.");
+    return validate_ttl(put->ttl_ms, failure);
+}
+
 int validate_put(const Raftkv__V1__PutRequest *put, struct failure *failure) {
     int r = validate_key(&put->key, failure);
 
@@ -87,6 +94,8 @@ int validate_put(const Raftkv__V1__PutRequest *put, struct failure *failure) {
     if (r == 0 && put->ignore_lease && put->lease > 0)
         r = failure_set_reason(failure, ERROR_INVALID_ARGUMENT, REASON(LEASE_PROVIDED),
                                "A put takes a lease or ignore_lease, not both.");
+    if (r == 0 && put->ttl_ms > 0)
+        r = validate_ttl_of_put(put, failure);
     if (r == 0)
         r = validate_value(&put->value, failure);
     if (r == 0)

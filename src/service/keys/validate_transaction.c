@@ -157,6 +157,12 @@ static int validate_writes(const Raftkv__V1__TransactionRequest *transaction,
     return r != 0 ? r : validate_branch_writes(transaction_branch(transaction, false), failure);
 }
 
+static bool has_ttl(const Raftkv__V1__TransactionOperation *operation, void *data) {
+    (void)data;
+    return operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT &&
+           operation->put->ttl_ms > 0;
+}
+
 int validate_transaction(const Raftkv__V1__TransactionRequest *transaction,
                          struct failure *failure) {
     size_t parts = 0;
@@ -169,6 +175,10 @@ int validate_transaction(const Raftkv__V1__TransactionRequest *transaction,
     if (r == 0)
         r = validate_count("The transaction", parts, "comparisons and operations on all levels",
                            TRANSACTION_PARTS_MAX, failure);
+    if (r == 0 && !transaction_only_put(transaction) && transaction_any(transaction, has_ttl, NULL))
+        r = failure_set(failure, ERROR_INVALID_ARGUMENT,
+                        "A put with ttl_ms must be the only operation of its transaction. For "
+                        "several operations, grant a lease and put the keys with it.");
     if (r == 0)
         r = validate_size(encoded_size(&transaction->base), failure);
     return r != 0 ? r : validate_writes(transaction, failure);

@@ -21,7 +21,8 @@ enum {
 struct checkpoint {
     struct proposal proposal;
     struct service *service; /* NULL once the checkpoint is abandoned */
-    size_t count;            /* the number of items that it took from the start of the queue */
+    struct list link;
+    size_t count; /* the number of its items */
     bool completes_handover;
 };
 
@@ -117,6 +118,19 @@ void checkpoints_renew(struct leases *leases, struct lease *lease) {
         schedule_review(&leases->checkpoints, lease, leases->time + lease->idle_ms);
 }
 
+bool checkpoints_is_idle(const struct leases *leases, const struct lease *lease) {
+    return lease->saved || idle_at(lease) <= leases->time;
+}
+
+/* Unlike a renewal, a put does not lengthen the idle time, because it does not wait any longer if
+ * it has to clear a saved expiry. */
+void checkpoints_resume(struct leases *leases, struct lease *lease, bool renewed) {
+    if (renewed)
+        lease->idle_ms = default_idle_ms(lease);
+    if (lease->review.place == 0)
+        schedule_review(&leases->checkpoints, lease, idle_at(lease));
+}
+
 bool checkpoints_have_applied(const struct leases *leases, uint64_t item) {
     return leases->checkpoints.applied >= item;
 }
@@ -142,6 +156,8 @@ static bool review(struct leases *leases) {
         }
         lease = container_of(first, struct lease, review);
         deadlines_remove(&checkpoints->reviews, first);
+        if (lease->renewing > 0)
+            continue; /* until checkpoints_resume() */
         if (idle_at(lease) <= until) {
             save(checkpoints, lease);
         } else {
@@ -206,7 +222,8 @@ static void checkpoint_done(struct proposal *proposal, const struct failure *fai
     if (!service)
         return;
     checkpoints = &service->leases->checkpoints;
-    checkpoints->in_flight = NULL;
+    list_remove(&checkpoint->link);
+    checkpoints->proposed -= checkpoint->count;
     if (failure) {
         checkpoints->retry_at = service->host->now(service->host) + RETRY_MS;
         return;
@@ -219,23 +236,42 @@ static void checkpoint_done(struct proposal *proposal, const struct failure *fai
     leases_resume_renewals(service->leases);
 }
 
+/* Proposes the next items of the queue. Checkpoints are applied in order, and one fails only if it
+ * is refused at once, or together with all later ones. */
 static void propose(struct service *service, bool completes_handover) {
     struct leases *leases = service->leases;
     struct checkpoints *checkpoints = &leases->checkpoints;
     struct checkpoint *checkpoint = xmalloc(sizeof *checkpoint);
+    const struct kv_lease_expiry *items = (const void *)checkpoints->queue.data;
 
     *checkpoint = (struct checkpoint){
         .proposal = {.type = ENTRY_COMMAND, .done = checkpoint_done},
         .service = service,
-        .count = MIN(queue_length(checkpoints), ITEMS_MAX),
+        .count = MIN(queue_length(checkpoints) - checkpoints->proposed, ITEMS_MAX),
         .completes_handover = completes_handover,
     };
     kv_encode_lease_checkpoint(leases->time, service->identity->cluster_id,
-                               (const void *)checkpoints->queue.data, checkpoint->count,
+                               items ? items + checkpoints->proposed : NULL, checkpoint->count,
                                &checkpoint->proposal.data, &checkpoint->proposal.size);
-    checkpoints->in_flight = checkpoint;
+    list_init(&checkpoint->link);
+    list_append(&checkpoints->in_flight, &checkpoint->link);
+    checkpoints->proposed += checkpoint->count;
     checkpoints->proposed_at = leases->time;
     member_propose(service->member, &checkpoint->proposal);
+}
+
+bool checkpoints_propose_clear(struct service *service, struct lease *lease) {
+    struct checkpoints *checkpoints = &service->leases->checkpoints;
+
+    clear(checkpoints, lease);
+    while (checkpoints->applied + checkpoints->proposed < lease->cleared_by) {
+        size_t before = checkpoints->proposed;
+
+        propose(service, false);
+        if (checkpoints->proposed == before)
+            return false;
+    }
+    return true;
 }
 
 /* Returns the longest allowed interval between saves of the clock: the time that a crash may add to
@@ -262,7 +298,8 @@ static bool clock_needs_saving(const struct leases *leases) {
 static bool can_propose(const struct service *service) {
     const struct checkpoints *checkpoints = &service->leases->checkpoints;
 
-    return !checkpoints->in_flight && service->host->now(service->host) >= checkpoints->retry_at;
+    return list_empty(&checkpoints->in_flight) &&
+           service->host->now(service->host) >= checkpoints->retry_at;
 }
 
 bool checkpoints_are_due(const struct service *service) {
@@ -292,9 +329,10 @@ void checkpoints_advance(struct service *service) {
 void checkpoints_reset(struct leases *leases) {
     struct checkpoints *checkpoints = &leases->checkpoints;
 
-    if (checkpoints->in_flight)
-        checkpoints->in_flight->service = NULL;
+    LIST_DRAIN (struct checkpoint, checkpoint, &checkpoints->in_flight, link)
+        checkpoint->service = NULL;
     deadlines_deinit(&checkpoints->reviews);
     buffer_deinit(&checkpoints->queue);
     *checkpoints = (struct checkpoints){0};
+    list_init(&checkpoints->in_flight);
 }

@@ -6,6 +6,7 @@
 #include "service/core/protocol.h"
 #include "service/core/read_index.h"
 #include "service/core/route.h"
+#include "service/core/validate.h"
 #include "service/core/write.h"
 #include "service/lease/holders.h"
 #include "service/lease/lease.h"
@@ -24,8 +25,15 @@ static void refuse_at_limit(struct call *call, struct failure *failure) {
     call_fail(call, failure);
 }
 
-/* Returns false if the caller may not have another lease; the call has been answered then. */
-static bool within_limit(struct call *call) {
+void leases_refuse_at_cluster_limit(struct call *call) {
+    struct failure failure;
+
+    failure_set(&failure, ERROR_BUSY, "The cluster has reached its limit of %d leases.",
+                LEASES_MAX);
+    refuse_at_limit(call, &failure);
+}
+
+bool leases_within_limit(struct call *call) {
     const struct service *service = call->service;
     const struct kv_user *user = rights_find_user(service->access, &call->caller.asker);
     uint64_t owner = rights_lease_owner(service->access, &call->caller.asker);
@@ -52,15 +60,15 @@ static bool within_limit(struct call *call) {
 }
 
 /* Returns a new lease ID. After each start, a node counts up from a random number. The IDs are
- * above all revisions, because older releases use revisions as IDs. They are below 2^53, so that
- * they are exact as numbers in JSON. */
+ * above all revisions, because older releases use revisions as IDs. They are below those of key
+ * leases, and so below 2^53, which makes them exact as numbers in JSON. */
 static uint64_t generate_id(struct service *service) {
     const uint64_t lowest = UINT64_C(1) << 52;
     uint64_t *last = &service->leases->last_id;
 
     if (*last == 0)
         *last = service->host->random(service->host);
-    *last = lowest + (*last + 1) % lowest;
+    *last = lowest + (*last - lowest + 1) % (KEY_LEASE_FIRST - lowest);
     return *last;
 }
 
@@ -135,7 +143,16 @@ static void execute_grant_lease(struct call *call) {
 
     if (!call_require_protocol(call, PROTOCOL_V2, "leases"))
         return;
-    if (!kv_access_is_open(call->service->access) && !(leases_ready(call) && within_limit(call)))
+    /* Clients of 0.9.0 and 0.10.0 derive IDs from a hash, and try another after this error. */
+    if (is_key_lease_id(grant->lease)) {
+        call_fail_with(call, ERROR_ALREADY_EXISTS,
+                       "The ID %llu is reserved for keys with a TTL. Choose another ID, or 0 to "
+                       "have one generated.",
+                       (unsigned long long)grant->lease);
+        return;
+    }
+    if (!kv_access_is_open(call->service->access) &&
+        !(leases_ready(call) && leases_within_limit(call)))
         return;
     if (grant->lease == 0 && may_generate_id(call->service)) {
         grant_generated(call);
@@ -148,12 +165,9 @@ static void execute_grant_lease(struct call *call) {
 static void answer_granted(struct call *call, const struct kv_result *result) {
     Raftkv__V1__PendingGrant *replaced = call->request->grant_lease->replaces;
     Raftkv__V1__GrantLeaseResponse granted = RAFTKV__V1__GRANT_LEASE_RESPONSE__INIT;
-    struct failure failure;
 
     if (result->code == ERROR_BUSY) {
-        failure_set(&failure, ERROR_BUSY, "The cluster has reached its limit of %d leases.",
-                    LEASES_MAX);
-        refuse_at_limit(call, &failure);
+        leases_refuse_at_cluster_limit(call);
         return;
     }
     if (result->code == ERROR_ALREADY_EXISTS) {
@@ -177,13 +191,10 @@ static void answer_granted(struct call *call, const struct kv_result *result) {
 
 static int validate_grant_lease(const Raftkv__V1__Request *request, struct failure *failure) {
     const Raftkv__V1__GrantLeaseRequest *grant = request->grant_lease;
+    int r = validate_ttl(grant->ttl_ms, failure);
 
-    if (grant->ttl_ms < LEASE_TTL_MIN_MS || grant->ttl_ms > LEASE_TTL_MAX_MS)
-        return failure_set_reason(
-            failure, ERROR_INVALID_ARGUMENT,
-            grant->ttl_ms > LEASE_TTL_MAX_MS ? REASON(TTL_TOO_LARGE) : REASON(NONE),
-            "A TTL of %llu ms is out of range; it must be between %d ms and %llu ms.",
-            (unsigned long long)grant->ttl_ms, LEASE_TTL_MIN_MS, LEASE_TTL_MAX_MS);
+    if (r != 0)
+        return r;
     if (grant->early && grant->replaces)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "\"early\" cannot be combined with \"replaces\".");

@@ -14,6 +14,7 @@
 #include "service/core/write.h"
 #include "service/lease/checkpoints.h"
 #include "service/lease/holders.h"
+#include "service/lease/key_leases.h"
 #include "service/lease/lease.h"
 #include "service/lease/permission.h"
 #include "service/lease/table.h"
@@ -43,6 +44,8 @@ static void execute_revoke_lease(struct call *call) {
     size_t size;
 
     if (!call_require_protocol(call, PROTOCOL_V2, "leases"))
+        return;
+    if (!key_leases_withdraw(call, call->request->revoke_lease->lease))
         return;
     kv_encode_end_lease(call->request->revoke_lease->lease, 0, &data, &size);
     write_propose_deferred(call, data, size, defers ? DEFERRAL_BRIEF : DEFERRAL_NONE);
@@ -168,7 +171,7 @@ static void answer_renewed(struct call *call) {
 
         if (!lease)
             ended[renewed.n_ended++] = renew->leases[i];
-        if (!lease && leases_find(service, renew->leases[i]))
+        if (!lease && leases_find_granted(service, renew->leases[i]))
             renewed.refused[renewed.n_refused++] = renew->leases[i];
         if (renew->with_ttl)
             renewed.ttl_ms[renewed.n_ttl_ms++] = lease ? lease->ttl_ms : 0;

@@ -9,6 +9,7 @@ enum {
     /* The limit on proposals in flight. It allows one batch to be applied while the next is
      * flushed. More would only delay the writes of clients. */
     ENDS_MAX = 2 * APPEND_ENTRIES_MAX,
+    AT_ONCE = 1, /* not 0, so that an end that was refused waits for the next step */
 };
 
 struct lease_end {
@@ -17,17 +18,32 @@ struct lease_end {
     struct service *service; /* NULL once the proposal is abandoned */
     struct list link;
     uint64_t lease, granted;
+    bool is_unused; /* the lease has not expired */
 };
+
+/* Whether this is a key lease that has no key, and that no write in flight can give one. */
+static bool is_unused(const struct lease *lease) {
+    return lease->is_vacant && lease->renewing == 0 && lease->attaching == 0;
+}
 
 void expiry_add(struct leases *leases, struct lease *lease) {
     lease->expiry.time = lease->expires_at;
-    if (lease->saved)
+    if (is_unused(lease))
+        lease->expiry.time = AT_ONCE;
+    else if (lease->saved)
         lease->expiry.time = MAX(lease->expires_at, leases->resumed_at + leases->grace_ms);
     deadlines_add(&leases->expiries, &lease->expiry);
 }
 
 void expiry_remove(struct leases *leases, struct lease *lease) {
     deadlines_remove(&leases->expiries, &lease->expiry);
+}
+
+void expiry_update(struct leases *leases, struct lease *lease) {
+    if (lease->ending || lease->granted == 0 || (lease->expiry.place > 0 && !is_unused(lease)))
+        return;
+    expiry_remove(leases, lease);
+    expiry_add(leases, lease);
 }
 
 static void end_decided(struct service *service, const struct lease_end *end,
@@ -38,7 +54,7 @@ static void end_decided(struct service *service, const struct lease_end *end,
     /* This member no longer leads: leases_follow() will empty the table. */
     if (failure && (failure->code == ERROR_NOT_LEADER || failure->outcome_unknown))
         return;
-    if (result && result->ended_lease == end->lease)
+    if (result && result->ended_lease == end->lease && !end->is_unused)
         leases->lapsed++;
     if (!lease || lease->granted != end->granted)
         return;
@@ -70,7 +86,11 @@ static void propose_end(struct service *service, struct lease *lease) {
         .service = service,
         .lease = lease->id,
         .granted = lease->granted,
+        .is_unused = is_unused(lease),
     };
+    /* Nothing waits for the end of an unused lease, so it can share the sync of the next write. */
+    if (end->is_unused)
+        end->proposal.deferral = DEFERRAL_BRIEF;
     kv_encode_end_lease(lease->id, lease->granted, &end->proposal.data, &end->proposal.size);
     list_init(&end->link);
     list_append(&service->leases->ends, &end->link);
@@ -93,9 +113,9 @@ void expiry_advance(struct service *service) {
             container_of(deadlines_first(&leases->expiries), struct lease, expiry);
 
         expiry_remove(leases, lease);
-        if (lease->expires_at > leases->due)
+        if (lease->expires_at > leases->due && !is_unused(lease))
             expiry_add(leases, lease);
-        else
+        else if (lease->renewing == 0) /* otherwise expiry_update() follows the puts in flight */
             propose_end(service, lease);
     }
 }

@@ -15,6 +15,7 @@
 #include "proto/transactions.h"
 #include "service/core/data_limit.h"
 #include "service/lease/holders.h"
+#include "service/lease/key_leases.h"
 #include "service/lease/lease.h"
 
 #include <errno.h>
@@ -40,19 +41,23 @@ enum {
 static void add_granted(struct service *service, const struct kv_result *result) {
     struct leases *leases = service->leases;
     uint64_t id = result->lease ?: result->revision;
-    struct lease *lease;
+    struct lease *lease = leases_find(service, id);
 
-    /* Skip a lease that is in the table, or that a later page will load from the state. */
-    if ((!leases->known && id >= leases->read_from) || leases_find(service, id))
+    /* Skip a lease that a page has loaded from the state, or that a later page will load. */
+    if ((!leases->known && id >= leases->read_from) || (lease && lease->granted > 0))
         return;
     leases_count_time(service);
-    lease = leases_add(leases, id, result->granted_ttl_ms, result->granted_to);
+    if (!lease)
+        lease = leases_add(leases, id, result->granted_ttl_ms, result->granted_to);
+    lease->expires_at = leases->time + lease->ttl_ms;
+    lease->is_vacant = is_key_lease_id(id);
     lease->granted = result->revision;
     checkpoints_add(leases, lease);
     expiry_add(leases, lease);
 }
 
-static struct lease *find_or_inherit(struct service *service, const struct kv_lease *stored) {
+static struct lease *find_or_inherit(struct service *service, const struct kv_lease *stored,
+                                     uint64_t key_hash) {
     struct leases *leases = service->leases;
     struct lease *lease = leases_find(service, stored->id);
 
@@ -60,13 +65,15 @@ static struct lease *find_or_inherit(struct service *service, const struct kv_le
         return lease;
     lease = leases_add(leases, stored->id, stored->ttl_ms, stored->user);
     lease->granted = stored->granted;
+    lease->is_vacant = stored->is_key_lease && stored->keys == 0;
+    lease->key_hash = key_hash;
     checkpoints_inherit(service, lease, stored);
     expiry_add(leases, lease);
     return lease;
 }
 
 static void drop(struct service *service, uint64_t id) {
-    struct lease *lease = leases_find(service, id);
+    struct lease *lease = leases_find_granted(service, id);
 
     if (!lease)
         return;
@@ -76,7 +83,7 @@ static void drop(struct service *service, uint64_t id) {
 }
 
 struct lease *leases_find_for(const struct call *call, uint64_t id) {
-    struct lease *lease = leases_find(call->service, id);
+    struct lease *lease = leases_find_granted(call->service, id);
     uint64_t user = rights_lease_owner(call->service->access, &call->caller.asker);
 
     if (!lease || user == 0)
@@ -129,6 +136,8 @@ static void leases_applied(struct service *service, const struct service_batch *
             add_granted(service, result);
         if (result->unrenewable_lease > 0)
             forbid_renewal(service, result);
+        if (result->lease_uses.size > 0)
+            key_leases_applied(service, result);
         if (result->ended_lease > 0) {
             drop(service, result->ended_lease);
             any_ended = true;
@@ -153,17 +162,25 @@ struct leases_page {
     uint64_t clock;
     size_t count;
     bool more;
+    bool is_first_reading; /* of this term */
     struct kv_lease leases[PAGE_LEASES];
     bool unrenewable[PAGE_LEASES];
+    uint64_t key_hashes[PAGE_LEASES];
 };
 
-static int check_owners(struct leases_page *page, const struct kv_access *access) {
+static int examine_keys(struct leases_page *page, const struct kv_access *access) {
     size_t keys = 0, i;
     int r = 0;
 
-    for (i = 0; r == 0 && i < page->count && keys < PAGE_KEYS; i++)
-        r = lease_check_keys(page->state, access, page->leases[i].id, page->leases[i].user, &keys,
-                             &page->unrenewable[i]);
+    for (i = 0; r == 0 && i < page->count && keys < PAGE_KEYS; i++) {
+        const struct kv_lease *lease = &page->leases[i];
+
+        if (!kv_access_is_open(access))
+            r = lease_check_keys(page->state, access, lease->id, lease->user, &keys,
+                                 &page->unrenewable[i]);
+        if (r == 0 && page->is_first_reading)
+            r = key_leases_find_hash(page->state, lease, &keys, &page->key_hashes[i]);
+    }
     page->more |= i < page->count;
     page->count = i;
     return r;
@@ -179,8 +196,8 @@ static void page_work(struct job *job) {
         page->result = kv_read_lease_clock(page->state, &page->clock);
     if (page->result == 0)
         page->result = kv_get_access(page->state, &access);
-    if (page->result == 0 && !kv_access_is_open(access))
-        page->result = check_owners(page, access);
+    if (page->result == 0)
+        page->result = examine_keys(page, access);
     kv_access_unref(access);
 }
 
@@ -195,7 +212,8 @@ static void take_page(struct service *service, const struct leases_page *page) {
     if (page->from == 0)
         leases->read_bytes = 0;
     for (size_t i = 0; i < page->count; i++) {
-        find_or_inherit(service, &page->leases[i])->unrenewable = page->unrenewable[i];
+        find_or_inherit(service, &page->leases[i], page->key_hashes[i])->unrenewable =
+            page->unrenewable[i];
         leases->read_bytes += page->leases[i].bytes;
     }
     if (page->more || leases->outdated) {
@@ -236,6 +254,7 @@ static void read_page(struct service *service) {
     page->service = service;
     page->state = service->state;
     page->from = service->leases->read_from;
+    page->is_first_reading = !service->leases->known;
     service->leases->page = page;
     service->host->submit(service->host, LANE_STATE, &page->job);
 }
@@ -317,7 +336,10 @@ static void start_serving(struct service *service) {
     read_page(service);
 }
 
-static void forget_all(struct leases *leases) {
+static void forget_all(struct service *service) {
+    struct leases *leases = service->leases;
+
+    key_leases_reset(service);
     expiry_reset(leases);
     checkpoints_reset(leases);
     leases_remove_all(leases);
@@ -338,7 +360,7 @@ static void leases_follow(struct service *service) {
     term = view.state == MEMBER_LEADER && view.serving ? view.term : 0;
     if (term == leases->term)
         return;
-    forget_all(leases);
+    forget_all(service);
     leases->term = term;
     member_delay_transfers(service->member, false);
     if (term > 0)
@@ -356,10 +378,12 @@ static void init(struct service *service, const struct service_options *options)
     list_init(&service->leases->unready);
     list_init(&service->leases->renewing);
     list_init(&service->leases->ends);
+    list_init(&service->leases->key_grants);
+    list_init(&service->leases->checkpoints.in_flight);
 }
 
 static void deinit(struct service *service) {
-    forget_all(service->leases);
+    forget_all(service);
     free(TAKE(service->leases));
 }
 

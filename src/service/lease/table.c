@@ -55,6 +55,12 @@ struct lease *leases_find(const struct service *service, uint64_t id) {
     return find(&service->leases->by_id, id);
 }
 
+struct lease *leases_find_granted(const struct service *service, uint64_t id) {
+    struct lease *lease = leases_find(service, id);
+
+    return lease && lease->granted > 0 ? lease : NULL;
+}
+
 size_t leases_owned_by(const struct leases *leases, uint64_t user) {
     const struct owner *owner = find(&leases->owners, user);
 
@@ -72,6 +78,7 @@ struct lease *leases_add(struct leases *leases, uint64_t id, uint64_t ttl_ms, ui
     }
     *lease = (struct lease){
         .id = id, .ttl_ms = ttl_ms, .user = user, .expires_at = leases->time + ttl_ms};
+    lease->serial = ++leases->serial;
     insert(&leases->by_id, lease);
     owner->leases++;
     leases->count++;

@@ -11,7 +11,10 @@ struct service;
  * `expiry` and `review`. They may thus be too early, and are corrected when they are reached. */
 struct lease {
     uint64_t id;
-    uint64_t granted; /* the revision of the grant; distinguishes leases with the same ID */
+    /* The revision of the grant; distinguishes leases with the same ID. It is 0 for a key lease
+     * whose grant is in flight, which has no deadlines yet. */
+    uint64_t granted;
+    uint64_t serial; /* leases->serial after the lease was added */
     uint64_t ttl_ms;
     uint64_t user; /* the owner, as in Command */
     uint64_t expires_at;
@@ -21,6 +24,12 @@ struct lease {
     bool saved;       /* its expiry is in the state, or queued for a checkpoint */
     bool ending;      /* the entry that ends this lease has been proposed */
     bool unrenewable; /* see permission.h */
+
+    /* Only for key leases (key_leases.h): */
+    bool is_vacant;     /* it has no keys */
+    uint32_t renewing;  /* the puts with a TTL in flight that use it */
+    uint32_t attaching; /* the other puts in flight that name it */
+    uint64_t key_hash;  /* of the key, TTL and user for which it may be reused; 0: none */
 };
 
 /* The state of a call that renews leases. */
@@ -42,10 +51,11 @@ struct checkpoints {
     /* When to check next whether each lease's expiry should be saved. A lease whose expiry stays
      * saved until its next renewal has no entry. */
     struct deadlines reviews;
-    struct buffer queue; /* of struct kv_lease_expiry: the items that are not applied yet */
-    uint64_t applied;    /* the number of items that were applied before those in `queue` */
-    struct checkpoint *in_flight;
-    size_t saved; /* the number of leases whose expiry is saved */
+    struct buffer queue;   /* of struct kv_lease_expiry: the items that are not applied yet */
+    uint64_t applied;      /* the number of items that were applied before those in `queue` */
+    struct list in_flight; /* of struct checkpoint */
+    size_t proposed;       /* the number of items in `queue` that those checkpoints have */
+    size_t saved;          /* the number of leases whose expiry is saved */
     /* A histogram of the leases whose expiry is saved. The index is the number of review periods
      * that a lease's TTL allows between two saves of the lease clock. */
     size_t saved_by_period[CLOCK_PERIODS_MAX + 1];
@@ -64,6 +74,7 @@ struct leases {
     void *by_id;  /* a tsearch(3) tree */
     void *owners; /* a tsearch(3) tree with the number of leases of each owner */
     size_t count;
+    uint64_t serial; /* counts the additions to the table, in all terms */
 
     bool known;         /* all leases have been read from the state */
     uint64_t read_from; /* the first id of the next page */
@@ -84,6 +95,7 @@ struct leases {
     struct deadlines expiries; /* of the leases that are not ending */
     struct list ends;          /* proposals in flight */
     size_t end_count;
+    struct list key_grants; /* proposals in flight */
     struct checkpoints checkpoints;
 
     struct list unready;      /* calls that wait until all leases are known */
@@ -102,6 +114,8 @@ uint64_t lease_renewed_at(const struct lease *lease);
 int lease_compare_ids(const void *a, const void *b);
 /* NULL if the lease does not exist. */
 struct lease *leases_find(const struct service *service, uint64_t id);
+/* Also NULL if the lease's grant is still in flight. */
+struct lease *leases_find_granted(const struct service *service, uint64_t id);
 size_t leases_owned_by(const struct leases *leases, uint64_t user);
 /* Adds a lease that is not in the table, with its full TTL. */
 struct lease *leases_add(struct leases *leases, uint64_t id, uint64_t ttl_ms, uint64_t user);

@@ -189,7 +189,7 @@ def test_the_rejection_of_a_join_request_stays_in_doubt(node):
 @pytest.mark.parametrize("first", [LOSE_ANSWER, DOUBT])
 @pytest.mark.parametrize("options", [[], ["--ttl=1"]], ids=str)
 def test_a_put_that_was_never_sent_is_not_in_doubt(node, first, options):
-    put = command_of("put", "unsent", "value", "--if-absent", *options)  # a condition needs a new lease
+    put = command_of("put", "unsent", "value", "--if-absent", *options)
     assert not meet(node, [first, CODES["NoLeader"]], put, disturbs=is_grant)[1]
     assert not node.contents(b"unsent")
 

@@ -1,5 +1,6 @@
-"""Repeated puts with a TTL, by raftkvctl and by the Python package, leave no leases behind."""
+"""Puts with a TTL, through each interface: when the key expires, and that no leases are left behind."""
 
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
@@ -9,7 +10,6 @@ from lib import python_package
 from lib.client import Refused
 from lib.cluster import RAFTKVCTL, run
 from lib.ctl import Ctl
-from lib.releases import LAST_0_1, build_release
 from lib.waiting import LIMIT, wait_until
 
 TOKEN = "raftkv-token-" + "7" * 64
@@ -47,12 +47,21 @@ class Site:
     def lease_of(self, key):
         return self.admin.call("get", key=key.encode()).item.lease
 
+    def wait_for_leases_of(self, *keys):
+        wait_until("only the keys have leases", lambda: self.leases().keys() == set(map(self.lease_of, keys)))
+
+    def age(self, lease):
+        """Waits until the lease has lost some time, and returns the remaining time."""
+        full = self.leases()[lease].ttl_ms
+        wait_until("time has passed", lambda: self.leases()[lease].remaining_ms < full - 300)
+        return self.leases()[lease].remaining_ms
+
 
 @pytest.fixture
 def site(make_cluster, monkeypatch):
     monkeypatch.setenv("RAFTKV_TLS", "no")
     with ExitStack() as stack:
-        yield Site(make_cluster(1), stack)
+        yield Site(make_cluster(1, ["LogWrites=app/"]), stack)
 
 
 def put_by_raftkvctl(site, user):
@@ -88,109 +97,66 @@ def test_a_repeated_put_renews_one_lease(site, put_as, user):
     put = put_as(user)
     put("app/seen", HOUR)
     [lease], said = site.leases(), len(site.node.said())
-    wait_until("time has passed", lambda: site.leases()[lease].remaining_ms < HOUR * 1000 - 300)
-    before = site.leases()[lease].remaining_ms
+    before = site.age(lease)
     wait_until("it is renewed", lambda: put("app/seen", HOUR) and site.leases()[lease].remaining_ms > before)
     assert list(site.leases()) == [lease] == [site.lease_of("app/seen")]
     assert "Refused" not in site.node.said()[said:]
 
 
+def test_a_repeated_put_is_one_entry_and_one_message(site):
+    site.admin.put(b"app/seen", b"", ttl_ms=HOUR * 1000)
+    revisions = [site.admin.put(b"app/seen", b"", ttl_ms=HOUR * 1000).revision for _ in range(21)]
+    assert sorted(b - a for a, b in zip(revisions, revisions[1:]))[10] == 1  # the node adds a few of its own
+    said = len(site.node.said())
+    revision = site.admin.put(b"app/seen", b"", ttl_ms=2 * HOUR * 1000).revision
+    site.wait_for_leases_of("app/seen")
+    [message] = [line for line in site.node.said()[said:].splitlines() if "app/" in line or "lease" in line]
+    assert f"put at revision {revision} " in message
+
+
 @pytest.mark.parametrize("key", ["app/seen", "app/".ljust(4096, "x")], ids=["short", "longest"])
-def test_varying_ttls_and_conditions_leave_at_most_one_unused_lease(site, put_as, key):
+def test_varying_ttls_and_conditions_leave_no_lease(site, put_as, key):
     put = put_as("shop")
     for ttl, if_value in (0, None), (0, "up"), (0, None), (2, None), (2, None), (1, None), (1, "up"):
         assert put(key, HOUR + ttl, if_value)
-        leases = site.leases()
-        assert len(leases) <= 2 and leases[site.lease_of(key)].ttl_ms == (HOUR + ttl) * 1000
+        assert site.leases()[site.lease_of(key)].ttl_ms == (HOUR + ttl) * 1000
+    site.wait_for_leases_of(key)
 
 
-def test_a_refused_put_neither_prolongs_the_key_nor_leaves_a_lease(site, put_as):
-    put = put_as("shop")
-    put("app/seen", HOUR)
+@pytest.mark.parametrize("user, ttl", [("shop", HOUR), ("shop", 2 * HOUR), ("other", HOUR)])
+def test_a_refused_put_neither_prolongs_the_key_nor_leaves_a_lease(site, put_as, user, ttl):
+    put_as("shop")("app/seen", HOUR)
     [lease] = site.leases()
-    wait_until("time has passed", lambda: site.leases()[lease].remaining_ms < HOUR * 1000 - 300)
-    before = site.leases()[lease].remaining_ms
-    assert not put("app/seen", HOUR, if_value="down")
-    assert list(site.leases()) == [lease] and site.leases()[lease].remaining_ms <= before
+    before = site.age(lease)
+    assert not put_as(user)("app/seen", ttl, if_value="down")
+    assert site.lease_of("app/seen") == lease and site.leases()[lease].remaining_ms <= before
+    site.wait_for_leases_of("app/seen")
 
 
-def test_two_users_who_take_turns_have_one_lease_each(site, put_as):
-    for put in [put_as("shop"), put_as("other")] * 3:
-        put("app/seen", HOUR)
-    assert len(site.leases()) == 2
-
-
-@pytest.mark.parametrize("difference", [0, 60])
-def test_two_users_reuse_their_leases_whatever_lease_the_key_had(site, put_as, difference):
-    shop, other = put_as("shop"), put_as("other")
-    shop("app/seen", 2 * HOUR)
-    shop("app/seen", 3 * HOUR)
-    earlier = site.leases().keys()
-    for _ in range(3):
-        other("app/seen", HOUR)
-        shop("app/seen", HOUR + difference)
-    assert len(site.leases().keys() - earlier) == 2
-
-
-@pytest.mark.parametrize("route", ["port", "bus"])
-def test_raftkvctl_reuses_the_lease_of_an_administrator_who_takes_turns_with_a_user(site, route):
-    bus = f"--bus={site.node.bus.address}", f"--node={site.node.name}"
-    ctl, shop = Ctl(*(bus if route == "bus" else site.login("admin"))), put_by_raftkvctl(site, "shop")
-    for _ in range(3):
-        shop("app/seen", HOUR)
-        ctl("put", "app/seen", "up", f"--ttl={2 * HOUR}")
-    assert len(site.leases()) == 2
-
-
-@pytest.mark.parametrize("user", ["shop", "agent"])
-def test_new_python_clients_reuse_the_lease_of_an_administrator_who_takes_turns_with_a_user(site, user):
-    for _ in range(3):
-        put_by_python(site, user)("app/seen", HOUR)
-        put_by_python(site, "admin")("app/seen", 2 * HOUR)
-    assert len(site.leases()) == 2
-
-
-@pytest.mark.parametrize("user", ["shop", "admin"])
-def test_new_python_clients_revoke_the_lease_that_they_replace(site, user):
-    for number in range(4):
-        put_by_python(site, user)("app/seen", HOUR + number)
-    assert len(site.leases()) == 2
-
-
-@pytest.mark.parametrize("users", [["agent"], ["shop", "other"], ["admin", "agent"]], ids="+".join)
-def test_a_python_client_revokes_its_last_lease_if_the_replacing_put_cannot(site, users):
-    for number, put in enumerate([put_by_python(site, user) for user in users] * 5):
+def test_users_who_take_turns_leave_no_lease(site, put_as):
+    for number, put in enumerate([put_as(user) for user in ("shop", "agent", "other", "admin")] * 2):
         put("app/seen", HOUR + number)
-        assert site.leases()[site.lease_of("app/seen")].ttl_ms == (HOUR + number) * 1000
-    assert len(site.leases()) == 2 * len(users)
+    site.wait_for_leases_of("app/seen")
+    assert "Refused" not in site.node.said()
 
 
-@pytest.mark.parametrize("step, is_conditional, left", [(0, False, 1), (1, False, 2), (0, True, 1)])
-def test_a_python_client_leaves_no_leases_if_it_deletes_the_key_each_time(site, step, is_conditional, left):
-    store, missing = site.store("shop"), python_package.load().Missing("app/job")
-    for number in range(5):
-        store.put("app/job", "running", ttl=HOUR + step * number, only_if=missing if is_conditional else None)
-        assert store.delete("app/job")
-    assert len(site.leases()) == left
+REMOVALS = {
+    "delete": ("delete", dict(key=b"app/job")),
+    "range": ("delete", dict(range=dict(prefix=b"app/"))),
+    "transaction": ("transaction", dict(operations=[dict(delete=dict(range=dict(prefix=b"app/")))])),
+    "permanent": ("put", dict(key=b"app/job")),
+}
 
 
-def test_a_python_client_keeps_its_last_lease_if_another_key_has_it(site):
-    put = put_by_python(site, "agent")
-    put("app/seen", HOUR)
-    put("app/seen", HOUR + 1)
-    shared = site.lease_of("app/seen")
-    site.admin.call("put", key=b"app/companion", lease=shared)
-    put("app/seen", HOUR + 2)
-    assert site.lease_of("app/companion") == shared
-
-
-def test_a_python_client_remembers_only_the_keys_that_it_has_put_last(site, monkeypatch):
-    monkeypatch.setattr(python_package.load()._key_lease, "REMEMBERED_KEYS", 2)
-    store = site.store("agent")
-    for number in range(5):
-        store.put("app/seen", "up", ttl=HOUR + number)
-        store.put(f"app/{number}", "up", ttl=HOUR)
-    assert len(site.leases()) == 2 + 5 and len(store._driver.last_leases) == 2
+@pytest.mark.parametrize("removal", REMOVALS)
+def test_a_lease_ends_when_its_key_leaves_it(site, removal):
+    kind, fields = REMOVALS[removal]
+    for number in range(40):
+        site.admin.put(b"app/job", b"", ttl_ms=(HOUR + number % 3) * 1000, only_if=dict(lease=0))
+        site.admin.call(kind, **fields)
+    site.wait_for_leases_of()
+    assert bool(site.admin.list(b"app/").items) == (removal == "permanent")
+    assert Ctl(*site.login("admin")).json("stats")["leases.lapsed"] == 0
 
 
 def test_a_put_ends_no_lease_that_something_else_may_need(site, put_as):
@@ -201,47 +167,74 @@ def test_a_put_ends_no_lease_that_something_else_may_need(site, put_as):
     shared = site.lease_of("app/seen")
     site.admin.call("put", key=b"app/companion", lease=shared)
     put("app/seen", HOUR + 1)
+    put("app/seen", HOUR + 2)
+    wait_until("the second lease has ended", lambda: len(site.leases()) == 3)
     assert site.lease_of("app/companion") == shared and granted in site.leases()
+    site.admin.delete(b"app/companion")
+    wait_until("the shared lease has ended", lambda: shared not in site.leases())
 
 
-def test_a_put_avoids_a_shorter_lease_that_has_taken_its_id(site, put_as):
-    put = put_as("admin")
-    put("app/seen", 2 * HOUR)
+def test_a_put_renews_the_same_lease_after_a_restart_even_if_it_has_other_keys(site):
+    put = put_by_raftkvctl(site, "shop")
+    put("app/seen", HOUR)
+    lease = site.lease_of("app/seen")
+    site.admin.call("put", key=b"app/companion", lease=lease)
+    site.node.stop()
+    site.node.start()
+    put("app/seen", HOUR)
+    assert Ctl(*site.login("admin")).json("get", "app/seen")["lease"] == lease
+
+
+def test_no_client_can_take_the_id_of_a_keys_lease(site):
+    site.admin.put(b"app/seen", b"", ttl_ms=HOUR * 1000)
     [lease] = site.leases()
     site.admin.call("revoke_lease", lease=lease)
-    site.admin.call("grant_lease", lease=lease, ttl_ms=HOUR * 1000)
-    put("app/seen", 2 * HOUR)
-    assert site.leases()[site.lease_of("app/seen")].ttl_ms == 2 * HOUR * 1000
-
-
-def test_raftkvctl_and_python_clean_up_after_each_other(site):
-    puts = [put_by_raftkvctl(site, "shop"), put_by_python(site, "shop")]
-    for put in puts:
-        put("app/seen", HOUR)
-    assert len(site.leases()) == 1
-    for number, put in enumerate(puts * 2):
-        put("app/seen", HOUR + 1 + number)
-    assert len(site.leases()) == 2
+    with pytest.raises(Refused, match="ALREADY_EXISTS.*reserved for keys with a TTL"):
+        site.admin.call("grant_lease", lease=lease, ttl_ms=1000)
 
 
 def test_concurrent_puts_never_lose_the_key_or_a_lease(site):
     store = site.store("shop")
 
     def put(number):
-        store.put("app/seen", bytes(100_000), ttl=HOUR + number)
+        store.put("app/seen", bytes(100_000), ttl=HOUR + number % 7)
         return store.get_item("app/seen").lease
 
-    put(0)
     with ThreadPoolExecutor(4) as pool:
-        assert all(pool.map(put, range(1, 41)))
-    assert len(site.leases()) == 2
+        assert all(pool.map(put, range(40)))
+    site.wait_for_leases_of("app/seen")
 
 
-def test_a_put_over_the_bus_revokes_the_lease_that_it_replaces(site):
-    ctl = Ctl(f"--bus={site.node.bus.address}", f"--node={site.node.name}")
-    for number in range(4):
-        ctl("put", "app/seen", "up", f"--ttl={HOUR + number}")
-    assert len(site.leases()) == 2
+def test_busctl_and_raftkvctl_over_the_bus_set_keys_that_expire(site):
+    node, begun = site.node, time.monotonic()
+    options = "1", "ttl_ms", "t", "1000"
+    node.bus.call(node.name, "KV.PutWithOptions", "vva{sv}", "s", "app/a", "s", "up", *options)
+    Ctl(f"--bus={node.bus.address}", f"--node={node.name}")("put", "app/b", "up", "--ttl=1")
+    wait_until("the keys have expired", lambda: not site.admin.list(b"app/").items)
+    assert time.monotonic() - begun >= 1
+
+
+@pytest.mark.parametrize(
+    "fields, complaint",
+    [
+        (dict(ttl_ms=999), "between 1000 ms and"),
+        (dict(ttl_ms=2**64 - 1), "between 1000 ms and"),
+        (dict(ttl_ms=1000, lease=7), "only one of ttl_ms, lease and ignore_lease"),
+        (dict(ttl_ms=1000, ignore_lease=True), "only one of ttl_ms, lease and ignore_lease"),
+        (dict(ttl_ms=1000, ignore_value=True), "needs an existing key"),
+    ],
+)
+def test_an_invalid_put_is_refused(site, fields, complaint):
+    with pytest.raises(Refused, match=complaint):
+        site.admin.call("put", key=b"app/seen", **fields)
+
+
+def test_a_put_with_a_ttl_can_depend_on_other_keys(site):
+    store, raftkv = site.store("shop"), python_package.load()
+    store.put("app/seen", "up", ttl=HOUR, only_if=[raftkv.Missing("app/a"), raftkv.Missing("app/b")])
+    with pytest.raises(raftkv.CompareFailed):
+        store.put("app/other", "up", ttl=HOUR, only_if=raftkv.Missing("app/seen"))
+    site.wait_for_leases_of("app/seen")
 
 
 def test_an_update_keeps_the_lease_of_another_user(site):
@@ -249,17 +242,6 @@ def test_an_update_keeps_the_lease_of_another_user(site):
     lease = site.lease_of("app/vouchers")
     assert site.store("shop").update("app/vouchers", lambda old: str(int(old) - 1)) == "99"
     assert site.lease_of("app/vouchers") == lease
-
-
-def test_python_puts_and_updates_on_a_node_that_chooses_all_ids_itself(make_cluster, monkeypatch):
-    monkeypatch.setenv("RAFTKV_TLS", "no")
-    cluster = make_cluster(0)
-    cluster.program = build_release(LAST_0_1) / "src/daemon/raftkvd"
-    cluster.start(1)
-    with python_package.load().Client(cluster.nodes[0].client_address, config="none", timeout=LIMIT) as store:
-        store.put("seen", "up", ttl=HOUR)
-        lease = store.get_item("seen").lease
-        assert store.update("seen", str.upper) == "UP" and store.get_item("seen").lease == lease != 0
 
 
 def use_up_leases(site, client):
@@ -281,22 +263,18 @@ def test_a_user_at_the_limit_of_leases_is_logged_once_and_counted(site):
     assert Ctl(*site.login("admin")).json("stats")["limits.refused"] == 3
 
 
-def test_a_python_client_at_the_limit_renews_its_lease_after_a_put_of_another_user(site, monkeypatch):
-    """The refusal is imitated, because a user who may write reaches the limit only at 250,000 leases."""
-    raftkv = python_package.load()
-    execute = raftkv._key_lease.execute
-
-    async def refuse_grants(driver, request):
-        if isinstance(request, raftkv._key_lease.GrantLease):
-            raise raftkv.Busy("The limit is reached.")
-        return await execute(driver, request)
-
-    site.store("shop").put("app/seen", "up", ttl=HOUR)
-    lease = site.lease_of("app/seen")
-    site.store("other").put("app/seen", "up", ttl=2 * HOUR)
-    monkeypatch.setattr(raftkv._key_lease, "execute", refuse_grants)
-    site.store("shop").put("app/seen", "up", ttl=HOUR)
-    assert site.lease_of("app/seen") == lease
+@pytest.mark.long
+def test_a_user_at_the_limit_can_repeat_a_put_but_not_add_a_key(site):
+    with site.node.client() as client:
+        client.call("authenticate", user="agent", password=TOKEN)
+        client.put(b"app/seen", b"", ttl_ms=HOUR * 1000)
+        for size in [999] + [1000] * 249:
+            for _ in range(size):
+                client.send("grant_lease", ttl_ms=HOUR * 1000)
+            assert not any(client.receive().HasField("error") for _ in range(size))
+        client.put(b"app/seen", b"", ttl_ms=HOUR * 1000)
+        with pytest.raises(Refused, match="BUSY.*limit of 250000 leases"):
+            client.put(b"app/new", b"", ttl_ms=HOUR * 1000)
 
 
 def test_clients_do_not_repeat_a_grant_at_the_limit_of_leases(site):
@@ -311,9 +289,6 @@ def test_clients_do_not_repeat_a_grant_at_the_limit_of_leases(site):
     with pytest.raises(raftkv.PermissionDenied):  # so the put was sent, without a session
         store.put("app/seen", "up")
     assert new_refusals() == 1
-    with pytest.raises(raftkv.Busy, match="limit of 1000 leases"):
-        store.put("app/seen", "up", ttl=HOUR)
-    assert new_refusals() == 2  # the session's lease, and the key's
     with pytest.raises(raftkv.Busy), store.lock("report", on_lost=raftkv.FINISH_BLOCK):
         pass
     assert new_refusals() == 1

@@ -77,17 +77,8 @@ def test_a_key_with_a_ttl_outlives_its_client_and_then_expires(raftkv, cluster, 
         assert [watch.get(LIMIT).value for _ in range(2)] == ["brief", None]
     assert store.update("ttl/long", str.upper) == "FIRST"
     with cluster.leader().client() as client:
-        leases = [lease.id for lease in client.call("leases").leases if lease.ttl_ms == 77_777_000]
-    assert leases == [store.get_item("ttl/long").lease]
-
-
-def test_a_put_gets_another_lease_if_the_first_has_expired(raftkv, store, monkeypatch):
-    expired, read = [1 << 40], raftkv._requests.GrantLease._read
-    monkeypatch.setattr(
-        raftkv._requests.GrantLease, "_read", lambda *answer: expired.pop() if expired else read(*answer)
-    )
-    store.put("ttl/late", "", ttl=3600)
-    assert not expired and store.get_item("ttl/late").lease
+        [lease] = client.call("leases", lease=store.get_item("ttl/long").lease).leases
+    assert lease.ttl_ms == 77_777_000
 
 
 def test_an_update_is_refused_if_its_condition_fails_before_the_write(raftkv, store):

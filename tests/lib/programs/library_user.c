@@ -451,6 +451,15 @@ static void run_leases(char **words) {
     must(raftkv_call(client, raftkv_revoke_lease(lease), NULL) == 0);
     must(raftkv_call(client, raftkv_get(raftkv_text("leased")), NULL) == RAFTKV_ERROR_NOT_FOUND);
     must(raftkv_call(client, raftkv_renew_lease(lease), NULL) == RAFTKV_ERROR_NOT_FOUND);
+    request = raftkv_put(raftkv_text("leased"), raftkv_text(""));
+    raftkv_request_set_ttl(request, 0);
+    must(raftkv_call(client, request, NULL) == RAFTKV_ERROR_INVALID_ARGUMENT);
+    request = raftkv_put(raftkv_text("leased"), raftkv_text(""));
+    raftkv_request_set_ttl(request, 60000);
+    must(raftkv_call(client, request, NULL) == 0);
+    must(raftkv_call(client, raftkv_get(raftkv_text("leased")), &answer) == 0);
+    must(raftkv_answer_item(answer, 0)->lease != 0);
+    raftkv_answer_free(answer);
     puts("ok");
 }
 

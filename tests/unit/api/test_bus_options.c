@@ -86,7 +86,8 @@ static void a_wrong_option_is_refused_with_what_is_allowed(void **state) {
     assert_error(
         unknown, INVALID,
         "PutWithOptions does not accept \"if_absent\". Valid names: only_if (a{sv}), previous (b), "
-        "lease (t), ignore_value (b), ignore_lease (b), session (t), number (t), answered (t).");
+        "lease (t), ignore_value (b), ignore_lease (b), ttl_ms (t), session (t), number (t), "
+        "answered (t).");
     type = call(*state, KV, "ListWithOptions", "a{sv}", 1, "limit", "d", 5.0);
     assert_error(type, INVALID, "ListWithOptions takes limit (u), but it was given the type d.");
     nested = call(*state, KV, "DeleteWithOptions", "va{sv}", "s", "k", 1, "only_if", "a{sv}", 1,

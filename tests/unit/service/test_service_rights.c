@@ -354,7 +354,7 @@ static const struct {
     const char *fields;
 } looked_at[] = {
     {&raftkv__v1__put_request__descriptor,
-     "key value only_if previous lease ignore_value ignore_lease"},
+     "key value only_if previous lease ignore_value ignore_lease ttl_ms"},
     {&raftkv__v1__get_request__descriptor, "key stale min_revision revision allow_missing"},
     {&raftkv__v1__delete_request__descriptor, "key range only_if previous"},
     {&raftkv__v1__list_request__descriptor,

@@ -1,0 +1,318 @@
+#include "service/lease/key_leases.h"
+
+#include <endian.h>
+#include <openssl/sha.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "proto/bytes.h"
+#include "proto/transactions.h"
+#include "service/auth/rights.h"
+#include "service/core/core.h"
+#include "service/core/protocol.h"
+#include "service/lease/checkpoints.h"
+#include "service/lease/expiry.h"
+#include "service/lease/lease.h"
+
+/* A key's lease is looked for under this many IDs. The first is taken while an earlier lease of the
+ * key is ending, or by chance. */
+enum { REUSED_IDS = 4 };
+
+/* ---- IDs ---- */
+
+/* Never returns 0. The hash is cryptographic, so that a user cannot make many keys compete for the
+ * same IDs. */
+static uint64_t hash_key(struct bytes key, uint64_t ttl_ms, uint64_t user) {
+    const uint64_t numbers[] = {htole64(ttl_ms), htole64(user)};
+    uint8_t text[sizeof numbers + KEY_SIZE_MAX], digest[SHA256_DIGEST_LENGTH];
+    size_t size = key.size < KEY_SIZE_MAX ? key.size : KEY_SIZE_MAX;
+    uint64_t hash;
+
+    memcpy(text, numbers, sizeof numbers);
+    memcpy(text + sizeof numbers, key.data, size);
+    SHA256(text, sizeof numbers + size, digest);
+    memcpy(&hash, digest, sizeof hash);
+    return le64toh(hash) | UINT64_C(1) << 32;
+}
+
+/* The IDs of a hash, in the order of preference. The step is odd, so they cover the whole range. */
+static uint64_t id_of(uint64_t hash, uint64_t number) {
+    return KEY_LEASE_FIRST + (uint32_t)(hash + number * (hash >> 32));
+}
+
+struct key_search {
+    const struct kv_lease *lease;
+    size_t keys;
+    uint64_t hash;
+};
+
+static bool test_key(void *data, struct bytes key) {
+    struct key_search *search = data;
+    uint64_t hash = hash_key(key, search->lease->ttl_ms, search->lease->user);
+
+    search->keys++;
+    for (uint64_t i = 0; i < REUSED_IDS; i++)
+        if (id_of(hash, i) == search->lease->id)
+            search->hash = hash;
+    return search->hash == 0;
+}
+
+int key_leases_find_hash(struct state *state, const struct kv_lease *lease, size_t *keys,
+                         uint64_t *ret_hash) {
+    struct key_search search = {.lease = lease};
+    int r = lease->is_key_lease ? kv_walk_lease_keys(state, lease->id, test_key, &search) : 0;
+
+    if (r != 0)
+        return r;
+    *keys += search.keys;
+    *ret_hash = search.hash;
+    return 0;
+}
+
+/* ---- grants ---- */
+
+struct key_grant {
+    struct proposal proposal;
+    struct service *service; /* NULL once the proposal is abandoned */
+    struct list link;
+    uint64_t lease;
+    struct failure *refusal; /* set only while member_propose() runs */
+};
+
+static void grant_done(struct proposal *proposal, const struct failure *failure,
+                       const void *result) {
+    _cleanup_free_ struct key_grant *grant = container_of(proposal, struct key_grant, proposal);
+    const struct kv_result *applied = result;
+    struct lease *lease;
+
+    if (!grant->service)
+        return;
+    list_remove(&grant->link);
+    if (failure && grant->refusal)
+        *grant->refusal = *failure;
+    lease = leases_find(grant->service, grant->lease);
+    if ((failure || applied->code != ERROR_OK) && lease && lease->granted == 0)
+        leases_remove(grant->service->leases, lease);
+}
+
+/* Adds a lease to the table, and proposes its grant. Returns NULL if the call has failed. */
+static struct lease *propose_grant(struct call *call, uint64_t hash, uint64_t ttl_ms,
+                                   uint64_t user) {
+    struct service *service = call->service;
+    struct failure refusal = {0};
+    struct key_grant *grant;
+    struct lease *lease;
+    uint64_t number = 0;
+
+    if (!kv_access_is_open(service->access) && !leases_within_limit(call))
+        return NULL;
+    while (leases_find(service, id_of(hash, number)))
+        number++;
+    lease = leases_add(service->leases, id_of(hash, number), ttl_ms, user);
+    lease->key_hash = hash;
+    grant = xmalloc(sizeof *grant);
+    *grant = (struct key_grant){
+        .proposal = {.type = ENTRY_COMMAND, .grows = true, .done = grant_done},
+        .service = service,
+        .lease = lease->id,
+        .refusal = &refusal,
+    };
+    kv_encode_grant_lease(ttl_ms, lease->id, &grant->proposal.data, &grant->proposal.size);
+    if (user > 0)
+        kv_encode_asker(user, 0, &grant->proposal.data, &grant->proposal.size);
+    list_init(&grant->link);
+    list_append(&service->leases->key_grants, &grant->link);
+    member_propose(service->member, &grant->proposal);
+    if (refusal.code != ERROR_OK) {
+        call_fail(call, &refusal);
+        return NULL;
+    }
+    grant->refusal = NULL;
+    return lease;
+}
+
+void key_leases_reset(struct service *service) {
+    LIST_DRAIN (struct key_grant, grant, &service->leases->key_grants, link)
+        grant->service = NULL;
+}
+
+void key_leases_fail_missing(struct call *call) {
+    leases_refuse_at_cluster_limit(call);
+}
+
+/* ---- choosing the lease of a put ---- */
+
+/* While a put is in flight, its lease neither expires nor has a saved expiry. A series of puts with
+ * false conditions must not keep it that way, so they avoid a lease for which that matters. */
+static bool may_reuse(const struct leases *leases, const struct lease *lease, bool is_conditional) {
+    if (lease->granted == 0)
+        return true;
+    if (lease->ending || lease->unrenewable || lease->expires_at <= leases->time)
+        return false;
+    return !is_conditional || !checkpoints_is_idle(leases, lease);
+}
+
+/* Returns NULL if the call has failed. */
+static struct lease *choose_lease(struct call *call, const Raftkv__V1__PutRequest *put) {
+    struct service *service = call->service;
+    uint64_t user = rights_lease_owner(service->access, &call->caller.asker);
+    uint64_t hash = hash_key(bytes_in(put->key), put->ttl_ms, user);
+
+    leases_count_time(service);
+    for (uint64_t i = 0; i < REUSED_IDS; i++) {
+        struct lease *lease = leases_find(service, id_of(hash, i));
+
+        if (!lease || lease->key_hash != hash ||
+            !may_reuse(service->leases, lease, put_is_conditional(call->request)))
+            continue;
+        if (checkpoints_propose_clear(service, lease))
+            return lease;
+        call_fail_with(call, ERROR_BUSY, "Too many writes are in flight; nothing happened.");
+        return NULL;
+    }
+    return propose_grant(call, hash, put->ttl_ms, user);
+}
+
+/* ---- writes in flight ---- */
+
+typedef bool (*lease_test)(struct call *call, uint64_t id);
+
+struct lease_walk {
+    struct call *call;
+    lease_test test;
+};
+
+static bool test_put(const Raftkv__V1__PutRequest *put, const struct lease_walk *walk) {
+    return is_key_lease_id(put->lease) && walk->test(walk->call, put->lease);
+}
+
+static bool test_operation(const Raftkv__V1__TransactionOperation *operation, void *walk) {
+    return operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT &&
+           test_put(operation->put, walk);
+}
+
+/* Whether test() is true for any key lease that a put of the call names by its ID. */
+static bool any_named_lease(struct call *call, lease_test test) {
+    const Raftkv__V1__Request *request = call->request;
+    struct lease_walk walk = {call, test};
+
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_PUT)
+        return test_put(request->put, &walk);
+    return request->body_case == RAFTKV__V1__REQUEST__BODY_TRANSACTION &&
+           transaction_any(request->transaction, test_operation, &walk);
+}
+
+/* Returns NULL if the lease that had this ID when the write was proposed is gone. */
+static struct lease *find_held(const struct call *call, uint64_t id) {
+    const struct key_lease_hold *hold = call->state;
+    struct lease *lease = leases_find(call->service, id);
+
+    return lease && lease->serial <= hold->serial ? lease : NULL;
+}
+
+static bool is_named(struct call *call, uint64_t id) {
+    (void)call, (void)id;
+    return true;
+}
+
+static bool hold_named(struct call *call, uint64_t id) {
+    struct lease *lease = find_held(call, id);
+
+    if (lease)
+        lease->attaching++;
+    return false;
+}
+
+static bool release_named(struct call *call, uint64_t id) {
+    struct lease *lease = find_held(call, id);
+
+    if (lease) {
+        lease->attaching--;
+        expiry_update(call->service->leases, lease);
+    }
+    return false;
+}
+
+bool key_leases_hold(struct call *call, uint64_t *ret_lease) {
+    const Raftkv__V1__PutRequest *put = request_put_with_ttl(call->request);
+    struct key_lease_hold *hold = call->state;
+    struct lease *lease = NULL;
+
+    if (!put && !any_named_lease(call, is_named)) {
+        *ret_lease = 0;
+        return true;
+    }
+    if (put && !call_require_protocol(call, PROTOCOL_V5, "keys with a TTL"))
+        return false;
+    if (!leases_ready(call) || (put && !(lease = choose_lease(call, put))))
+        return false;
+    *hold = (struct key_lease_hold){call->service->leases->serial, lease ? lease->id : 0};
+    if (lease)
+        lease->renewing++;
+    else
+        any_named_lease(call, hold_named);
+    *ret_lease = hold->lease;
+    return true;
+}
+
+/* Whether this entry has put the key. A retry in a session gets the result of an earlier entry. */
+static bool has_put_key(const struct call *call, const struct kv_result *result) {
+    return result && result->revision == call->proposal.index && result->transaction &&
+           result->transaction->succeeded;
+}
+
+static void settle_put(struct service *service, struct lease *lease, bool renews) {
+    struct leases *leases = service->leases;
+
+    lease->renewing--;
+    if (lease->granted == 0)
+        return;
+    if (renews) {
+        leases_count_time(service);
+        lease->expires_at = leases->time + lease->ttl_ms;
+    }
+    checkpoints_resume(leases, lease, renews);
+    expiry_update(leases, lease);
+}
+
+void key_leases_settle(struct call *call, const struct kv_result *result) {
+    struct key_lease_hold *hold = call->state;
+    struct lease *lease;
+
+    if (hold->serial == 0)
+        return;
+    if (hold->lease == 0)
+        any_named_lease(call, release_named);
+    else if ((lease = find_held(call, hold->lease)))
+        settle_put(call->service, lease, has_put_key(call, result));
+    *hold = (struct key_lease_hold){0};
+}
+
+bool key_leases_withdraw(struct call *call, uint64_t id) {
+    struct service *service = call->service;
+    struct lease *lease;
+    uint64_t user;
+
+    if (!is_key_lease_id(id))
+        return true;
+    if (!leases_ready(call))
+        return false;
+    lease = leases_find(service, id);
+    user = rights_lease_owner(service->access, &call->caller.asker);
+    if (lease && (user == 0 || user == lease->user || service->etcd_access_rules))
+        lease->key_hash = 0;
+    return true;
+}
+
+void key_leases_applied(struct service *service, const struct kv_result *result) {
+    const struct kv_lease_use *uses = (const void *)result->lease_uses.data;
+
+    for (size_t i = 0; i < result->lease_uses.size / sizeof *uses; i++) {
+        struct lease *lease = leases_find(service, uses[i].lease);
+
+        if (!lease)
+            continue;
+        lease->is_vacant = !uses[i].has_keys;
+        expiry_update(service->leases, lease);
+    }
+}
