@@ -12,17 +12,17 @@
 #define CHOOSE_DIRECTORY \
     "Move it away, or choose a directory for the administrator's with --directory=."
 /* Appended to advice that changes other members. On a cloned machine, such advice would change the
- * members of the original cluster. */
+ * members of the original cluster. On a replaced one, the name may be that of the replacement. */
 #define ON_CLONE " On a clone, run only \"raftkvctl leave --name={node} --force\"."
-#define ONLY_FORCE " On a cloned machine, use only --force."
-#define NO_REMOVAL " On a clone, do not remove the member."
+#define NO_REMOVAL " On a clone, or if a replacement has the same name, do not remove the member."
 #define STOP_OTHERS                                                                        \
     "A restore here would split it. Stop the other members first, or rehearse on another " \
     "machine. To bring keys back while it runs, see \"raftkvctl help revert\"." ON_CLONE
 #define RETURN                                                                                  \
     "To return to that cluster, run \"raftkvctl member remove {node}\" and \"raftkvctl invite " \
     "{node}\" there, and join again. If it has no majority, run \"raftkvctl recover\" there "   \
-    "instead. To create a second cluster, use --force."
+    "instead. Do not remove a member that has another machine's address. To create a second "   \
+    "cluster, use --force."
 #define MISSED_ROTATION                                                                        \
     "If they have replaced the CA without {node}, run \"raftkvctl invite {node}\" there, and " \
     "join again."

@@ -6,6 +6,10 @@
 
 #include "base/error.h"
 
+/* Follows the advice to remove this machine's member by its name. */
+#define ONLY_FORCE                                                                                \
+    " On a cloned machine, or if a replacement has the same name, use only --force: the removal " \
+    "would hit the other machine."
 #define SALVAGE(name)                    \
     "run \"raftkvd --salvage=FILE " name \
     "\" on its machine, and restore that file with \"raftkvctl init --restore=FILE --force\"."

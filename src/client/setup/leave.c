@@ -217,8 +217,7 @@ static int leave_cluster(struct leaving *leaving) {
     }
     if (!task->arguments->force) {
         notice("hint: If the cluster works without %s, run \"raftkvctl member remove %s\" on "
-               "another node. Once it is removed, use --force here to delete its data. On a cloned "
-               "machine, use only --force.",
+               "another node. Once it is removed, use --force here to delete its data." ONLY_FORCE,
                task->name, task->name);
         return r;
     }
@@ -429,8 +428,8 @@ static int leave_as_node(struct task *task, struct leaving *leaving) {
     if (r == 0 && (leaving->removal_failed || (leaving->node.plan.hazards & HAZARDS_STILL_LISTED)))
         task_report(task,
                     "If the cluster still lists %s, run \"raftkvctl member remove %s\" on another "
-                    "node. Skip that if this machine is a clone or a copy, because it would remove "
-                    "the original.",
+                    "node. Skip that if this machine is a clone or a copy, or if a replacement has "
+                    "the same name, because it would remove the other machine.",
                     task->name, task->name);
     return r;
 }

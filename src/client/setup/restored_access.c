@@ -130,8 +130,9 @@ static void compare_user(const StoredUser *stored, const StoredUser *later) {
 
     if (!later || later->id != stored->id) {
         warning("The restore undoes the removal of the user %s. Afterwards, run \"raftkvctl user "
-                "remove %s\".",
-                user->name, user->name);
+                "remove %s\".%s",
+                user->name, user->name,
+                later ? " That also locks out the later user of that name: invite it again." : "");
         return;
     }
     compare_certificates(user, later->user);

@@ -57,10 +57,11 @@ bool invite_require_free_name(struct call *call, const char *name) {
     const char *member = invite_find_member(call->service, name);
 
     if (member)
-        call_fail_with(call, ERROR_ALREADY_EXISTS,
-                       "%s is already a member. If its machine was rebuilt, remove it first with "
-                       "\"raftkvctl member remove %s\".",
-                       member, member);
+        call_fail_with(
+            call, ERROR_ALREADY_EXISTS,
+            "%s is already a member. If its machine was rebuilt, and no replacement has "
+            "joined under that name, remove it first with \"raftkvctl member remove %s\".",
+            member, member);
     return !member;
 }
 

@@ -36,6 +36,17 @@ def test_every_hint_in_the_sources_is_followed():
     assert [kind for kind in FOLLOWED if not hasattr(Follower, kind)] == []
 
 
+def test_each_advice_to_remove_this_machines_member_allows_for_a_replacement():
+    """A machine that cannot reach its cluster does not know whether its name is another machine's by now."""
+    setup = REPOSITORY / "src/client/setup"
+    source = "".join((setup / name).read_text() for name in ("hazards.h", "hazards.c", "leave.c"))
+    caveat = r"replacement has|another machine's address|ONLY_FORCE|NO_REMOVAL"
+    removal = r"member remove (?:\{node\}|%s)|remove the member from"
+    advice = re.findall(rf"(?s)(?:{removal})(.*?)(?:\)[,;]\n|\n#)", source)
+    assert len(advice) >= 9
+    assert [text for text in advice if not re.search(caveat, text)] == []
+
+
 @pytest.mark.parametrize(
     "line", ['Run "raftkvctl verify", or use --force.', "Add --stale.", 'Try "raftkvctl invite db-1" here.']
 )

@@ -139,6 +139,18 @@ def test_a_stopped_member_needs_force_even_if_it_was_once_removed(network, first
     first.ok("member", "remove", machine.name)
 
 
+def test_an_old_machine_warns_that_its_name_may_be_that_of_its_replacement(network, first):
+    old, new = join(first, network.add()), network.add()
+    old.stop(old.name)
+    first.ok("member", "remove", old.name)
+    set_up(new, "join", first.ok("invite", old.name)["token"])
+    assert "no replacement has joined" in first.ctl("invite", old.name).stderr
+    assert "if a replacement has the same name, use only --force" in refusal(old)
+    assert "if a replacement has the same name" in old.ok("leave", "--yes", "--force")["steps"][-1]
+    assert old.name in names(new)
+    new.ok("leave", "--yes")
+
+
 def test_deleting_the_copied_node_of_a_clone_does_not_remove_the_original(network, first):
     """The clone's own node answers at the loopback address of the copied one."""
     original, clone = (join(first, network.add(with_bus=False)) for _ in range(2))
