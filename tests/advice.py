@@ -14,7 +14,6 @@ LISTED = {
     "a rehearsal is deleted": ("leave --name=test", r"\[rehearsal\]"),
     "keep old members off": (f"recover|{RESTORE}", "Old members that are off must stay off"),
     "repeat revocations": (RESTORE, "Later removals of users, revocations"),
-    "replace an old CA": (RESTORE, "A backup cannot show whether this CA was replaced"),
     "invite again": ("certificate rotate --stolen", r"\[locked-out\]"),
 }
 

@@ -1,5 +1,6 @@
 #include "backup/origin.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/address.h"
+#include "base/cleanup.h"
 
 enum { SKEW_S = 60 }; /* tolerated between the clocks of two machines */
 
@@ -43,6 +45,30 @@ struct cluster_ids backup_clusters(const struct backup_source *source,
     return clusters;
 }
 
+/* Leaves the descriptor's offset as it is. */
+static bool read_header(int fd, struct backup_header *ret) {
+    _cleanup_(backup_file_deinit) struct backup_file file = {.fd = fd};
+    const off_t offset = lseek(fd, 0, SEEK_CUR);
+    struct failure ignored;
+    bool is_read = lseek(fd, 0, SEEK_SET) == 0 && backup_file_begin(&file, ret, &ignored) == 0;
+
+    lseek(fd, offset, SEEK_SET);
+    return is_read;
+}
+
+bool archive_read_newest_header(const char *path, uint64_t cluster_id, struct backup_header *ret) {
+    _cleanup_(archive_deinit) struct archive archive = ARCHIVE_NULL;
+    _cleanup_close_ int fd = -1;
+    struct failure ignored;
+
+    if (archive_open(&archive, path, &ignored) != 0)
+        return false;
+    for (size_t i = archive.count; i-- > 0 && fd < 0;)
+        if (archive.files[i].kind == ARCHIVE_BASE && archive.files[i].cluster_id == cluster_id)
+            fd = openat(archive.fd, archive_name_of(&archive.files[i]).text, O_RDONLY | O_CLOEXEC);
+    return fd >= 0 && read_header(fd, ret);
+}
+
 struct origin origin_of_header(const struct backup_header *header) {
     if (header->stale && header->last_write > 0)
         return (struct origin){header->cluster_id, header->last_write, ORIGIN_LAST_WRITE};
@@ -51,19 +77,12 @@ struct origin origin_of_header(const struct backup_header *header) {
 }
 
 struct origin origin_of_source(const struct backup_source *source) {
-    _cleanup_(backup_file_deinit) struct backup_file file = {.fd = source->keys.fd};
     _cleanup_(backup_header_deinit) struct backup_header header = {0};
-    const off_t offset = lseek(file.fd, 0, SEEK_CUR);
-    struct failure ignored;
 
     if (source->kind == BACKUP_SOURCE_ARCHIVE)
         return (struct origin){source->point.cluster_id, source->point.position.time,
                                ORIGIN_CURRENT};
-    if (lseek(file.fd, 0, SEEK_SET) == 0) {
-        (void)backup_file_begin(&file, &header, &ignored);
-        lseek(file.fd, offset, SEEK_SET);
-    }
-    return origin_of_header(&header);
+    return read_header(source->keys.fd, &header) ? origin_of_header(&header) : (struct origin){0};
 }
 
 struct age_text age_format(uint64_t seconds) {

@@ -247,17 +247,31 @@ static bool is_linked_by_rotation(const struct backup_settings *settings, const 
            is_recorded(settings, rotation.new.certificate);
 }
 
+static bool confirms(const struct backup_settings *settings, const char *directory,
+                     const X509 *authority) {
+    return is_recorded(settings, authority) || is_linked_by_rotation(settings, directory);
+}
+
+/* The restored point has the header of its base, but a later base may show a rotation. */
+static bool archive_confirms(const struct restore *restore, const char *directory,
+                             const X509 *authority) {
+    _cleanup_(backup_header_deinit) struct backup_header newest = {0};
+
+    return archive_read_newest_header(restore->node->task->arguments->restore,
+                                      restore->summary.header.cluster_id, &newest) &&
+           confirms(&newest.settings, directory, authority);
+}
+
 static enum evidence compare_authority(const struct restore *restore, const char *directory,
                                        const X509 *authority) {
     const struct backup_header *header = &restore->summary.header;
     int64_t created = certificate_seconds(X509_get0_notBefore(authority)) + BACKDATED_S;
 
+    if (restore->is_archive && archive_confirms(restore, directory, authority))
+        return EVIDENCE_FOR;
     if (!header->settings.is_known)
         return EVIDENCE_MISSING;
-    /* A match proves nothing for an archive. Its header is that of its base backup, which may be
-     * much older than the archived changes. */
-    if (is_recorded(&header->settings, authority) ||
-        is_linked_by_rotation(&header->settings, directory))
+    if (confirms(&header->settings, directory, authority))
         return restore->is_archive ? EVIDENCE_MISSING : EVIDENCE_FOR;
     /* A CA that is newer than the backup may still be the right one: a member that has joined after
      * a rotation has no list of the earlier CAs. */
@@ -436,12 +450,10 @@ void restore_begin(const struct restore *restore) {
     if (node->survey.intent == INTENT_COPY &&
         (node->survey.names_authority || node->survey.current_ca == EVIDENCE_FOR))
         warning("A copy with the original's CA can issue certificates for the original.");
-    /* Warn in a repeated run too, because that is the run that reports the CA as unchanged. */
     if (warns && node->survey.current_ca == EVIDENCE_FOR)
-        warning("A backup cannot show whether this CA was replaced later. If it was, it locks the "
-                "current users out, and its old key and certificates work again: run \"raftkvctl "
-                "certificate rotate --stolen\". Backups hold no CRL, so also repeat each "
-                "revocation of a node made since this copy of the CA was saved.");
+        notice(
+            "The CA matches the backup. A backup cannot show whether this CA was replaced later; "
+            "see guide/restore.md.");
     if (!(node->plan.steps & STEP_WRITE_DATA))
         return;
     if (warns) {

@@ -73,11 +73,10 @@ def restore(admin):
     with admin.obeying("repeat revocations"):
         admin.laptop.ok("get", "app/colour")
         admin.revoke_the_laptop()
-    with admin.obeying("replace an old CA"):
-        [shown] = admin.second.ok("certificate", "show", "/etc/raftkv/db-2/tls.crt")["certificates"]
-        admin.type("db-1", f"raftkvctl certificate rotate --stolen --yes {shown['key']}")
-        with admin.obeying("invite again"):
-            admin.shop.ok("join", "--force", admin.type("db-1", "raftkvctl invite --user=shop"))
+    [shown] = admin.second.ok("certificate", "show", "/etc/raftkv/db-2/tls.crt")["certificates"]
+    admin.type("db-1", f"raftkvctl certificate rotate --stolen --yes {shown['key']}")
+    with admin.obeying("invite again"):
+        admin.shop.ok("join", "--force", admin.type("db-1", "raftkvctl invite --user=shop"))
 
 
 def test_each_listed_advice_is_safe_to_follow(network):

@@ -63,7 +63,8 @@ def test_the_restores_name_their_backup(make_cluster, make_node, directory, late
     backup = directory / "backup"
     over_tcp(node)("backup", backup)
     earlier = with_wrong_clock(write(directory / "earlier", -3 * DAY - 3600))
-    for name, clock, age in ("a", later, "9 days ago"), ("b", earlier, "3 days ahead of this machine's clock"):
+    ahead = "3 days ahead of this machine's clock"
+    for name, clock, age in ("late", later, "9 days ago"), ("early", earlier, ahead):
         configuration = make_node(name).configuration
         result = run(*clock, RAFTKVD, f"--config={configuration}", f"--restore={backup}", name)
         assert_origin(result.stderr, id_of(node), age=age)
@@ -108,7 +109,7 @@ def test_recover_counts_the_writes_that_only_the_log_has_and_a_refused_restore_n
     assert_origin(refused.stderr, cluster_id)
     with first.terminal("recover") as terminal:
         terminal.wait_for(rf"(?s)cluster {cluster_id}, last written at {DATE}, \d+ (s|min) ago.*Continue")
-    assert_origin(first.ctl("recover", "--yes", wrapper=later).stderr, cluster_id, ", last written at")
+    assert_origin(first.ctl("recover", "--yes").stderr, cluster_id, ", last written at", r"\d+ (s|min) ago")
 
 
 def test_a_new_member_reports_the_same_ages_as_the_others(make_cluster, directory):

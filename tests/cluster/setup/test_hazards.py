@@ -9,6 +9,7 @@ import signal
 import pytest
 
 from documents import REPOSITORY
+from lib.archiver import Archiver
 from lib.cluster import run, with_wrong_clock
 from lib.machines import form_cluster, killed_at, purge, refusal, set_up, stop, write
 from lib.small_disks import needs_mounts
@@ -146,6 +147,31 @@ def test_a_backup_knows_its_ca_its_ports_and_the_lifetime(network, directory):
     assert SAME_CA in result.stdout and "cannot show whether this CA was replaced later" in result.stderr
     copied = "[Raft]\nElectionTimeoutSec=5s\n"  # from the drop-in that was purged
     assert (first.etc / "db-1.conf").read_text() == settings.replace("[TLS]\nCert", f"{copied}[TLS]\nCert")
+
+
+def test_a_restore_from_an_archive_warns_only_of_a_ca_that_its_newest_base_lacks(network, directory):
+    [first] = form_cluster(network, 1)
+    with Archiver(directory) as archiver:
+        archiver.start("--base-interval=1s", wrapper=first.enter, **first.variables)
+        archiver.wait_until_it_says("Saved a base")
+        early = first.ok("put", "key", "early")["revision"]
+        archiver.wait_until_it_has(early)
+        archiver.stop()
+        shutil.copytree(first.etc / "authority", directory / "old")
+        first.ok("certificate", "rotate", "--yes", "--stolen")
+        shutil.copytree(first.etc / "authority", directory / "new")
+        archiver.start("--base-interval=1s", wrapper=first.enter, **first.variables)
+        archiver.wait_until_it_says("Saved a base")
+    stop(first)
+
+    def restore(ca, *words):
+        purge(first)
+        result = first.ctl("init", f"--restore={archiver.place}", f"--authority={directory / ca}", *words)
+        return result.returncode, "-ca]" in result.stderr, "stolen" in result.stderr
+
+    assert restore("new") == restore("new", f"--until={early}") == (0, False, False)
+    assert restore("old", f"--until={early}", "--force") == (0, True, True)
+    assert restore("old") == (ALREADY_EXISTS, True, False)
 
 
 def test_a_restore_warns_of_what_a_backup_does_not_record(network, directory):
