@@ -4,10 +4,15 @@
 
 #include "base/limits.h"
 #include "client/input/json_read.h"
+#include "client/output/text.h"
 
 enum format { FORMAT_RAFTKV, FORMAT_ETCD, FORMAT_CONSUL };
 
 enum { HELD_BYTES_MAX = 64 * 1024 * 1024 };
+
+/* The flags with which "consul lock" and Consul's client library mark their keys. */
+#define CONSUL_LOCK UINT64_C(0x2ddccbc058a50c18)
+#define CONSUL_SEMAPHORE UINT64_C(0xe0f69a2baa414de0)
 
 struct reader {
     struct source *source;
@@ -117,6 +122,21 @@ static int fill_item(enum format format, struct place place, struct json_object 
     return 0;
 }
 
+/* An export does not say which keys a session holds, so only the flags reveal a lock. */
+static void warn_of_lock(const struct reader *reader, struct place place,
+                         struct json_object *object, const struct export_item *item) {
+    const uint64_t flags = json_object_get_uint64(json_object_object_get(object, "flags"));
+    _cleanup_free_ char *key = NULL, *message = NULL;
+
+    if (flags != CONSUL_LOCK && flags != CONSUL_SEMAPHORE)
+        return;
+    key = text_shell_word(item->key.data, item->key.len);
+    message = xasprintf("This key is a lock of Consul. Once imported, it never expires, and can "
+                        "block that lock for good. After the import, run: raftkvctl delete %s%s",
+                        item->key.data[0] == '-' ? "-- " : "", key);
+    source_warn(reader->source, place, message);
+}
+
 /* ---- items without a value ---- */
 
 static int fail_keys_only(struct failure *failure, struct place place) {
@@ -188,6 +208,8 @@ static int take_item(struct reader *reader, enum format format, struct place pla
     r = check_format(reader, place, object, failure);
     if (r == 0)
         r = fill_item(format, place, object, &item, failure);
+    if (r == 0 && format == FORMAT_CONSUL)
+        warn_of_lock(reader, place, object, &item);
     if (r == 0 && !reader->has_values)
         return hold(reader, place, &item, failure);
     if (r == 0)

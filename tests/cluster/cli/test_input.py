@@ -187,6 +187,17 @@ def test_an_export_of_consul_is_decoded(cluster, ctl):
     assert "--skip exceeds" in ctl("import", "-", "--skip=3", input=json.dumps(items)).stderr
 
 
+def test_the_locks_of_consul_are_named_with_a_command_that_frees_them(cluster, ctl, tmp_path):
+    flags = {"locks/a job/.lock": 0x2DDCCBC058A50C18, "-pool/.lock": 0xE0F69A2BAA414DE0, "locks-not": 42}
+    items = [{"key": key, "flags": number, "value": ""} for key, number in flags.items()]
+    (tmp_path / "export").write_text(json.dumps(items))
+    remedies = re.findall("lock of Consul.*run: raftkvctl (.*)", ctl("import", tmp_path / "export").stderr)
+    assert len(remedies) == 2
+    for remedy in remedies:
+        assert ctl("-c", f'"$0" {remedy}', RAFTKVCTL, program="bash").stdout == "deleted\n"
+    assert ctl("lock", "a job", "--", "true").returncode == 0
+
+
 @pytest.mark.parametrize(
     ("export", "message"),
     [
