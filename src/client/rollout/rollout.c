@@ -14,21 +14,46 @@
 #include "client/rollout/scan.h"
 #include "client/rollout/show.h"
 #include "client/transport/outage.h"
+#include "proto/health.h"
 
 enum { POLL_MIN_MS = 50, POLL_MAX_MS = 500 };
 /* The shortest time between two lines of progress, when the output is not a terminal. */
 enum { PROGRESS_LINE_MS = 2000 };
+/* How often "push --wait" checks whether the cluster still takes writes. */
+enum { STATUS_MS = 5000 };
 /* How long "push --wait" waits for a machine to come back after its report has expired. After an
  * outage of the cluster, a healthy pull needs a moment to get a new lease and report again. */
 enum { RETURN_MS = 5000 };
 /* How many revisions search_before_puts() tests at most. Each test reads the whole prefix. */
 enum { STEPS_BACK_MAX = 16 };
 
+/* Says so if the cluster refuses writes, and returns whether it does. The machines cannot tell,
+ * because their reports are writes too. */
+static bool report_full_cluster(struct invocation *invocation) {
+    _cleanup_(response_free) Response *response = NULL;
+    const char *cause = NULL;
+    struct failure ignored;
+
+    invocation_restart_timeout(invocation);
+    if (transport_get_status(invocation->transport, true, &response, &ignored) != 0)
+        return false;
+    if (health_lacks_space(response->status))
+        cause = "has no disk space left. See \"raftkvctl status\"";
+    for (size_t i = 0; !cause && i < response->status->n_members; i++)
+        if (health_has_alarm(response->status->members[i], ALARM_QUOTA_REACHED))
+            cause = "has reached its quota. Delete keys, or raise QuotaBytes=";
+    if (cause)
+        notice("Machines may be unable to report or to take turns, because the cluster %s.", cause);
+    return cause;
+}
+
 static int judge(const struct fleet *fleet) {
     struct invocation *invocation = fleet->invocation;
 
     if (fleet_is_complete(fleet))
         return 0;
+    if (fleet->pending > 0 || fleet->running == 0)
+        report_full_cluster(invocation);
     if (fleet->is_superseded)
         return fail_status(invocation, EXIT_STATUS_DIFFERS,
                            "The keys have changed again before all machines had this version.");
@@ -333,11 +358,61 @@ static int read_despite_outage(struct fleet *fleet, uint64_t start) {
     }
 }
 
+/* Returns what "push --wait" is waiting for (malloc'd): the machine that is updating, or else the
+ * first that has not begun. */
+static char *describe_awaited(const struct fleet *fleet) {
+    const char *waiting = NULL;
+
+    ROLLOUT_EACH (rollout, fleet) {
+        for (size_t i = 0; i < rollout->machine_count; i++) {
+            const struct rollout_entry *machine = &rollout->machines[i];
+
+            if (machine->state == MACHINE_UPDATING)
+                return xasprintf("%s is updating", machine->report.host);
+            if (machine->state == MACHINE_WAITING && !waiting)
+                waiting = machine->report.host;
+        }
+    }
+    return waiting ? xasprintf("%s has not begun", waiting)
+                   : xstrdup("a machine has yet to report again");
+}
+
+struct waiting {
+    uint64_t told_at, asked_at;
+    char *line; /* the last line of progress */
+    bool is_full;
+};
+
+static void waiting_deinit(struct waiting *waiting) {
+    free(waiting->line);
+}
+
+static void show_waiting(const struct fleet *fleet, struct waiting *waiting, uint64_t now) {
+    _cleanup_free_ char *awaited = describe_awaited(fleet);
+    _cleanup_free_ char *phase = xasprintf("rolling out; %s", awaited);
+    _cleanup_free_ char *line = xasprintf("%zu of %zu machines are current. Now %s.",
+                                          fleet->current, fleet->running, awaited);
+
+    progress_count(phase, fleet->current, fleet->running, "machines");
+    if (!progress_is_enabled() && strcmp(line, waiting->line ?: "") != 0 &&
+        now - waiting->told_at >= PROGRESS_LINE_MS) {
+        notice("waiting: %s", line);
+        free(waiting->line);
+        waiting->line = TAKE(line);
+        waiting->told_at = now;
+    }
+    if (!waiting->is_full && now - waiting->asked_at >= STATUS_MS) {
+        waiting->is_full = report_full_cluster(fleet->invocation);
+        waiting->asked_at = transport_now();
+    }
+}
+
 /* Implements "push --wait". It polls the machines' reports instead of watching them, because a
  * rollout to many machines would cause too many watch events. */
 static int wait_for_machines(struct fleet *fleet, uint64_t undo_revision) {
-    uint64_t start = transport_now(), told_at = start, return_by = 0;
-    size_t told = SIZE_MAX, most_running = 0;
+    uint64_t start = transport_now(), return_by = 0;
+    _cleanup_(waiting_deinit) struct waiting waiting = {.told_at = start, .asked_at = start};
+    size_t most_running = 0;
 
     for (;;) {
         size_t were_running = fleet->running;
@@ -355,17 +430,14 @@ static int wait_for_machines(struct fleet *fleet, uint64_t undo_revision) {
             break;
         if (is_late) {
             show(fleet);
+            if (!waiting.is_full)
+                report_full_cluster(fleet->invocation);
             return fail_code(fleet->invocation, ERROR_TIMEOUT,
                              "%zu of %zu machines are current after --timeout=. The rollout "
                              "continues.",
                              fleet->current, fleet->running);
         }
-        progress_count("rolling out", fleet->current, fleet->running, "machines");
-        if (!progress_is_enabled() && told != fleet->current && now - told_at >= PROGRESS_LINE_MS) {
-            notice("waiting: %zu of %zu machines are current.", fleet->current, fleet->running);
-            told = fleet->current;
-            told_at = now;
-        }
+        show_waiting(fleet, &waiting, now);
         poll(NULL, 0, (int)MIN(POLL_MIN_MS + (now - start) / 10, POLL_MAX_MS));
     }
     show(fleet);

@@ -1,6 +1,7 @@
 """raftkvctl rollout, push --wait and pull --one-at-a-time. See also test_random_rollouts.py."""
 
 import base64
+import itertools
 import json
 import math
 import re
@@ -82,7 +83,20 @@ def test_a_wait_shows_progress_and_ends_at_its_time_limit(fleet):
     fleet.deploy("slow")
     first_taker(fleet, "slow")
     fleet.wait_for_states(a="updating")
-    assert "waiting: 0 of 1 machines" in fleet.deploy("slow", "--wait", "--timeout=8", status=TIMEOUT).stderr
+    said = fleet.deploy("slow", "--wait", "--timeout=8", status=TIMEOUT).stderr
+    assert f"waiting: 0 of 1 machines are current. Now {HOST} is updating." in said and "quota" not in said
+
+
+def test_a_wait_at_the_quota_names_it(make_cluster, directory):
+    with Fleet(make_cluster(1, settings=["[Raft]", "QuotaBytes=1M"]), directory) as fleet:
+        fleet.start("a", IN_TURN)
+        keys = (f"filler/{number}" for number in itertools.count())
+        for size in 100000, 10000, 1000, 100, 10:
+            while run(RAFTKVCTL, *fleet.ctl.where, "put", next(keys), "x" * size).returncode == 0:
+                pass
+        with waiting_push(fleet, "other") as (_, output):
+            wait_until("the push names the quota", lambda: "has reached its quota" in output())
+            assert "has reached its quota" in fleet.ctl("rollout", fleet.prefix, status=INCOMPLETE).stderr
 
 
 @pytest.mark.parametrize("event", ["vanished", "changed again"])
