@@ -20,8 +20,9 @@ touch /run/report/ready
 exec sleep infinity
 """
 CHECK = "#!/bin/sh\ntest -e /run/report/ready\n"
+# The unit never reaches this start limit. Without any, its singleton would not leave it to the watch.
 UNIT = """[Unit]
-StartLimitIntervalSec=0
+StartLimitBurst=10000
 [Service]
 ExecStart=/usr/local/bin/report
 RuntimeDirectory=report

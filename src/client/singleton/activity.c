@@ -4,7 +4,8 @@
 #include "library/internal.h"
 
 enum {
-    STABLE_MS = 3000, /* how long a unit must stay up after a crash to count as stable */
+    STABLE_MS = 3000,    /* how long a unit must stay up after a crash to count as stable */
+    CRASHING_MS = 30000, /* how long a unit without a start limit may keep crashing */
     /* If a oneshot unit leaves a process running for longer than this, that process counts as the
      * unit's daemon. */
     DAEMON_MS = 5000,
@@ -57,6 +58,10 @@ static enum activity_state judge(struct activity *activity, const struct manager
         unit_is(unit, "activating") || unit_is(unit, "inactive") || unit_is(unit, "failed");
     uint64_t now = loop_now();
 
+    if (activity->state != ACTIVITY_RESTARTING)
+        activity->crashed_at = now;
+    if (unit->restarts > activity->restarts && now >= activity->crashed_at + CRASHING_MS)
+        activity->keeps_crashing = !unit_has_start_limit(unit);
     if (strstr(unit->sub, "auto-restart") || unit->restarts > activity->restarts ||
         (is_down && now < activity->stable_at))
         activity->stable_at = now + STABLE_MS;
@@ -87,10 +92,10 @@ void activity_observe(struct activity *activity, const struct manager *manager,
     if (state == ACTIVITY_ACTIVE)
         log_event(LOG_INFO, "%s is active here.", unit);
     else if (state == ACTIVITY_RESTARTING)
-        log_event(LOG_WARNING,
-                  "%s has ended, and systemd restarts it here. It moves only when it reaches its "
-                  "start limit.",
-                  unit);
+        log_event(LOG_WARNING, "%s has ended, and systemd restarts it here. It moves only %s.",
+                  unit,
+                  unit_has_start_limit(&manager->units[0].state) ? "when it reaches its start limit"
+                                                                 : "if it keeps crashing");
     else if (state == ACTIVITY_EXITED)
         log_event(LOG_WARNING,
                   "The processes of %s are gone, but systemd keeps it active. Restart it. With "

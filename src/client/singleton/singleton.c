@@ -259,8 +259,8 @@ static int start_unit(struct singleton *s) {
     return 0;
 }
 
-/* Waits until the unit has ended or must be stopped. Returns "failed" or "stopped" if it has ended
- * by itself, and otherwise NULL. */
+/* Waits until the unit has ended or must be stopped. If the unit itself is the cause, returns what
+ * it has done, and otherwise NULL. */
 static const char *watch_unit(struct singleton *s) {
     const struct unit_state *unit = &s->manager->units[0].state;
 
@@ -273,6 +273,8 @@ static const char *watch_unit(struct singleton *s) {
         if (unit_has_ended(unit))
             return unit_is(unit, "failed") ? "failed" : "stopped";
         activity_observe(&s->activity, s->manager, &s->heartbeat);
+        if (s->activity.keeps_crashing)
+            return "kept crashing";
         find_session(s);
         review(s);
     }

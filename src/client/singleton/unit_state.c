@@ -20,8 +20,7 @@ static int read_flag(sd_bus_message *message, void *field, size_t size) {
 }
 
 static int read_number(sd_bus_message *message, void *field, size_t size) {
-    (void)size;
-    return sd_bus_message_read(message, "u", field);
+    return sd_bus_message_read(message, size == sizeof(uint64_t) ? "t" : "u", field);
 }
 
 static int read_job(sd_bus_message *message, void *field, size_t size) {
@@ -105,6 +104,8 @@ static const struct property {
     {"MainPID", FIELD(main_pid), read_number},
     {"ControlPID", FIELD(stop_pid), read_number},
     {"NRestarts", FIELD(restarts), read_number},
+    {"StartLimitIntervalUSec", FIELD(start_limit_us), read_number},
+    {"StartLimitBurst", FIELD(start_limit_burst), read_number},
     {"RemainAfterExit", FIELD(remains), read_flag},
     {"RefuseManualStart", FIELD(refuses_start), read_flag},
     {"RefuseManualStop", FIELD(refuses_stop), read_flag},
@@ -168,6 +169,10 @@ bool unit_is(const struct unit_state *state, const char *active) {
 
 bool unit_has_ended(const struct unit_state *state) {
     return !state->has_job && (unit_is(state, "inactive") || unit_is(state, "failed"));
+}
+
+bool unit_has_start_limit(const struct unit_state *state) {
+    return state->start_limit_us > 0 && state->start_limit_burst > 0;
 }
 
 bool unit_is_oneshot(const struct unit_state *state) {

@@ -21,6 +21,8 @@ struct unit_state {
     /* Lists of unit names, with a space before each name. Names that do not fit are left out. */
     char pulls_in[UNIT_LIST_SIZE], parts[UNIT_LIST_SIZE], triggered_by[UNIT_LIST_SIZE];
     uint32_t main_pid, restarts;
+    uint64_t start_limit_us;
+    uint32_t start_limit_burst;
     uint32_t stop_pid; /* the process of ExecStop= */
     int remains, refuses_start, refuses_stop, needs_reload;
     bool has_drop_in;
@@ -37,6 +39,7 @@ int unit_state_read_summary(sd_bus_message *message, struct unit_state *state);
 bool unit_is(const struct unit_state *state, const char *active);
 /* Returns whether the unit is inactive or failed, and systemd is not about to change that. */
 bool unit_has_ended(const struct unit_state *state);
+bool unit_has_start_limit(const struct unit_state *state);
 bool unit_is_oneshot(const struct unit_state *state);
 
 /* Returns whether a unit's name ends with one of the suffixes. In that list, each suffix is
