@@ -70,6 +70,21 @@ def test_cron_runs_all_jobs(host, time):
     wait_until("all jobs have run", lambda: host.run("ls", *(f"/run/ran-{mark}" for mark in LAST)), limit=200)
 
 
+def test_only_its_readers_wait_for_a_pull_without_a_first_copy(host):
+    def state(unit):
+        return host.show(unit, "ActiveState")
+
+    start_pull(host, "late", "/srv/late")
+    reader = "[Unit]\nWants=raftkv-pull@late.service\nAfter=raftkv-pull@late.service\n"
+    host.write(f"{UNITS}/late.service", f"{reader}[Service]\nExecStart=sleep infinity\n")
+    host.run("systemctl", "start", "--no-block", "late")
+    host.run("systemctl", "start", "multi-user.target")  # waits for what the target waits for at boot
+    assert "raftkv-pull@late" not in host.show("multi-user.target", "After")
+    assert (state("raftkv-pull@late"), state("late")) == ("activating", "inactive")
+    host.run("raftkvctl", "--timeout=60", "put", "late/file", "text")
+    wait_until("the reader starts", lambda: state("late") == "active")
+
+
 def test_sudo_obeys_all_rules(host):
     take_over(host, "sudo", "/etc/sudoers.d", "PREPARE='chmod 440 * && visudo -c'")
     push_versions(host, "sudo", "/etc/sudoers.d", "daemon ALL=NOPASSWD: /usr/bin/echo MARK\n")
