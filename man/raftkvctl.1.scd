@@ -1025,7 +1025,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	JSON.
 
 	On a terminal, a line shows the first revision, age and size of the history. In JSON, these are
-	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_.
+	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_. _last\_backup_ is the Unix time of the last backup or
+	archived point, or 0 if none is known.
 
 	In JSON, the object _health_ has _state_, _tolerated\_failures_ (how many voters may fail) and _problems_. The state is
 	_healthy_, _degraded_, _unavailable_ (writes fail) or _unknown_ (the node is not a current member, or too few members have
