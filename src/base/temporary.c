@@ -5,13 +5,14 @@
 
 #include "base/environment.h"
 #include "base/file.h"
+#include "base/shortage.h"
 
 const char *temporary_directory(void) {
     return environment_value("TMPDIR") ?: "/var/tmp";
 }
 
 static int fail(const char *directory, int error, struct failure *failure) {
-    failure_set(failure, error == ENOSPC ? ERROR_NO_SPACE : ERROR_INTERNAL,
+    failure_set(failure, is_out_of_space(-error) ? ERROR_NO_SPACE : ERROR_INTERNAL,
                 "Cannot write a temporary file in %s: %s. Set TMPDIR to use another directory.",
                 directory, strerror(error));
     return -error;

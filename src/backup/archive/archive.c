@@ -10,6 +10,7 @@
 #include "backup/format/backup.h"
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/shortage.h"
 
 #define COMPARE(a, b) (((a) > (b)) - ((a) < (b)))
 
@@ -21,7 +22,7 @@ int archive_fail(const struct archive *archive, const char *action, const char *
                  struct failure *failure) {
     enum error_code code = ERROR_INTERNAL;
 
-    if (error == ENOSPC || error == EDQUOT || error == EFBIG)
+    if (is_out_of_space(-error) || error == EFBIG)
         code = ERROR_NO_SPACE;
     else if (error == ENOENT)
         code = ERROR_NOT_FOUND;

@@ -205,7 +205,7 @@ static uint64_t find_ballast(const struct node *node) {
     return size + (space->free - left < lacks ? space->free - left : lacks);
 }
 
-/* Most writes that find no space take it from there themselves; what makes a file does not. */
+/* Most calls that find no space take it from there themselves; setting a file's size does not. */
 static void run_ballast(struct node *node) {
     struct space *space = &node->storage->space;
 

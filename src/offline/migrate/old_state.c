@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/shortage.h"
 #include "offline/migrate/old_files.h"
 #include "offline/migrate/old_journal.h"
 #include "store/fs/files.h"
@@ -20,7 +21,7 @@ int old_state_damaged(const struct old_state *old, const char *file, const char 
 }
 
 static int cannot_open(const struct old_state *old, const char *file, int error) {
-    if (error == -ENOSPC || error == -EDQUOT)
+    if (is_out_of_space(error))
         return failure_set(old->failure, ERROR_NO_SPACE,
                            "Cannot read the state in %s: there is no space for temporary files.",
                            old->path);

@@ -13,6 +13,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "base/shortage.h"
 #include "store/fs/space.h"
 
 /* The ballast frees only this many bytes at a time, because another program that is filling the
@@ -91,7 +92,7 @@ static bool came_from_read_only_layer(const char *path) {
         return false;
     fd = open(path, O_WRONLY | O_CLOEXEC);
     if (fd < 0)
-        return errno == ENOSPC || errno == EDQUOT;
+        return is_out_of_space(-errno);
     return fstat(fd, &after) == 0 && (after.st_ctim.tv_sec != before.st_ctim.tv_sec ||
                                       after.st_ctim.tv_nsec != before.st_ctim.tv_nsec);
 }
@@ -139,7 +140,7 @@ static bool cut(struct ballast *ballast, uint64_t size) {
 
     if (fd < 0 || ftruncate(fd, (off_t)size) < 0)
         return false;
-    ballast->size = size;
+    look(ballast);
     return true;
 }
 
@@ -163,6 +164,16 @@ static bool should_replace(const struct ballast *ballast, uint64_t size) {
            store_free_space(ballast->path, &free) == 0 && free > 2 * size;
 }
 
+/* On ZFS, fallocate() succeeds, but only sets the file's size. */
+static int check_allocated(int fd, uint64_t size) {
+    struct stat status;
+
+    (void)fdatasync(fd); /* if this fails, a power failure loses only the reservation */
+    if (fstat(fd, &status) < 0)
+        return -errno;
+    return allocated(&status) < size ? -EOPNOTSUPP : 0;
+}
+
 /* Grows the file to `size`, and fills any holes from copying. After a failure, truncates the file
  * to its previous size. */
 static int allocate(const struct ballast *ballast, uint64_t size) {
@@ -170,13 +181,9 @@ static int allocate(const struct ballast *ballast, uint64_t size) {
     int r;
 
     if (fd < 0)
-        return -errno;
-    if (allocate_portions(fd, size)) {
-        (void)fdatasync(fd); /* if this fails, a power failure loses only the reservation */
-        return 0;
-    }
-    r = store_space_error(-errno);
-    if (ftruncate(fd, (off_t)ballast->size) < 0)
+        return store_space_error(-errno);
+    r = allocate_portions(fd, size) ? check_allocated(fd, size) : store_space_error(-errno);
+    if (r < 0 && ftruncate(fd, (off_t)ballast->size) < 0)
         return -errno;
     return r;
 }

@@ -17,7 +17,7 @@ struct ballast *ballast_open(const char *directory);
 struct ballast *ballast_close(struct ballast *ballast);
 
 /* Grows the file to `size` bytes. -ENOSPC: there is not enough space, and the file is unchanged.
- * -EOPNOTSUPP: the file system does not support fallocate(). */
+ * -EOPNOTSUPP: the file system cannot reserve space. */
 int ballast_build(struct ballast *ballast, uint64_t size);
 /* Grows the file back to `size`, or as far as the free space allows. Call it after work that needed
  * space only briefly, before another program takes that space. */
@@ -25,6 +25,7 @@ void ballast_take_back(struct ballast *ballast, uint64_t size);
 /* Reserves this many bytes for the next start. Ordinary writes cannot take them. */
 void ballast_keep(struct ballast *ballast, uint64_t size);
 
+/* The bytes that the file really occupies. */
 uint64_t ballast_size(const struct ballast *ballast);
 /* The bytes that writes may still take. */
 uint64_t ballast_available(const struct ballast *ballast);

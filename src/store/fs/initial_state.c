@@ -19,9 +19,10 @@ static char *path_in(const char *directory, const char *rest) {
 
 int initial_state_begin(const char *directory, char **ret_state_path) {
     _cleanup_free_ char *top = path_in(directory, ""), *state = path_in(directory, "/state");
+    int r = store_mkdir(top) ?: store_mkdir(state);
 
-    if (mkdir(top, 0700) < 0 || mkdir(state, 0700) < 0)
-        return -errno;
+    if (r < 0)
+        return r;
     *ret_state_path = TAKE(state);
     return 0;
 }
@@ -78,7 +79,7 @@ int initial_state_activate(const char *directory, const char *state_path) {
 
     if (r > 0)
         r = store_each_entry(state_path, remove_entry, without_const(state_path))
-                ?: (rename(state, state_path) < 0 ? -errno : 0);
+                ?: store_rename(state, state_path);
     return r ?: store_sync_directory(directory) ?: store_sync_directory(top);
 }
 

@@ -12,7 +12,12 @@ struct disk_room {
 int store_measure_disk(const char *path, struct disk_room *ret);
 int store_free_space(const char *path, uint64_t *ret);
 
+/* Takes the negative errno of a system call. Returns whether it means a lack of space or of quota,
+ * and notes which of the two. */
+bool store_note_no_space(int error);
 /* Takes a negative errno, and returns it with EDQUOT replaced by ENOSPC. */
 int store_space_error(int error);
+/* As strerror() for such a result, but names the quota if that was the cause. */
+const char *store_strerror(int error);
 /* Whether the last such error in this process was EDQUOT. statvfs(3) does not show most quotas. */
 bool store_exceeded_quota(void);

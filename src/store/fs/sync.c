@@ -5,11 +5,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/crc32c.h"
 #include "base/file.h"
+#include "base/shortage.h"
 #include "store/fs/ballast.h"
 #include "store/fs/guard.h"
 #include "store/fs/space.h"
@@ -37,16 +39,35 @@ static void sync_or_die(int (*sync_function)(int fd), int fd) {
             end_by_failed_sync();
 }
 
-int store_open(const char *path, int flags, mode_t mode) {
-    guard_check();
-    for (;;) {
-        int fd = open(path, flags | O_CLOEXEC, mode), error = errno;
+/* After a call that would have created `path` has set errno: whether to repeat it. */
+static bool should_repeat(const char *path) {
+    return errno == EINTR || (store_note_no_space(-errno) && ballast_give_for(path));
+}
 
-        if (fd >= 0 || (error != EINTR && (error != ENOSPC || !ballast_give_for(path)))) {
-            errno = error;
-            return fd;
-        }
-    }
+int store_open(const char *path, int flags, mode_t mode) {
+    int fd;
+
+    guard_check();
+    do
+        fd = open(path, flags | O_CLOEXEC, mode);
+    while (fd < 0 && should_repeat(path));
+    if (fd < 0)
+        errno = -store_space_error(-errno);
+    return fd;
+}
+
+int store_mkdir(const char *path) {
+    while (mkdir(path, 0700) < 0)
+        if (!should_repeat(path))
+            return store_space_error(-errno);
+    return 0;
+}
+
+int store_rename(const char *from, const char *to) {
+    while (rename(from, to) < 0)
+        if (!should_repeat(to))
+            return store_space_error(-errno);
+    return 0;
 }
 
 void store_set_sync_failed(void (*callback)(const char *reason)) {
@@ -68,8 +89,7 @@ void store_write_out(int fd, off_t offset) {
     unsigned flags =
         SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
 
-    if (sync_file_range(fd, offset, 0, flags) < 0 &&
-        (errno == EIO || errno == ENOSPC || errno == EDQUOT))
+    if (sync_file_range(fd, offset, 0, flags) < 0 && (errno == EIO || is_out_of_space(-errno)))
         end_by_failed_sync();
 }
 
@@ -102,7 +122,7 @@ ssize_t store_read_at(int fd, void *data, size_t size, off_t offset) {
 }
 
 bool store_finds_space(int fd) {
-    return (errno == ENOSPC || errno == EDQUOT) && ballast_give(fd);
+    return store_note_no_space(-errno) && ballast_give(fd);
 }
 
 static int write_at(int fd, const char *data, size_t size, off_t offset, bool insists) {
@@ -194,11 +214,11 @@ int store_replace_data(const char *directory, const char *name, const char *temp
     _cleanup_free_ char *new_path = xasprintf("%s/%s", directory, temporary);
     int r = write_and_sync(new_path, data, file_size);
 
-    if (r == 0 && rename(new_path, path) < 0)
-        r = -errno;
+    if (r == 0)
+        r = store_rename(new_path, path);
     if (r < 0) {
         unlink(new_path);
-        return r;
+        return store_space_error(r);
     }
     return store_sync_directory(directory);
 }

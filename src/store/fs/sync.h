@@ -22,8 +22,12 @@
  */
 void store_set_sync_failed(void (*callback)(const char *reason));
 
-/* open() with O_CLOEXEC that takes space from the ballast if it has to. */
+/* open() with O_CLOEXEC that takes space from the ballast if it has to. Here, and wherever
+ * else in this file ENOSPC is reported, that includes a used-up quota. */
 int store_open(const char *path, int flags, mode_t mode);
+/* The same for mkdir() with the mode 0700, and for rename(). Both return a negative errno. */
+int store_mkdir(const char *path);
+int store_rename(const char *from, const char *to);
 
 /* Makes the file's content durable. Does not return when the sync fails (store_set_sync_failed). */
 void store_sync(int fd);
@@ -47,7 +51,7 @@ ssize_t store_read_at(int fd, void *data, size_t size, off_t offset);
  * negative errno.
  */
 int store_read_through(const char *path);
-/* Writes all of it. Negative errno (-ENOSPC also for a quota, when the ballast has nothing to give
+/* Writes all of it. Negative errno (-ENOSPC when the ballast has nothing to give
  * up either); how much was written is unknown then. */
 int store_write_at(int fd, const void *data, size_t size, off_t offset);
 /* The same for at most IOV_MAX adjacent pieces. */

@@ -13,7 +13,6 @@
 #include "base/cleanup.h"
 #include "store/fs/directory.h"
 #include "store/fs/files.h"
-#include "store/fs/guard.h"
 #include "store/fs/space.h"
 #include "store/fs/sync.h"
 #include "store/log/log_check.h"
@@ -126,10 +125,8 @@ static bool all_zero(const uint8_t *data, size_t size) {
 
 static int open_file(const char *directory, uint32_t file, int flags) {
     _cleanup_free_ char *path = log_file_path(directory, file);
-    int fd;
+    int fd = store_open(path, flags, 0600);
 
-    guard_check();
-    fd = open(path, flags | O_CLOEXEC, 0600);
     return fd < 0 ? -errno : fd;
 }
 
@@ -343,8 +340,8 @@ int log_file_replace(const char *directory, struct position end) {
     /* The kernel may have dropped pages whose write had failed since they were scanned. */
     if ((size_t)n != records.size || !log_check_records(end.file, records))
         return -EIO;
-    return store_space_error(store_replace_data(directory, basename(path), DIRECTORY_LOG_COPY,
-                                                records, (size_t)status.st_size));
+    return store_replace_data(directory, basename(path), DIRECTORY_LOG_COPY, records,
+                              (size_t)status.st_size);
 }
 
 int log_file_discard_rest(const char *directory, struct position end) {

@@ -10,7 +10,6 @@
 #include "base/cleanup.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
-#include "store/fs/space.h"
 #include "store/fs/sync.h"
 
 enum { MANIFEST_SIZE_MAX = 1024 * 1024 * 1024, CHECKSUM_SIZE = 4 };
@@ -234,13 +233,13 @@ int manifest_write(const char *directory, const struct layout *layout) {
 
     if (r == 0) {
         store_sync(fd);
-        r = rename(new_path, path) < 0 ? -errno : 0;
+        r = store_rename(new_path, path);
     }
     if (r == 0)
         store_sync(fd);
     else
         (void)unlink(new_path);
-    return store_space_error(r);
+    return r;
 }
 
 /* ---- reading ---- */

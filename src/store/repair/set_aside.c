@@ -38,7 +38,7 @@ static int copy_file(const char *from, const char *to) {
     _cleanup_free_ void *piece = xmalloc(PIECE);
     _cleanup_close_ int source = open(from, O_RDONLY | O_CLOEXEC);
     _cleanup_close_ int target =
-        source < 0 ? -1 : open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+        source < 0 ? -1 : store_open(to, O_WRONLY | O_CREAT | O_TRUNC, 0600);
     ssize_t size;
 
     if (target < 0)
@@ -80,7 +80,7 @@ static int copy_atomically(const char *from, const char *to, const char *parent)
 
     if (r < 0)
         return r;
-    return rename(temporary, to) < 0 ? -errno : store_sync_directory(parent);
+    return store_rename(temporary, to) ?: store_sync_directory(parent);
 }
 
 /* Moves one file. If a repair starts over, the file that it set aside the first time is kept, and
@@ -89,16 +89,16 @@ static int move_entry(void *data, const char *name) {
     const struct move *move = data;
     _cleanup_free_ char *from = xasprintf("%s/%s", move->from, name);
     _cleanup_free_ char *to = xasprintf("%s/%s", move->to, name);
+    int r;
 
     if (data_file_is_ignored(name))
         return 0;
     if (!store_is_missing(move->to, name))
         return store_remove_tree(from);
     guard_check();
-    if (rename(from, to) == 0 || errno == ENOENT)
-        return 0;
-    if (errno != EXDEV)
-        return -errno;
+    r = store_rename(from, to);
+    if (r != -EXDEV)
+        return r == -ENOENT ? 0 : r;
     return (move->must_keep ? copy_atomically(from, to, move->to) : 0) ?: store_remove_tree(from);
 }
 

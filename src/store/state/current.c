@@ -130,8 +130,9 @@ int state_make_next_directory(const char *directory, char **ret_name) {
     if (!is_name(name))
         return -EOVERFLOW;
     path = xasprintf("%s/%s", directory, name);
-    if (mkdir(path, 0700) < 0)
-        return -errno;
+    r = store_mkdir(path);
+    if (r < 0)
+        return r;
     *ret_name = TAKE(name);
     return 0;
 }
@@ -213,7 +214,7 @@ int state_begin_first(const char *directory, const char *name) {
     }
     if (r < 0 && r != -ENOENT)
         return r;
-    return mkdir(path, 0700) < 0 ? -errno : 0;
+    return store_mkdir(path);
 }
 
 static int note_entry(void *data, const char *name) {

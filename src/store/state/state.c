@@ -5,6 +5,7 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 
+#include "store/fs/space.h"
 #include "store/fs/sync.h"
 #include "store/lsm/manifest.h"
 #include "store/state/current.h"
@@ -127,7 +128,7 @@ static int create_first(const char *directory, struct failure *failure) {
         r = state_write_current(directory, FIRST_DIRECTORY, 0);
     if (r < 0)
         return failure_set(failure, r == -ENOSPC ? ERROR_NO_SPACE : ERROR_INTERNAL,
-                           "Can't create the state in %s: %s.", path, strerror(-r));
+                           "Can't create the state in %s: %s.", path, store_strerror(r));
     return 0;
 }
 
@@ -157,9 +158,10 @@ int state_open(struct state **ret, const struct state_options *options, struct f
     struct state *state;
     int r;
 
-    if (mkdir(options->directory, 0700) < 0 && errno != EEXIST)
+    r = store_mkdir(options->directory);
+    if (r < 0 && r != -EEXIST)
         return failure_set(failure, ERROR_INTERNAL, "Can't create the directory %s: %s.",
-                           options->directory, strerror(errno));
+                           options->directory, store_strerror(r));
     r = state_read_current(options->directory, &name, failure);
     if (r == -ENOENT) {
         name = xstrdup(FIRST_DIRECTORY);

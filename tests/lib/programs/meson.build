@@ -1,6 +1,9 @@
 # For test_disk_errors.py and test_migration.py.
 shared_module('failing-disk', 'failing_disk.c', name_prefix: '', dependencies: cc.find_library('dl', required: false))
 
+# For test_ballast.py.
+shared_module('other-file-system', 'other_file_system.c', name_prefix: '', dependencies: cc.find_library('dl', required: false))
+
 # For test_library.py.
 executable(
   'library-user',
