@@ -29,6 +29,7 @@
 #include "daemon/host/process.h"
 #include "daemon/reload.h"
 #include "daemon/source_record.h"
+#include "daemon/start_check.h"
 #include "daemon/systemd/start_timeout.h"
 #include "node/node.h"
 #include "config/shared_options.h"
@@ -117,6 +118,18 @@ static int refuse(int r, const struct failure *failure) {
     journal(LOG_ERR, "%s", reason);
     notify_failed(reason, r < 0 ? -r : 0);
     return -1;
+}
+
+static int refuse_without_thread(int r) {
+    enum { THREADS_MIN = LANE_COUNT + 2 }; /* with the loop's, and that of start_timeout */
+    struct failure failure;
+
+    failure_set(&failure, ERROR_UNAVAILABLE,
+                "Cannot start a thread: %s. A node needs at least %d, and more under load. Raise "
+                "TasksMax= of its unit or slice, its container's limit on processes, or its user's "
+                "(LimitNPROC=, ulimit -u). A low LimitAS= has the same effect.",
+                strerror(-r), THREADS_MIN);
+    return refuse(ERROR_UNAVAILABLE, &failure);
 }
 
 /* ---- stopping ---- */
@@ -429,6 +442,12 @@ static int open_certificates(struct daemon *daemon) {
     return r != 0 ? refuse(r, &failure) : 0;
 }
 
+static int start_lanes(struct daemon *daemon) {
+    int r = lanes_create_threads(&daemon->host.lanes);
+
+    return r < 0 ? refuse_without_thread(r) : 0;
+}
+
 static int open_node(struct daemon *daemon) {
     struct node_options options = node_options(daemon->options);
     const char *file = daemon->start->file;
@@ -437,9 +456,13 @@ static int open_node(struct daemon *daemon) {
     int r;
 
     notify_starting("reading the log and the state");
-    start_timeout_begin(&timeout, START_LOOK_MS);
+    r = start_timeout_begin(&timeout, START_LOOK_MS);
+    if (r < 0)
+        return refuse_without_thread(r);
     guard_watch(options.data_directory, false, fatal); /* opening may replace the stores */
     r = source_record_check(daemon->options, file, &options.may_not_move, &failure);
+    if (r == 0)
+        r = start_check(daemon->start, &failure);
     if (r == 0)
         r = node_open(&daemon->node, &daemon->host.host, &options, &failure);
     start_timeout_end(&timeout);
@@ -573,16 +596,16 @@ static void record_address(const struct options *options) {
                 options->data_directory, strerror(-r));
 }
 
-/* Recovery comes first, then the look-up of the names to listen at, with the usual effect of
- * signals: both may take long, and may be ended at any time; only a reload is nothing then. The
- * ports open when the node can answer. */
+/* Recovery and the look-up of the names to listen at run with the usual effect of signals: both
+ * may take long, and may be ended at any time; only a reload is nothing then. The ports open when
+ * the node can answer. */
 static void start(struct daemon *daemon) {
     const struct options *options = daemon->options;
     struct descriptor_shares descriptors = descriptors_divide(options);
     bool listening;
 
     signal(SIGHUP, SIG_IGN);
-    if (open_certificates(daemon) < 0 || open_node(daemon) < 0) {
+    if (start_lanes(daemon) < 0 || open_certificates(daemon) < 0 || open_node(daemon) < 0) {
         if (daemon->status == EXIT_SUCCESS)
             daemon->status = EXIT_FAILURE;
         daemon->phase = PHASE_DRAINED;

@@ -32,6 +32,7 @@ lib_whole = static_library(
     'ports/tls_sides.c',
     'reload.c',
     'source_record.c',
+    'start_check.c',
     'systemd/notify.c',
     'systemd/start_timeout.c',
   ],

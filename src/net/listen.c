@@ -21,7 +21,7 @@ static void on_closed(uv_handle_t *handle) {
 }
 
 /* See socket(7), SO_ATTACH_FILTER; what it is given of a segment begins with TCP's header. */
-void listener_shut(struct listener *listener) {
+static void ignore_new_connections(int fd) {
     enum { FLAGS_AT = 13, SYN = 0x02 };
     struct sock_filter filter[] = {
         BPF_STMT(BPF_LD | BPF_B | BPF_ABS, FLAGS_AT),
@@ -30,12 +30,17 @@ void listener_shut(struct listener *listener) {
         BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
     };
     struct sock_fprog program = {.len = sizeof filter / sizeof *filter, .filter = filter};
-    uv_os_fd_t fd;
 
     /* Without it, who connects in the last moment is reset. */
+    (void)setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program);
+}
+
+void listener_shut(struct listener *listener) {
+    uv_os_fd_t fd;
+
     for (size_t i = 0; listener->open && i < listener->count; i++)
         if (uv_fileno((uv_handle_t *)&listener->sockets[i], &fd) == 0)
-            (void)setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program);
+            ignore_new_connections(fd);
 }
 
 void listener_close(struct listener *listener) {
@@ -95,12 +100,14 @@ int listen_bind_socket(int fd, const struct sockaddr_storage *address) {
     return bind(fd, (const struct sockaddr *)address, sizeof *address) < 0 ? -errno : 0;
 }
 
-static int bind_one(const struct sockaddr_storage *address, int *ret_fd) {
+static int bind_one(const struct sockaddr_storage *address, bool is_trial, int *ret_fd) {
     int fd, r;
 
     fd = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return -errno;
+    if (is_trial)
+        ignore_new_connections(fd);
     r = listen_bind_socket(fd, address);
     if (r == 0 && listen(fd, LISTEN_BACKLOG) < 0)
         r = -errno;
@@ -167,7 +174,7 @@ static int add_socket(struct listen_sockets *sockets, struct sockaddr_storage *a
     sockets->count = kept;
     check(kept < LISTEN_SOCKETS_MAX);
     sockets->schemes[kept] = schemes;
-    r = bind_one(address, &sockets->fds[kept]);
+    r = bind_one(address, sockets->is_trial, &sockets->fds[kept]);
     if (r == 0)
         *address = address_of(sockets->fds[sockets->count++]);
     return r;
@@ -237,11 +244,13 @@ static int bind_address(const char *url, struct listen_sockets *sockets,
     return 0;
 }
 
-int listen_bind(const char *addresses, struct listen_sockets *ret, struct failure *failure) {
+static int bind_list(const char *addresses, bool is_trial, struct listen_sockets *ret,
+                     struct failure *failure) {
     char address[ADDRESS_MAX + 1];
 
     ret->count = 0;
     ret->held = false;
+    ret->is_trial = is_trial;
     for (const char *rest = addresses; address_list_next(&rest, address);) {
         int r = bind_address(address, ret, failure);
 
@@ -251,6 +260,23 @@ int listen_bind(const char *addresses, struct listen_sockets *ret, struct failur
         }
     }
     return ret->count > 0 ? 0 : refuse_address(addresses, failure);
+}
+
+int listen_bind(const char *addresses, struct listen_sockets *ret, struct failure *failure) {
+    return bind_list(addresses, false, ret, failure);
+}
+
+/* The sockets really listen, because only then does the kernel find conflicts between them. */
+int listen_check(const char *const *lists, size_t count, struct failure *failure) {
+    _cleanup_free_ struct listen_sockets *sockets = xcalloc(count, sizeof *sockets);
+    int r = 0;
+
+    for (size_t i = 0; r == 0 && i < count; i++)
+        if (lists[i][0])
+            r = bind_list(lists[i], true, &sockets[i], failure);
+    for (size_t i = 0; i < count; i++)
+        close_all(&sockets[i]);
+    return r;
 }
 
 void listener_start(struct listener *listener) {

@@ -18,6 +18,7 @@ enum { LISTEN_BACKLOG = 4096 };
 struct listen_sockets {
     size_t count;
     bool held; /* connections wait in the kernel's queue until listener_start() */
+    bool is_trial; /* of listen_check() */
     int fds[LISTEN_SOCKETS_MAX];
     struct schemes schemes[LISTEN_SOCKETS_MAX];
 };
@@ -42,6 +43,9 @@ struct listener {
  * no socket is open then.
  */
 int listen_bind(const char *addresses, struct listen_sockets *ret, struct failure *failure);
+/* Fails as listen_bind() would for all these lists together, but takes no connection, and leaves no
+ * socket open. Empty lists are skipped. */
+int listen_check(const char *const *lists, size_t count, struct failure *failure);
 /* Binds one TCP socket as listen_bind() does, but does not listen. Returns 0 or a negative errno. */
 int listen_bind_socket(int fd, const struct sockaddr_storage *address);
 /* Takes connections from the sockets of listen_bind(), which it takes over. */

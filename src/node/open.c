@@ -31,6 +31,10 @@ static void take_identity(struct node *node, const struct node_options *options)
              options->client_address);
 }
 
+static int record_run(void *directory, struct failure *failure) {
+    return directory_record_run(directory, failure);
+}
+
 static int open_log(struct node *node, const struct node_options *node_options,
                     struct log_recovery *recovery, struct failure *failure) {
     struct log_store_options options = {
@@ -39,6 +43,8 @@ static int open_log(struct node *node, const struct node_options *node_options,
         .incarnation = node->identity.incarnation,
         .file_size = node_options->log_file_size,
         .batch_size = node_options->log_batch_bytes,
+        .before_writing = record_run,
+        .data = &node->directory,
     };
     const uint64_t ballast = ballast_size(node->directory.ballast);
     int result;
@@ -211,7 +217,8 @@ static int open_all(struct node *node, const struct node_options *options,
         return name_failure(result, node, failure);
     take_identity(node, options);
     if (upgrade_is_needed(repair_state_path(node)))
-        result = upgrade_migrate(&node->directory, options->start_status, failure);
+        result = directory_record_run(&node->directory, failure)
+                     ?: upgrade_migrate(&node->directory, options->start_status, failure);
     if (result == 0)
         result = open_stores(node, options, &recovery, failure);
     node->identity.start_term = recovery.term;

@@ -47,6 +47,7 @@ static void take_identity(const char *where) {
     check(!opened.fresh && opened.member_id != 0 && opened.incarnation > 1);
     check(strcmp(opened.name, "node") == 0);
     incarnation = opened.incarnation;
+    check(directory_record_run(&opened, &failure) == 0);
     directory_deinit(&opened);
     r = directory_open(&opened, where, "node", NEW_MEMBER, &failure);
     check(r == 0 || incarnation == UINT64_MAX);

@@ -101,9 +101,10 @@ static int on_message(sd_bus_message *message, void *userdata, sd_bus_error *err
 
 /* Begins to connect. File descriptors are not accepted: no method wants any, and a caller could use
  * up ours. */
-static int connect_to(sd_bus **ret, const char *address) {
+static int connect_to(sd_bus **ret, const char *option) {
     __attribute__((cleanup(sd_bus_unrefp))) sd_bus *connection = NULL;
-    int r = sd_bus_new(&connection);
+    _cleanup_free_ char *address = find_address(option);
+    int r = address ? sd_bus_new(&connection) : -ENOENT;
 
     if (r < 0)
         return r;
@@ -159,6 +160,13 @@ static int read_name_answer(sd_bus_message *reply) {
     return r < 0 ? r : (int)answer;
 }
 
+static int refuse_taken_name(const char *name, const char *option, struct failure *failure) {
+    return failure_set(
+        failure, ERROR_UNAVAILABLE,
+        "The name %s on the bus '%s' is taken: a node with this name is already running.", name,
+        option);
+}
+
 static int on_name(sd_bus_message *reply, void *userdata, sd_bus_error *error) {
     enum { OWNER = 1, EXISTS = 3 };
     struct bus *bus = userdata;
@@ -168,10 +176,7 @@ static int on_name(sd_bus_message *reply, void *userdata, sd_bus_error *error) {
     if (r == OWNER)
         bus->ready = true;
     else if (r == EXISTS)
-        failure_set(
-            &bus->refused, ERROR_UNAVAILABLE,
-            "The name %s on the bus '%s' is taken: a node with this name is already running.",
-            bus->name, bus->option);
+        refuse_taken_name(bus->name, bus->option, &bus->refused);
     else if (r == -EACCES || r == -EPERM)
         failure_set(&bus->refused, ERROR_UNAVAILABLE,
                     "The policy of the bus '%s' does not let this user own the name %s: see "
@@ -200,13 +205,54 @@ static int request_names(struct bus *bus) {
     return r < 0 ? r : sd_bus_request_name_async(bus->connection, NULL, bus->name, 0, on_name, bus);
 }
 
+static int refuse_connection(const char *option, int error, struct failure *failure) {
+    _cleanup_free_ char *address = find_address(option);
+
+    if (!address)
+        return failure_set(failure, ERROR_UNAVAILABLE,
+                           "There is no session bus: neither DBUS_SESSION_BUS_ADDRESS nor "
+                           "XDG_RUNTIME_DIR is set.");
+    return failure_set(failure, ERROR_UNAVAILABLE, "Cannot connect to the bus '%s' at %s: %s.",
+                       option, address, strerror(-error));
+}
+
+static int on_has_owner(sd_bus_message *reply, void *userdata, sd_bus_error *error) {
+    int *has_owner = userdata;
+
+    (void)error;
+    if (sd_bus_message_is_method_error(reply, NULL) ||
+        sd_bus_message_read_basic(reply, SD_BUS_TYPE_BOOLEAN, has_owner) <= 0)
+        *has_owner = 0;
+    return 1;
+}
+
+/* It does not request the name, because clients take the name as the sign that a node answers. */
+int bus_check(const struct bus_options *options, uint64_t timeout_ms, struct failure *failure) {
+    __attribute__((cleanup(sd_bus_close_unrefp))) sd_bus *connection = NULL;
+    _cleanup_free_ char *name = member_bus_name(options->name);
+    uint64_t now = clock_ms(CLOCK_MONOTONIC), end = now + timeout_ms;
+    int has_owner = -1, r = connect_to(&connection, options->address);
+
+    if (r >= 0)
+        r = sd_bus_call_method_async(connection, NULL, BUS_DRIVER, "/org/freedesktop/DBus",
+                                     BUS_DRIVER, "NameHasOwner", on_has_owner, &has_owner, "s",
+                                     name);
+    for (; r >= 0 && has_owner < 0 && now < end; now = clock_ms(CLOCK_MONOTONIC)) {
+        r = sd_bus_process(connection, NULL);
+        if (r == 0)
+            (void)sd_bus_wait(connection, (end - now) * 1000);
+    }
+    if (r < 0)
+        return refuse_connection(options->address, r, failure);
+    return has_owner > 0 ? refuse_taken_name(name, options->address, failure) : 0;
+}
+
 static void bus_close_pointer(struct bus **bus) {
     bus_close(*bus);
 }
 
 int bus_begin(struct bus **ret, const struct bus_options *options, struct failure *failure) {
     _cleanup_(bus_close_pointer) struct bus *bus = xcalloc(1, sizeof *bus);
-    _cleanup_free_ char *address = find_address(options->address);
     int r;
 
     bus->service = options->service;
@@ -214,11 +260,7 @@ int bus_begin(struct bus **ret, const struct bus_options *options, struct failur
     bus->name = member_bus_name(options->name);
     bus->has_polkit = strcmp(options->address, "system") == 0;
     senders_init(&bus->senders);
-    if (!address)
-        return failure_set(failure, ERROR_UNAVAILABLE,
-                           "There is no session bus: neither DBUS_SESSION_BUS_ADDRESS nor "
-                           "XDG_RUNTIME_DIR is set.");
-    r = connect_to(&bus->connection, address);
+    r = connect_to(&bus->connection, options->address);
     bus->backlog.connection = bus->polkit.connection = bus->connection;
     bus->backlog.name = bus->name;
     bus->polkit.shares = &bus->shares;
@@ -227,8 +269,7 @@ int bus_begin(struct bus **ret, const struct bus_options *options, struct failur
     if (r >= 0)
         r = request_names(bus);
     if (r < 0)
-        return failure_set(failure, ERROR_UNAVAILABLE, "Cannot connect to the bus '%s' at %s: %s.",
-                           options->address, address, strerror(-r));
+        return refuse_connection(options->address, r, failure);
     *ret = TAKE(bus);
     return 0;
 }

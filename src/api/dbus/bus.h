@@ -29,6 +29,9 @@ int bus_begin(struct bus **ret, const struct bus_options *options, struct failur
  * false, and bus_process() continues to connect. */
 int bus_open(struct bus **ret, const struct bus_options *options, uint64_t timeout_ms,
              struct failure *failure);
+/* Fails as bus_open() would if the bus cannot be reached, or the name is taken. A timeout is not an
+ * error. It needs no service. */
+int bus_check(const struct bus_options *options, uint64_t timeout_ms, struct failure *failure);
 /* Whether the name is the node's, so that it can be called. */
 bool bus_ready(const struct bus *bus);
 /* Calls under way are cancelled. Takes NULL; returns NULL. */

@@ -86,27 +86,34 @@ static void on_finished(uv_async_t *handle) {
         uv_unref((uv_handle_t *)handle);
 }
 
-/* False: the process may have no more threads. */
-static bool add_lane(struct lanes *lanes, bool low_priority) {
+/* Negative errno: the process may have no more threads. */
+static int add_lane(struct lanes *lanes, bool low_priority) {
     struct lane_queue *queue = &lanes->queues[lanes->count];
+    int r;
 
     *queue = (struct lane_queue){
         .lanes = lanes, .low_priority = low_priority, .waiting_end = &queue->waiting};
     check(uv_sem_init(&queue->work, 0) == 0);
-    if (uv_thread_create(&queue->thread, run_lane, queue) != 0) {
+    r = uv_thread_create(&queue->thread, run_lane, queue);
+    if (r < 0)
         uv_sem_destroy(&queue->work);
-        return false;
-    }
-    lanes->count++;
-    return true;
+    else
+        lanes->count++;
+    return r;
 }
 
 void lanes_init(struct lanes *lanes, uv_loop_t *loop) {
     check(uv_async_init(loop, &lanes->finished, on_finished) == 0);
     uv_unref((uv_handle_t *)&lanes->finished);
     lanes->count = 0;
-    while (lanes->count < LANE_COUNT)
-        check(add_lane(lanes, false));
+}
+
+int lanes_create_threads(struct lanes *lanes) {
+    int r = 0;
+
+    while (r == 0 && lanes->count < LANE_COUNT)
+        r = add_lane(lanes, false);
+    return r;
 }
 
 void lanes_close(struct lanes *lanes) {

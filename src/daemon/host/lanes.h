@@ -43,6 +43,8 @@ struct lanes {
 
 /* `lanes` must stay where it is. */
 void lanes_init(struct lanes *lanes, uv_loop_t *loop);
+/* Call it before the first job is submitted. After a negative errno, submit none. */
+int lanes_create_threads(struct lanes *lanes);
 /* Ends the threads. The lanes must be idle. */
 void lanes_close(struct lanes *lanes);
 /* As struct host says of submit. */

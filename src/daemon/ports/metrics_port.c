@@ -172,9 +172,7 @@ void metrics_port_add_pages(struct metrics_port *port, struct http_server *serve
     add_probe_pages(server, port->service);
 }
 
-/* Returns the addresses with "http://" added where they lack a scheme. The caller frees the
- * result. */
-static char *with_default_scheme(const char *addresses) {
+char *metrics_port_urls(const char *addresses) {
     char address[ADDRESS_MAX + 1], *urls = xstrdup("");
 
     while (address_list_next(&addresses, address)) {
@@ -203,7 +201,7 @@ static unsigned public_port(const char *urls) {
 
 int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *addresses,
                       const struct secure_rules *rules, struct failure *failure) {
-    _cleanup_free_ char *urls = with_default_scheme(addresses);
+    _cleanup_free_ char *urls = metrics_port_urls(addresses);
     const struct http_server_options options = {
         .loop = loop,
         .name = "metrics",

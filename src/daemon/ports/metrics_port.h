@@ -15,6 +15,9 @@ struct metrics_port {
     struct http_server *http; /* NULL: not open, or closed */
 };
 
+/* Returns the addresses with "http://" added where they lack a scheme. The caller frees the
+ * result. */
+char *metrics_port_urls(const char *addresses);
 /* Listens on `addresses`, or does nothing if that list is empty. `rules` apply to the https://
  * addresses. Returns 0, or an error code with a failure. */
 int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *addresses,

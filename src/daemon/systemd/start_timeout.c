@@ -39,14 +39,24 @@ static void watch(void *data) {
     uv_mutex_unlock(&timeout->lock);
 }
 
-void start_timeout_begin(struct start_timeout *timeout, unsigned interval) {
+static void deinit(struct start_timeout *timeout) {
+    uv_cond_destroy(&timeout->changed);
+    uv_mutex_destroy(&timeout->lock);
+}
+
+int start_timeout_begin(struct start_timeout *timeout, unsigned interval) {
+    int r;
+
     timeout->interval = interval;
     timeout->watched = pthread_self();
     timeout->ended = false;
     check(uv_mutex_init(&timeout->lock) == 0);
     check(uv_cond_init(&timeout->changed) == 0);
     extend();
-    check(uv_thread_create(&timeout->thread, watch, timeout) == 0);
+    r = uv_thread_create(&timeout->thread, watch, timeout);
+    if (r < 0)
+        deinit(timeout);
+    return r;
 }
 
 void start_timeout_end(struct start_timeout *timeout) {
@@ -55,6 +65,5 @@ void start_timeout_end(struct start_timeout *timeout) {
     uv_cond_signal(&timeout->changed);
     uv_mutex_unlock(&timeout->lock);
     check(uv_thread_join(&timeout->thread) == 0);
-    uv_cond_destroy(&timeout->changed);
-    uv_mutex_destroy(&timeout->lock);
+    deinit(timeout);
 }

@@ -16,6 +16,7 @@
 #include "base/memory.h"
 #include "store/fs/ballast.h"
 #include "store/fs/files.h"
+#include "store/fs/space.h"
 #include "store/fs/sync.h"
 
 /* As `identity` says it: indexes are enum directory_work. */
@@ -23,7 +24,7 @@ static const char *const works[] = {NULL, "restore", "recover"};
 
 int directory_refused(struct failure *failure, const char *path, const char *what, int error) {
     return failure_set(failure, ERROR_INTERNAL, "The data directory %s %s: %s.", path, what,
-                       strerror(-error));
+                       store_strerror(error));
 }
 
 /* Without an identity there must be nothing else either. */
@@ -215,11 +216,10 @@ int directory_take_lock(struct directory *directory, struct failure *failure) {
 
 int directory_make(const char *path) {
     struct stat st;
+    int r = store_mkdir(path);
 
-    if (mkdir(path, 0700) == 0)
-        return 0;
-    if (errno != EEXIST)
-        return -errno;
+    if (r != -EEXIST)
+        return r;
     if (stat(path, &st) < 0)
         return -errno;
     return S_ISDIR(st.st_mode) ? 0 : -ENOTDIR;
@@ -293,6 +293,27 @@ int directory_check_parts(const struct directory *directory, struct failure *fai
     return 0;
 }
 
+int directory_check_available(const char *path, struct failure *failure) {
+    _cleanup_(directory_deinit) struct directory directory = directory_at(path);
+    _cleanup_free_ char *lock = xasprintf("%s/lock", path);
+    int r = 0;
+
+    directory.lock_fd = open(lock, O_RDONLY | O_CLOEXEC);
+    if (directory.lock_fd >= 0)
+        r = directory_lock(&directory, failure);
+    if (r != 0 || directory_read_identity(&directory, NULL, NULL) != 0)
+        return r;
+    return check_original(&directory, failure);
+}
+
+static int check_written(const struct directory *directory, int r, struct failure *failure) {
+    return r < 0 ? directory_refused(failure, directory->path, "can't be written to", r) : 0;
+}
+
+int directory_record_run(const struct directory *directory, struct failure *failure) {
+    return directory->fresh ? 0 : check_written(directory, directory_write_identity(directory), failure);
+}
+
 static int open_directory(struct directory *directory, const char *name, bool any_name, uint64_t run,
                           struct failure *failure) {
     const char *expected = any_name ? NULL : name;
@@ -321,8 +342,9 @@ static int open_directory(struct directory *directory, const char *name, bool an
     /* An interrupted start may have left it, and the identity may need its space. */
     (void)store_remove_file(directory->log_path, DIRECTORY_LOG_COPY);
     directory_begin_run(directory, run);
-    r = directory_write_identity(directory);
-    return r < 0 ? directory_refused(failure, directory->path, "can't be written to", r) : 0;
+    /* The previous process may have ended between a rename and its sync. */
+    r = directory->fresh ? directory_write_identity(directory) : store_sync_directory(directory->path);
+    return check_written(directory, r, failure);
 }
 
 struct directory directory_at(const char *path) {

@@ -56,7 +56,7 @@ struct directory {
 
 /*
  * Opens the data directory of the node `name`, creating what is missing (mode 0700), takes the
- * lock, and raises the incarnation durably. The random number `run`, not 0, is that of this start,
+ * lock, and raises the incarnation. The random number `run`, not 0, is that of this start,
  * and the member id of a new directory. Refuses, changing nothing: a directory in use by another
  * process (ERROR_BUSY), a copy or a second cluster (ERROR_ALREADY_EXISTS), one of another node's name, with a newer
  * format, or with a file `identity` that is damaged, or with data but without `identity`, or one in
@@ -68,6 +68,12 @@ int directory_open(struct directory *ret, const char *path, const char *name, ui
 /* The same under any stored name. A member or successor keeps that; another node gets `name`. */
 int directory_open_any(struct directory *ret, const char *path, const char *name, uint64_t run,
                        struct failure *failure);
+/* Makes the raised incarnation durable. Call it before the log is written to, but as late as
+ * possible, so that a start that fails changes nothing. ERROR_INTERNAL with the reason. */
+int directory_record_run(const struct directory *directory, struct failure *failure);
+/* Refuses as directory_open() does if the directory is in use, a copy or a second cluster. Passes
+ * any other path. Changes nothing. */
+int directory_check_available(const char *path, struct failure *failure);
 /* Durably (write, fsync, rename, fsync of the directory) sets the cluster id and the bootstrap
  * flag. */
 int directory_set_cluster(struct directory *directory, uint64_t cluster_id, bool bootstrapping);

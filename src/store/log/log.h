@@ -62,6 +62,10 @@ struct log_store_options {
     bool lacks_synced;  /* only to verify: that file is ignored, so a damaged end may look torn */
     uint32_t file_size; /* bytes of one log file; 0: the default */
     size_t batch_size;  /* bytes of entries in one record, but at least one entry; 0: the default */
+    /* Called with `data` once the log is found sound, before it is written to. An error ends the
+     * open. May be NULL. */
+    int (*before_writing)(void *data, struct failure *failure);
+    void *data;
 };
 
 /*

@@ -43,7 +43,7 @@ static void keep_message(const DB_ENV *environment, const char *prefix, const ch
 static int refused(const struct log_store *log, const char *what, int error,
                    struct failure *failure) {
     return failure_set(failure, ERROR_INTERNAL, "%s: %s (%s).", log->directory, what,
-                       strerror(-error));
+                       store_strerror(error));
 }
 
 static int unreadable(const struct log_store *log, const char *name, int error,
@@ -98,9 +98,15 @@ static int judge_emptiness(const struct log_store *log, const struct opening *op
     return 0;
 }
 
+static int begin_writing(const struct opening *opening, struct failure *failure) {
+    const struct log_store_options *options = opening->options;
+
+    return options->before_writing ? options->before_writing(options->data, failure) : 0;
+}
+
 /* A log without any record yet: its first file and its floor. */
 static int create(struct log_store *log, const struct opening *opening, struct failure *failure) {
-    int r = judge_emptiness(log, opening, failure);
+    int r = judge_emptiness(log, opening, failure) ?: begin_writing(opening, failure);
 
     if (r != 0)
         return r;
@@ -290,7 +296,7 @@ static int secure_end(const struct log_store *log, const struct opening *opening
                            "%s: the last write to the log may not have reached the disk, and there "
                            "is no space for a safe copy of its file (%s). Free %" PRIu32
                            " MiB there, and start the node again.",
-                           log->directory, strerror(store_exceeded_quota() ? EDQUOT : ENOSPC),
+                           log->directory, store_strerror(r),
                            log->end.offset / (1024 * 1024) + 2);
     if (r == 0 && opening->cut.file > log->end.file)
         r = log_file_prepare(log->directory, opening->cut.file, log->file_size);
@@ -300,7 +306,7 @@ static int secure_end(const struct log_store *log, const struct opening *opening
 /* Makes durable what the scan found, and removes what a drop has left. */
 static int settle(struct log_store *log, const struct opening *opening, struct failure *failure) {
     const struct log_scan *scan = &opening->scan;
-    int r = secure_end(log, opening, failure);
+    int r = begin_writing(opening, failure) ?: secure_end(log, opening, failure);
 
     if (r != 0)
         return r;

@@ -81,6 +81,7 @@ static int setup(void **state) {
 
     assert_int_equal(uv_loop_init(&f->loop), 0);
     lanes_init(&f->lanes, &f->loop);
+    assert_int_equal(lanes_create_threads(&f->lanes), 0);
     f->loop_thread = pthread_self();
     *state = f;
     return 0;

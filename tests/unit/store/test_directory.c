@@ -61,7 +61,8 @@ static int teardown(void **state) {
 static int open_as(struct test *test, const char *name) {
     directory_deinit(&test->directory);
     test->failure.message[0] = '\0';
-    return directory_open(&test->directory, test->path, name, MEMBER, &test->failure);
+    return directory_open(&test->directory, test->path, name, MEMBER, &test->failure)
+               ?: directory_record_run(&test->directory, &test->failure);
 }
 
 static char *identity_text(struct test *test) {
@@ -129,6 +130,7 @@ static void each_open_raises_the_incarnation_and_keeps_the_rest(void **state) {
         assert_int_equal(test->directory.removed_index, UINT64_MAX - 1);
         assert_true(test->directory.bootstrapping);
         assert_int_equal(test->directory.incarnation, incarnation);
+        assert_int_equal(directory_record_run(&test->directory, &test->failure), 0);
         directory_deinit(&test->directory);
     }
 }

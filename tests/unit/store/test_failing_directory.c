@@ -26,11 +26,16 @@ static int open_node(struct directory *ret, const char *path, struct acknowledge
                      struct failure *failure) {
     int r = directory_open(ret, path, "nodeA", MEMBER, failure);
 
-    if (r == 0) {
-        acknowledged->member_id = ret->member_id;
-        acknowledged->incarnation = ret->incarnation;
+    if (r != 0)
+        return r;
+    r = directory_record_run(ret, failure);
+    if (r != 0) {
+        directory_deinit(ret);
+        return r;
     }
-    return r;
+    acknowledged->member_id = ret->member_id;
+    acknowledged->incarnation = ret->incarnation;
+    return 0;
 }
 
 /* As a node: in no cluster, then in one. */
