@@ -23,6 +23,7 @@ struct tls {
     SSL *ssl;
     enum tls_role role;
     bool http;
+    bool declined_http;
     bool can_wait;
     bool admits_guests;
     /* The client was admitted as a guest. No certificate is verified, even if a second ClientHello
@@ -197,12 +198,16 @@ int tls_select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_
         *ret_size = guest_protocol[0];
         return SSL_TLSEXT_ERR_OK;
     }
-    if (!tls || !tls->http ||
-        SSL_select_next_proto(&selected, ret_size, supported, sizeof supported - 1, offered,
-                              offered_size) != OPENSSL_NPN_NEGOTIATED)
+    if (!tls || SSL_select_next_proto(&selected, ret_size, supported, sizeof supported - 1, offered,
+                                      offered_size) != OPENSSL_NPN_NEGOTIATED)
         return SSL_TLSEXT_ERR_NOACK;
     *ret = selected;
-    return SSL_TLSEXT_ERR_OK;
+    tls->declined_http = !tls->http;
+    return tls->http ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
+}
+
+bool tls_has_declined_http(const struct tls *tls) {
+    return tls->declined_http;
 }
 
 /* ---- handshakes that can wait ---- */

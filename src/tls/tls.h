@@ -90,6 +90,8 @@ X509 *tls_peer_certificate(const struct tls *tls);
  * up, separated by spaces (malloc'd).
  */
 bool tls_peer_has_address(const struct tls *tls, const char *address, char **ret_names);
+/* Whether the client has offered HTTP by ALPN to a session without the option `http`. */
+bool tls_has_declined_http(const struct tls *tls);
 /* Whether both sides have agreed, by ALPN, that the client is a guest. A guest is not asked for a
  * certificate, regardless of enum tls_demand, and may only present an invitation's token. */
 bool tls_is_guest(const struct tls *tls);

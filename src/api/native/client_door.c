@@ -1,5 +1,7 @@
 #include "api/native/client_door.h"
 
+#include <stdio.h>
+
 #include "base/memory.h"
 #include "metrics/statistics.h"
 #include "api/native/client_door_private.h"
@@ -67,6 +69,10 @@ int client_door_open(struct client_door **ret, const struct client_door_options 
     client_door_set_rules(door, &options->rules);
     *ret = TAKE(door);
     return 0;
+}
+
+void client_door_set_etcd_address(struct client_door *door, const char *address) {
+    snprintf(door->sessions.etcd_address, sizeof door->sessions.etcd_address, "%s", address);
 }
 
 void client_door_set_rules(struct client_door *door, const struct secure_rules *rules) {

@@ -39,6 +39,8 @@ void client_door_adopt(struct client_door *door, struct connection *from, struct
 /* Takes over the two limits of the options. Connections that are open stay. */
 void client_door_set_limits(struct client_door *door, unsigned max_connections,
                             unsigned max_in_flight);
+/* Sets the address that the journal names when an etcd client dials this port. It is copied. */
+void client_door_set_etcd_address(struct client_door *door, const char *address);
 /* Also applies to open connections. Before old credentials are freed. */
 void client_door_set_rules(struct client_door *door, const struct secure_rules *rules);
 /* Whether it listens on loopback only, where no other machine reaches it. */

@@ -283,6 +283,22 @@ static void complain_of(struct client_session *session, const char *reason) {
              "Closed a connection from %s to the client port: %s.", address, reason);
 }
 
+/* Names the etcd port if a connection that is ending was meant for HTTP, because etcd's clients
+ * report only a timeout. HTTP starts with the name of a method, and a frame with 0. With TLS, a gRPC
+ * client may leave before it has sent anything. `first_byte` is 0 if it is unknown. */
+static void complain_of_http(struct client_session *session, uint8_t first_byte) {
+    const struct tls *tls = session->connection.secure.tls;
+    const char *address = session->sessions->etcd_address;
+    _cleanup_free_ char *reason = NULL;
+
+    if (session->identified || session->ended ||
+        !((first_byte >= 'A' && first_byte <= 'Z') || (tls && tls_has_declined_http(tls))))
+        return;
+    reason = xasprintf("the other side speaks HTTP. etcd's clients need the etcd port, %s",
+                       address[0] ? address : "which ListenEtcd= opens");
+    complain_of(session, reason);
+}
+
 static void on_revoked(struct service_client *client) {
     connection_distrust(&container_of(client, struct client_session, client)->connection,
                         REVOKED_CLIENT_REASON);
@@ -550,6 +566,7 @@ static void on_too_large(struct connection *connection, size_t length) {
 
     if (!session->guest && tls_begins_with((uint8_t)(length >> 24)))
         complain_of(session, "the other side speaks TLS, and this node has no certificate");
+    complain_of_http(session, (uint8_t)(length >> 24));
     snprintf(text, sizeof text, "The frame has %zu bytes; at most %zu are allowed.", length,
              connection->reader.frame_max);
     client_session_reject(session, ERROR_TOO_LARGE, text);
@@ -559,6 +576,7 @@ static void on_refused(struct connection *connection, const char *reason) {
     struct client_session *session = container_of(connection, struct client_session, connection);
 
     complain_of(session, reason);
+    complain_of_http(session, connection->secure.first_byte);
     client_session_reject(
         session, ERROR_UNAUTHENTICATED,
         "The connection is plain, and this port requires TLS; the request had no effect.");
@@ -601,8 +619,11 @@ static void on_turn(struct connection *connection) {
 /* ---- beginning and end ---- */
 
 static void on_ended(struct connection *connection, int status) {
+    struct client_session *session = container_of(connection, struct client_session, connection);
+
     (void)status;
-    client_session_close(container_of(connection, struct client_session, connection));
+    complain_of_http(session, 0);
+    client_session_close(session);
 }
 
 static void on_closed(struct connection *connection) {

@@ -7,6 +7,7 @@
 #include <sys/queue.h>
 
 #include "base/complaints.h"
+#include "base/limits.h"
 #include "net/port.h"
 #include "service/core/clients.h"
 #include "service/service.h"
@@ -25,6 +26,7 @@ struct client_sessions {
     size_t guest_count;
     unsigned max_in_flight; /* requests under way on one connection */
     struct complaints complaints;
+    char etcd_address[ADDRESS_MAX + 1]; /* for messages; empty if the node has no etcd port */
     bool plain_passwords; /* as of the door's options */
     enum status_rule status_rule; /* the same */
     bool draining;        /* a session ends as soon as none of its requests is under way */

@@ -25,6 +25,7 @@ static void advertise(const struct etcd_port_options *how) {
     _cleanup_free_ char *url = xasprintf("%s%s", strchr(address, '/') ? "" : scheme, address);
 
     service_set_etcd_url(how->service, url);
+    client_door_set_etcd_address(how->clients, address);
     service_set_etcd_name(how->service, how->options->name);
 }
 
