@@ -186,7 +186,8 @@ state becomes _RAFTKV_SESSION_UNSURE_.
 This leaves the program time to stop exclusive work before the lease expires.
 
 A put detaches its key from any lease, and attaches it to the one from *raftkv_request_set_lease*(), if given. After *raftkv_request_keep_lease*(), the
-key keeps its lease, even if that belongs to another user.
+key keeps its lease, even if that belongs to another user. After *raftkv_request_set_ttl*(), the key expires that many milliseconds after its
+last successful put. In a transaction, such a put must be the only operation.
 
 A write that belongs to a session takes effect at most once, however often it is retried. Its outcome is therefore known as soon
 as the cluster executes any of the attempts, and that answer arrives.

@@ -322,8 +322,8 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		Attach the key to this lease. A *put* without this option detaches the key from any lease.
 
 	*--ttl*=_SECONDS_
-		Attach the key to a lease of its own, with this time to live. Repeating the command either renews that lease, or attaches
-		the key to a new lease and revokes the old one. A *put* whose condition is false does not extend the key's life.
+		Delete the key this long after its last successful *put*. The key gets a lease of its own. A crash of the leader can delay
+		the expiry by up to about 30 s.
 
 *get* [_KEY_]
 	Prints the value, followed by a newline. On a terminal, a value that is not text is escaped. The result reflects every write
