@@ -47,6 +47,9 @@ response are reported as the error _Unanswered_. _bench/report.h_ in the source 
 *--value-size*=_BYTES_
 	Size of each value. Default: _256_.
 
+*--ttl*=_SECONDS_
+	Put the keys with this time to live.
+
 *--keys*=_NUMBER_
 	Number of distinct keys. The first is _key-0000000000_. Default: _100000_.
 

@@ -149,6 +149,7 @@ static int begin(struct connection *c, unsigned number) {
     if (!next_operation(e, number, &operation, &started))
         return 0;
     e->clients[number].started = started;
+    operation.ttl_ms = e->options->ttl_ms;
     return c->engine->protocol->submit(c->session, number, &operation);
 }
 

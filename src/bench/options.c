@@ -22,6 +22,7 @@ enum {
     OPTION_SECONDS,
     OPTION_WARMUP,
     OPTION_VALUE_SIZE,
+    OPTION_TTL,
     OPTION_KEYS,
     OPTION_SEED,
     OPTION_PIPELINE,
@@ -58,6 +59,8 @@ static const struct command_option descriptions[OPTION_COUNT] = {
                        .repeat = REPEAT_OVERRIDES},
     [OPTION_VALUE_SIZE] = {"value-size", "BYTES", .help = "Size of each value (default: 256)",
                            .repeat = REPEAT_OVERRIDES},
+    [OPTION_TTL] = {"ttl", "SECONDS", .help = "Put the keys with this time to live",
+                    .repeat = REPEAT_OVERRIDES},
     [OPTION_KEYS] = {"keys", "NUMBER", .help = "Number of distinct keys (default: 100000)",
                      .repeat = REPEAT_OVERRIDES},
     [OPTION_DISTRIBUTION] =
@@ -179,6 +182,10 @@ static int take_option(struct bench_options *options, int option, const char *va
         r = parse_number(options, "value-size", value, 0, VALUE_SIZE_MAX, &number);
         options->value_size = number;
         return r;
+    case OPTION_TTL:
+        r = parse_number(options, "ttl", value, 1, LEASE_TTL_MAX_MS / 1000, &number);
+        options->ttl_ms = number * 1000;
+        return r;
     case OPTION_KEYS:
         r = parse_number(options, "keys", value, 1, UINT32_MAX, &number);
         options->keys = (uint32_t)number;
@@ -267,6 +274,7 @@ int bench_options_parse(struct bench_options *options, const char *program,
                                 .options_count = OPTION_COUNT,
                                 .excluded[OPTION_LEADER] = !is_raftkv,
                                 .excluded[OPTION_REMOVE] = !is_raftkv,
+                                .excluded[OPTION_TTL] = !is_raftkv,
                                 .argc = argc,
                                 .argv = argv};
     char *value = NULL, *operation = NULL;

@@ -22,6 +22,7 @@ struct bench_options {
     double seconds;
     double warmup; /* seconds, not counted */
     size_t value_size;
+    uint64_t ttl_ms; /* of each put; 0: none */
     uint32_t keys;
     enum distribution distribution;
     uint64_t seed;

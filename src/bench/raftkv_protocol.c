@@ -55,6 +55,8 @@ static int submit(void *data, unsigned client, const struct operation *operation
         request = raftkv_put(key, raftkv_bytes(operation->value, operation->value_size));
     if (operation->get && operation->stale)
         raftkv_request_set_flags(request, RAFTKV_STALE);
+    if (!operation->get && operation->ttl_ms > 0)
+        raftkv_request_set_ttl(request, operation->ttl_ms);
     raftkv_call_async(session->client, request, on_answer, &session->callers[client]);
     return 0;
 }

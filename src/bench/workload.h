@@ -16,6 +16,7 @@ struct operation {
     size_t key_size;
     const uint8_t *value; /* of a put; valid as long as the workload */
     size_t value_size;
+    uint64_t ttl_ms; /* of a put; 0: none */
 };
 
 /* Which keys are chosen how often. */
