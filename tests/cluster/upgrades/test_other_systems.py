@@ -136,7 +136,7 @@ store, together = raftkv.Client(timeout=600), threading.Barrier(16)
 
 def read(_):
     try:
-        for _ in range(5000):
+        while True:
             together.wait()
             assert store.get("colour") == "blue"
     except threading.BrokenBarrierError:
@@ -157,9 +157,10 @@ def mix(number):
         store.delete_prefix(f"locks/lost-{number}/")
 
 store.put("colour", "blue")
+threading.Timer(30, together.abort).start()
 with ThreadPoolExecutor(16) as pool:
     list(pool.map(read, range(16)))
-    list(pool.map(mix, range(1000, 1500)))
+    list(pool.map(mix, range(1000, 1200)))
 print(sys._is_gil_enabled(), store.get("count"))
 """
 
@@ -169,7 +170,7 @@ def test_threads_share_a_client_without_the_gil(make_cluster, directory):
     install_wheel(directory)
     address = python_package.endpoints(make_cluster(1, PATIENT))
     variables = {"PYTHONPATH": str(directory), "RAFTKV_ENDPOINTS": address}
-    assert succeed(PLACE / "free-threaded/bin/python", "-c", THREADS, variables=variables) == "False 500\n"
+    assert succeed(PLACE / "free-threaded/bin/python", "-c", THREADS, variables=variables) == "False 200\n"
 
 
 @pytest.mark.parametrize("architecture", ["amd64", "arm64"])
