@@ -85,8 +85,10 @@ static void answered(void *data, const struct announce_reply *reply,
 
     repair->awaits = REPAIR_AWAITS_NOTHING;
     repair->look_at = node_now(node) + REPAIR_RETRY_MS;
-    if (!failure)
+    if (!failure) {
         repair->leaderless = reply->said.code == ERROR_NO_LEADER ? repair->leaderless + 1 : 0;
+        repair->answer_ms = node_now(node) - repair->asked_at;
+    }
     if (failure || reply->said.code == ERROR_NO_LEADER) {
         note_no_leader(node);
     } else if (reply->said.code == ERROR_NOT_LEADER) {
@@ -135,6 +137,7 @@ void repair_ask(struct node *node) {
     repair->redirected = repair->leader[0] != '\0';
     strcpy(address, repair->redirected ? repair->leader : next_address(node));
     repair->leader[0] = '\0';
+    repair->asked_at = node_now(node);
     if (address[0]) {
         repair->awaits = REPAIR_AWAITS_ANSWER;
         node->host->announce(node->host, address, REPAIR_ANSWER_MS, answered, node);

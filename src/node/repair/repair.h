@@ -89,6 +89,8 @@ struct repair {
     bool redirected;              /* the last request went to `leader` */
     struct failure answer, logged;
     uint64_t answered_at; /* when a leader last answered */
+    uint64_t asked_at;    /* when the last request was sent */
+    uint64_t answer_ms;   /* how long the last answer of any member has taken */
     unsigned leaderless;  /* answers in a row from members without a leader */
     enum damage granted;  /* what the leader's last answer allows the stand-in to set aside */
 

@@ -144,12 +144,19 @@ static bool is_occupied(const struct node *node) {
     return node->repair->awaits != REPAIR_AWAITS_NOTHING || node->stopping;
 }
 
+/* A grant takes several requests, which on a slow line need most of the time. */
+static uint64_t patience_of(const struct repair *repair) {
+    enum { REQUESTS = 4 };
+
+    return REPAIR_STAND_IN_MS + REQUESTS * repair->answer_ms;
+}
+
 static void advance_stand_in(struct node *node) {
     const struct repair *repair = node->repair;
     const struct wanted_repair *wanted = &repair->wanted;
     bool is_missed = repair_is_missed(node);
     bool is_late =
-        repair->answer.code != ERROR_OK && node_now(node) >= repair->found_at + REPAIR_STAND_IN_MS;
+        repair->answer.code != ERROR_OK && node_now(node) >= repair->found_at + patience_of(repair);
     bool can_vote = wanted->request.damage == DAMAGE_STATE && !repair->cannot_vote;
 
     if (is_missed && can_vote && (wanted->unusable || wanted->has_failed))
@@ -176,7 +183,7 @@ static void advance_voter(struct node *node) {
     if (rollback_is_outdated(node))
         repair_close_member(node, DAMAGE_MEMBER, node->identity.member_id);
     else if (!repair->wanted.unusable &&
-             node_now(node) >= MAX(repair->found_at, repair->answered_at) + REPAIR_STAND_IN_MS)
+             node_now(node) >= MAX(repair->found_at, repair->answered_at) + patience_of(repair))
         repair_resume_member(node);
     else
         repair_ask(node);

@@ -82,6 +82,13 @@ int backups_end(void *data, uint64_t token, struct failure *failure) {
     return 0;
 }
 
+/* A chunk with a large value needs more time, even at the required pace. */
+static uint64_t idle_ms_of(const struct backup *backup) {
+    uint64_t needed = (uint64_t)backup->chunk.size * 1000 / BACKUP_PACE;
+
+    return needed > BACKUP_IDLE_MS ? needed : BACKUP_IDLE_MS;
+}
+
 /* By when the client has to have asked for the next chunk. To ask for the same one again is no
  * progress. */
 static uint64_t deadline_of(const struct backup *backup) {
@@ -89,7 +96,7 @@ static uint64_t deadline_of(const struct backup *backup) {
 
     if (backup->token == 0 || backup->job_under_way)
         return UINT64_MAX;
-    idle = backup->advanced + BACKUP_IDLE_MS;
+    idle = backup->advanced + idle_ms_of(backup);
     pace = backup->begun + BACKUP_GRACE_MS + backup->taken * 1000 / BACKUP_PACE;
     return idle < pace ? idle : pace;
 }
@@ -104,10 +111,10 @@ void backups_tick(struct node *node) {
         if (now < deadline_of(backup))
             continue;
         say_given_up(backup, now);
-        if (now >= backup->advanced + BACKUP_IDLE_MS)
+        if (now >= backup->advanced + idle_ms_of(backup))
             failure_set(&failure, ERROR_TIMEOUT,
                         "The backup was aborted: the client requested no new chunk for %d s.",
-                        BACKUP_IDLE_MS / 1000);
+                        (int)(idle_ms_of(backup) / 1000));
         else
             failure_set(&failure, ERROR_TIMEOUT,
                         "The backup was aborted: the client read less than %d bytes a second.",

@@ -18,6 +18,7 @@ enum {
     ASK_MS = 1000,                 /* without an acknowledgement */
     SILENCE_MS = 60 * 1000,        /* then the stream is given up */
     REPAIR_SILENCE_MS = 10 * 1000, /* the same if another repair waits */
+    RESUMED_BYTES_PER_MS = 16,     /* the slowest rate at which a chunk may cross a breaking link */
     POLL_MS = 100,
     DAMAGED_RETRY_MS = 10 * 1000, /* the damaged history may have expired by then */
 };
@@ -200,19 +201,26 @@ static void send_parts(struct stream *stream) {
 
 /*
  * Chunks are sent again only if the link may have lost them. However long they take, the stream is
- * alive while the follower answers the heartbeats that share their connection. After a loss only an
- * acknowledged chunk proves that, because a link may pass small packets and no large ones.
+ * alive while the follower answers the heartbeats that share their connection. But a link may pass
+ * small packets and no large ones. So after a loss, heartbeats count only for as long as the next
+ * chunk may need. A large chunk takes several connections (net/peer/resume.h).
  */
 static void watch_link(struct stream *stream) {
     struct node *node = stream->node;
     uint64_t epoch = node->host->link_epoch(node->host, stream->to), match, last_contact;
+    const struct part *next = &stream->window[(stream->arrived + 1) % STREAM_WINDOW];
 
     if (epoch != stream->link_epoch && stream->sent > stream->arrived) {
         stream->sent = stream->arrived;
+        if (!stream->interrupted)
+            stream->interrupted_at = node_now(node);
         stream->interrupted = true;
     }
     stream->link_epoch = epoch;
-    if (!stream->interrupted && member_progress(node->member, stream->to, &match, &last_contact) &&
+    if (stream->interrupted &&
+        node_now(node) >= stream->interrupted_at + next->chunk.size / RESUMED_BYTES_PER_MS)
+        return;
+    if (member_progress(node->member, stream->to, &match, &last_contact) &&
         last_contact > stream->alive_at)
         stream->alive_at = last_contact;
 }

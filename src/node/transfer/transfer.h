@@ -62,6 +62,7 @@ struct stream {
     struct progress progress;
     uint64_t link_epoch; /* the link's epoch when the unacknowledged chunks were sent */
     bool interrupted;    /* chunks were lost, and none was acknowledged since */
+    uint64_t interrupted_at;
     uint64_t alive_at;   /* the time of the last sign that the stream can advance */
     uint64_t ask_at;     /* when to ask for an acknowledgement */
     uint64_t install_at; /* when to send InstallSnapshot again */

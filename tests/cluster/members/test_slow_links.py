@@ -8,6 +8,10 @@ import threading
 import time
 from contextlib import ExitStack, suppress
 
+import pytest
+
+from lib.damage import FINISHED, lose_keys, lose_log, wait_until_flushed
+from lib.lines import SATELLITE, Line
 from lib.proxy import Proxy
 from lib.values import MIB
 from lib.waiting import PATIENT, wait_until
@@ -76,3 +80,71 @@ def test_a_follower_that_is_receiving_a_large_value_follows_the_next_leader(make
             wait_until("it serves the value", lambda: read(distant, b"large") == value)
             cluster.put(distant, b"small", b"value")
             leader, successor = successor, leader
+
+
+class BreakingLink(Proxy):
+    """Breaks each connection before it has carried 1 MiB."""
+
+    def _pump(self, source, sink, events):
+        left = 900_000
+        with suppress(OSError):
+            while left > 0 and (data := source.recv(min(left, 1 << 16))):
+                sink.sendall(data)
+                left -= len(data)
+        self._end(source, sink)
+
+
+def has(node, key, value):
+    with node.client() as client:
+        return any(item.value == value for item in client.each_item(key, stale=True))
+
+
+@pytest.mark.parametrize("source", ["log", "snapshot"])
+def test_values_of_4_mib_cross_a_link_that_keeps_breaking(make_cluster, source):
+    cluster = make_cluster(1, ["[Raft]", "TrailingEntries=1"] if source == "snapshot" else [])
+    leader, distant = cluster.nodes[0], cluster.make_node()
+    values = {b"large/%d" % number: os.urandom(4 * MIB) for number in range(3 if source == "snapshot" else 1)}
+    for key, value in values.items():
+        cluster.put(leader, key, value)
+    if source == "snapshot":
+        cluster.put(leader, b"small", b"value")
+        wait_until("the log is cut", lambda: wait_until_flushed(leader) or leader.status().first_index > 1)
+    with BreakingLink(distant.peer_port) as link:
+        distant.settings = (f"AdvertisePeers={link.address}",)
+        distant.write_configuration()
+        distant.start()
+        cluster.change("add_nonvoter", name=distant.name, peer_address=link.address)
+        for key, value in values.items():
+            wait_until(f"{key} has arrived", lambda key=key, value=value: has(distant, key, value))
+    assert ("Sending the state" in leader.said()) == (source == "snapshot")
+
+
+@pytest.mark.long
+def test_a_member_behind_a_satellite_joins_is_repaired_and_learns_of_its_removal(secured):
+    """With TLS, each question of one node to the other takes three round trips."""
+    cluster, line = secured.cluster, Line(SATELLITE)
+    near, far = secured.make_node(bootstrap=True), secured.make_node()
+    with line.leading_out(near.peer_port) as to_near, line.leading_in(far.peer_port) as to_far:
+        near.settings = (f"AdvertisePeers={to_near.address}", "AllowJoin=nonvoter")
+        far.settings = (f"AdvertisePeers={to_far.address}", f"Join={to_near.address}")
+        for node in near, far:
+            node.write_configuration()
+            node.start()
+        cluster.nodes, cluster.outsiders = [near], [far]
+        cluster.put(near, b"key", b"value")
+        wait_until("it has joined", lambda: has(far, b"key", b"value"))
+
+        for count, lose in enumerate([lose_keys, lose_log], 1):
+            wait_until_flushed(far)
+            far.stop()
+            lose(far)
+            far.launch()
+            wait_until("it is repaired", lambda count=count: far.said().count(FINISHED) == count)
+            wait_until("it has the key", lambda: has(far, b"key", b"value"))
+
+        far.stop()
+        cluster.change("remove_server", through=near, name=far.name)
+        near.stop()  # so that it sends no more removal notices
+        near.start()
+        far.launch()
+        far.wait_until_it_has_left()

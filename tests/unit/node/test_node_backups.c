@@ -325,6 +325,23 @@ static void who_asks_no_more_is_given_up(void **state) {
     begin();
 }
 
+static void a_chunk_with_a_large_value_gets_the_time_that_the_pace_allows(void **state) {
+    static uint8_t value[VALUE_SIZE_MAX];
+    struct state_record record = {1, 1, 1, 0, value, sizeof value};
+    uint64_t token;
+
+    (void)state;
+    assert_int_equal(state_begin(world.node.state), 0);
+    assert_int_equal(state_put(world.node.state, "a", 1, &record), 0);
+    assert_int_equal(state_commit(world.node.state, 1, 1), 0);
+    put(0, 2);
+    token = begin();
+    assert_false(world.last);
+    world.now += sizeof value * 1000 / BACKUP_PACE - 1;
+    backups_tick(&world.node);
+    assert_int_equal(ask(&token, 1), 0);
+}
+
 static void to_ask_for_the_same_chunk_again_is_no_progress(void **state) {
     uint64_t token;
 
@@ -413,6 +430,7 @@ int main(void) {
         BACKUP_TEST(one_chunk_is_read_at_a_time),
         BACKUP_TEST(an_end_during_a_read_answers_it),
         BACKUP_TEST(who_asks_no_more_is_given_up),
+        BACKUP_TEST(a_chunk_with_a_large_value_gets_the_time_that_the_pace_allows),
         BACKUP_TEST(to_ask_for_the_same_chunk_again_is_no_progress),
         BACKUP_TEST(who_takes_too_little_is_given_up),
         BACKUP_TEST(what_nobody_was_told_of_ends_at_once),

@@ -384,6 +384,40 @@ static void a_stage_that_nobody_goes_on_with_is_given_up(void **state) {
     assert_caught_up(2);
 }
 
+static bool holds_large_chunk, has_held_large_chunk;
+
+/* A chunk that is held does not arrive: it becomes a mere request for an acknowledgement. */
+static bool hold_large_chunk(unsigned from, unsigned to, Raftkv__V1__PeerMessage *message) {
+    if (holds_large_chunk && message->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_SNAPSHOT_PART &&
+        message->snapshot_part->chunk.len > 4 * WORLD_CHUNK_BYTES) {
+        message->snapshot_part->chunk.len = message->snapshot_part->sequence = 0;
+        has_held_large_chunk = true;
+    }
+    return filter(from, to, message);
+}
+
+static bool large_chunk_is_held(void) {
+    return has_held_large_chunk;
+}
+
+/* The value is as large as this world's log allows, which gives it about 4 s more. */
+static void a_large_chunk_may_take_many_links_and_more_than_a_minute(void **state) {
+    (void)state;
+    assert_int_equal(world_put(1, "key-000030-large", 60000), ERROR_OK);
+    holds_large_chunk = true;
+    world.filter = hold_large_chunk;
+    world_leave_behind(3, 0, KEYS);
+    assert_true(world_run(large_chunk_is_held, 10000));
+    world_settle();
+    for (unsigned i = 0; i < 31; i++) {
+        world_break_link(1, 3);
+        world_pass(2000);
+    }
+    holds_large_chunk = false;
+    world_break_link(1, 3);
+    assert_caught_up(1);
+}
+
 /* ---- nodes that die ---- */
 
 static void a_follower_killed_with_half_a_stage_begins_anew(void **state) {
@@ -500,6 +534,7 @@ int main(int argc, char **argv) {
         WITH(a_complete_stage_of_an_old_leader_gives_way),
         WITH(a_follower_that_is_removed_meanwhile_ends_the_stream),
         WITH(a_stage_that_nobody_goes_on_with_is_given_up),
+        WITH(a_large_chunk_may_take_many_links_and_more_than_a_minute),
         WITH(a_follower_killed_with_half_a_stage_begins_anew),
         WITH(a_follower_killed_with_a_complete_stage_begins_anew),
         WITH(a_follower_killed_at_any_step_of_the_switch_is_whole),
