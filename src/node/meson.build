@@ -17,6 +17,7 @@ lib_node = static_library(
     'peers/announce.c',
     'peers/announce_replies.c',
     'peers/copies.c',
+    'peers/copy_proofs.c',
     'peers/incarnations.c',
     'peers/known_members.c',
     'peers/last_backup.c',

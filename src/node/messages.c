@@ -141,6 +141,14 @@ static int dispatch(struct node *node, uint64_t from, Raftkv__V1__PeerMessage *m
         if (member_is_peer(node->member, from))
             last_backup_note(node, message->last_backup->time);
         break;
+    case RAFTKV__V1__PEER_MESSAGE__BODY_COPY_QUESTION:
+        if (member_is_peer(node->member, from))
+            copy_proofs_receive_question(node, message->copy_question);
+        break;
+    case RAFTKV__V1__PEER_MESSAGE__BODY_COPY_PROOF:
+        if (member_is_peer(node->member, from))
+            copy_proofs_receive(node, from, message->copy_proof);
+        break;
     case RAFTKV__V1__PEER_MESSAGE__BODY__NOT_SET:
         break; /* a newer kind of message */
     default:

@@ -113,6 +113,7 @@ static void remember(struct node *node, const struct identity *from) {
         node->identity.formation.token = from->formation.token;
     learn_replaced_clusters(node, from);
     known_remember(node, from);
+    copy_proofs_forget(node, from);
     rollback_note_admitted(node, from);
     relocation_note_hello(node, from);
     last_backup_note_hello(node);
@@ -162,6 +163,12 @@ int node_check_welcome(struct node *node, const struct identity *from, uint64_t 
     if (result == 0)
         remember(node, from);
     return result;
+}
+
+void node_link_failed(struct node *node, const struct peer *peer, const struct failure *failure) {
+    other_cluster_note_failure(node, peer, failure);
+    if (failure->code == ERROR_ALREADY_EXISTS)
+        node->changed = node->peers->announcement.may_be_copy = true;
 }
 
 int admission_write_cluster(struct node *node) {

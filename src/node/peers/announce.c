@@ -54,13 +54,16 @@ bool announce_is_unanswered(const struct node *node) {
 
 static uint64_t wanted_from(const struct node *node) {
     struct member_view view;
+    uint64_t from;
 
     member_get_view(node->member, &view);
     if (node->stopping || view.removed)
         return UINT64_MAX;
     if (is_joining(node) || node->peers->announcement.misplaced || rollback_is_suspected(node))
         return 0;
-    return lonely_from(node, &view);
+    from = lonely_from(node, &view);
+    /* A copy must exit before it meets a member that has not heard of it. */
+    return from != UINT64_MAX && view.leader == 0 && node->peers->announcement.may_be_copy ? 0 : from;
 }
 
 void announce_add_join(struct node *node, const char *address) {
@@ -273,10 +276,12 @@ static void next_address(struct node *node, char *ret) {
 static void forget_refusal(struct node *node) {
     struct member_view view;
 
-    if (!node->peers->turned_away)
+    if (!node->peers->turned_away && !node->peers->announcement.may_be_copy)
         return;
     member_get_view(node->member, &view);
-    if (view.leader != 0 && !view.awaits_adding)
+    if (view.leader != 0)
+        node->peers->announcement.may_be_copy = false;
+    if (view.leader != 0 && !view.awaits_adding && node->peers->turned_away)
         node->peers->turned_away = node->peers->announcement.was_heard = false;
 }
 

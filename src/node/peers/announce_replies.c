@@ -139,6 +139,8 @@ static void confirmed(struct proposal *barrier, const struct failure *failure, c
 static void confirm(struct node *node, const struct identity *from, uint64_t term) {
     struct announce_replies *replies = &node->peers->replies;
 
+    replies->is_slow =
+        replies->member_id == from->member_id && replies->incarnation == from->incarnation;
     replies->member_id = from->member_id;
     replies->incarnation = from->incarnation;
     replies->term = term;
@@ -152,13 +154,16 @@ static void confirm(struct node *node, const struct identity *from, uint64_t ter
  * proposes a barrier, unless one is already in flight or still valid, for whichever node. */
 static bool confirm_for(struct node *node, const struct identity *from, uint64_t term) {
     const struct announce_replies *replies = &node->peers->replies;
+    bool is_same =
+        replies->member_id == from->member_id && replies->incarnation == from->incarnation;
+    /* Other nodes need not wait for a slow one. */
+    uint64_t until = replies->confirmed_until + (is_same && replies->is_slow ? QUESTION_MAX_MS : 0);
     bool is_confirmed =
-        node->host->now(node->host) < replies->confirmed_until && replies->term == term;
+        replies->confirmed_until != 0 && node_now(node) < until && replies->term == term;
 
     if (!is_confirmed && !replies->confirming)
         confirm(node, from, term);
-    return is_confirmed && replies->member_id == from->member_id &&
-           replies->incarnation == from->incarnation;
+    return is_confirmed && is_same;
 }
 
 static void answer_removed(struct node *node, const struct identity *from, uint64_t term,
@@ -252,6 +257,12 @@ void node_announced(struct node *node, const struct identity *from, struct annou
             name_leader(node, &view, ret);
         return;
     }
+    /* A clone that has taken over the leader's address cannot reach the leader. */
+    if (is_of_this_cluster(node, from) && from->member_id == view.leader &&
+        view.leader != view.id && copy_proofs_cover(node, from)) {
+        ret->copy = copies_check(node, from, &ret->said) == ERROR_ALREADY_EXISTS;
+        return;
+    }
     if (from->cluster_id == 0)
         offer_name(member_configuration(node->member), from, ret->name);
     /* Do not report a node as removed if it matches a vacancy. A deposed leader may have begun to
@@ -272,10 +283,11 @@ void node_announced(struct node *node, const struct identity *from, struct annou
     else
         answer_moved(node, from, ret);
     /* Do not tell the node that it is a copy while the member's last incarnation still counts as
-     * answering. The node would exit instead of being repaired. */
+     * answering, unless it is proved to run. The node would exit instead of being repaired. */
     if (ret->copy && rollback_needs_majority(node, from))
-        ret->copy = confirm_for(node, from, view.term) &&
-                    !member_is_answering(node->member, from->member_id);
+        ret->copy =
+            confirm_for(node, from, view.term) &&
+            (copy_proofs_cover(node, from) || !member_is_answering(node->member, from->member_id));
     ret->outdated =
         (ret->copy || ret->configuration_index != 0) && repair_replies_is_outdated(node, from);
     if (ret->outdated) {

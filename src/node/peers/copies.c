@@ -18,7 +18,7 @@
  * incarnation replies, the new one is a copy and stays refused. If another node replies, the old
  * incarnation counts as ended only if its links are silent too, because a clone can take over a
  * host name or an address. Messages on those links may have been sent before a restart. So they
- * delay the admission of the new incarnation, but never mark it as a copy.
+ * delay the admission of the new incarnation, but only a proof marks it as a copy (copy_proofs.c).
  *
  * An incarnation that does not descend from the previous one is refused, because it lacks what the
  * previous one has acknowledged. An incarnation is also refused if its log ends before an entry
@@ -73,22 +73,6 @@ static bool was_set_back(const struct node *node, const struct identity *from) {
            from->start_index < match;
 }
 
-/* Whether the identity is the incarnation with this nonce, or a later one of the same directory. */
-static bool descends_from(const struct identity *identity, uint64_t nonce) {
-    for (size_t i = 0; i < RUNS_KEPT && nonce != 0; i++)
-        if (identity->runs[i] == nonce)
-            return true;
-    return false;
-}
-
-/* Whether `from` has been detected as a copy, or is a later incarnation of such a copy. */
-static bool is_known_copy(const struct known_member *known, const struct identity *from) {
-    for (size_t i = 0; i < COPIES_KNOWN; i++)
-        if (descends_from(from, known->copies[i]))
-            return true;
-    return false;
-}
-
 /* Whether the incarnation was overdue when the probe began, and has been silent since. This is
  * reliable even if this node was paused, because it has read its links during the probe. */
 static bool has_stayed_silent(const struct known_member *known, const struct copies *copies) {
@@ -112,13 +96,24 @@ static void examined(void *data, const struct identity *there, const struct fail
         return;
     if (there->member_id != known->id || compare(known, there) != SAME_INCARNATION)
         known->ended |= has_stayed_silent(known, copies);
-    else if (!descends_from(there, copies->examined_nonce))
-        known->copies[known->copy_count++ % COPIES_KNOWN] = copies->examined_nonce;
+    else if (!identity_descends_from(there, copies->examined_nonce))
+        copy_proofs_add(node, (struct known_copy){known->id, copies->examined_nonce});
+    incarnations_save(node);
 }
 
 static int say_copy(const char *name, const char *where, struct failure *failure) {
     return failure_set(failure, ERROR_ALREADY_EXISTS,
                        "Member %s runs at %s: this is a copy of its data directory.", name, where);
+}
+
+static int say_known_copy(const struct known_member *known, const struct identity *from,
+                          struct failure *failure) {
+    if (known->peer_address[0] && strcmp(known->peer_address, from->peer_address) != 0)
+        return say_copy(from->name, known->peer_address, failure);
+    return failure_set(failure, ERROR_ALREADY_EXISTS,
+                       "Member %s has run on another machine at the same time: this is a copy of "
+                       "its data directory. Make sure that %s leads to the original.",
+                       from->name, from->peer_address);
 }
 
 /* Probes the last known incarnation, because another one claims to succeed it. */
@@ -186,8 +181,11 @@ int copies_check(struct node *node, const struct identity *from, struct failure 
             from->name);
     if (!known)
         return 0;
-    if (is_known_copy(known, from))
-        return say_copy(from->name, known->peer_address, failure);
+    /* While this node was down, a majority that had no proof may have continued with the copy. */
+    if (copy_proofs_cover(node, from) && !(known == &past && from->standing.accepted))
+        return say_known_copy(known, from, failure);
+    if (succession != SAME_INCARNATION)
+        copy_proofs_ask(node, known, from);
     if ((succession == ANOTHER_HISTORY ||
          (succession == LATER_INCARNATION && was_set_back(node, from))) &&
         !rollback_allows(node, from))

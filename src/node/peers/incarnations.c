@@ -16,14 +16,21 @@
 #define RUNS_FILE "runs"
 
 /* Parses the file. Each line is "MEMBER=INCARNATION NONCE PROTOCOL", with the id and the nonce in
- * hexadecimal. Earlier releases write no protocol. */
-static void parse(struct incarnations *file, const char *text) {
-    for (const char *line = text; *line && file->count < MEMBERS_MAX;) {
-        struct past_incarnation *past = &file->past[file->count];
+ * hexadecimal. Earlier releases write no protocol. They skip the lines "copy=MEMBER NONCE", which
+ * list the known copies, the oldest first. */
+static void parse(struct node *node, const char *text) {
+    struct incarnations *file = &node->peers->incarnations;
 
-        if (sscanf(line, "%" SCNx64 "=%" SCNu64 " %" SCNx64 "%*[ ]%" SCNu32, &past->id,
-                   &past->incarnation, &past->nonce, &past->protocol) >= 3)
-            file->count++;
+    for (const char *line = text; *line;) {
+        struct past_incarnation past = {0};
+        struct known_copy copy;
+
+        if (sscanf(line, "copy=%" SCNx64 " %" SCNx64, &copy.member_id, &copy.nonce) == 2)
+            copy_proofs_add(node, copy);
+        else if (file->count < MEMBERS_MAX &&
+                 sscanf(line, "%" SCNx64 "=%" SCNu64 " %" SCNx64 "%*[ ]%" SCNu32, &past.id,
+                        &past.incarnation, &past.nonce, &past.protocol) >= 3)
+            file->past[file->count++] = past;
         line += strcspn(line, "\n");
         line += *line == '\n';
     }
@@ -32,7 +39,7 @@ static void parse(struct incarnations *file, const char *text) {
 /* Read errors are ignored: the members will send their hellos again. */
 void incarnations_load(struct node *node) {
     if (store_read_file(node->directory.path, RUNS_FILE, &node->peers->incarnations.text) == 0)
-        parse(&node->peers->incarnations, node->peers->incarnations.text);
+        parse(node, node->peers->incarnations.text);
 }
 
 bool incarnations_name_others(const char *directory, bool otherwise) {
@@ -68,13 +75,24 @@ static char *format(struct node *node) {
                              known ? known->nonce : past->nonce,
                              known ? known->protocol : past->protocol);
     }
+    for (size_t i = COPIES_KNOWN; i > 0 && text[0]; i--) {
+        const struct known_copy *copy = &node->peers->copies.known[i - 1];
+        _cleanup_free_ char *before = NULL;
+
+        if (!configuration_find(&members, copy->member_id))
+            continue;
+        before = text;
+        text =
+            xasprintf("%scopy=%016" PRIx64 " %" PRIx64 "\n", before, copy->member_id, copy->nonce);
+    }
     return text;
 }
 
 /* Saves again, because a hello may have arrived during the write. */
 static void saved(struct node *node, bool is_written) {
-    (void)is_written;
+    node->peers->incarnations.is_unsaved = !is_written;
     incarnations_save(node);
+    copy_proofs_publish(node);
 }
 
 static const struct node_record runs_record = {
@@ -103,6 +121,7 @@ void incarnations_save(struct node *node) {
         return;
     free(file->text);
     file->text = TAKE(text);
+    file->is_unsaved = true;
     records_write_text(node, &runs_record, file->text);
 }
 

@@ -49,7 +49,8 @@ void other_cluster_explain(const struct node *node, const struct identity *from,
         failure->reason = RAFTKV__V1__ERROR_REASON__ERROR_REASON_OTHER_CLUSTER;
 }
 
-void node_link_failed(struct node *node, const struct peer *peer, const struct failure *failure) {
+void other_cluster_note_failure(struct node *node, const struct peer *peer,
+                                const struct failure *failure) {
     _cleanup_free_ char *message = NULL;
 
     if (failure->reason != RAFTKV__V1__ERROR_REASON__ERROR_REASON_OTHER_CLUSTER)

@@ -14,9 +14,10 @@
 
 enum {
     KNOWN_MEMBERS_MAX = 256,
-    /* How many copies of one member's data directory are remembered; the most recently detected
-     * ones are kept. */
-    COPIES_KNOWN = 4,
+    /* How many copies of data directories are remembered; the most recently detected are kept. */
+    COPIES_KNOWN = 16,
+    /* The most that the round trips of one answered question can take (net/peer/dial.h). */
+    QUESTION_MAX_MS = 3 * HELLO_TIMEOUT_MS,
 };
 
 /* What a node sent in its latest hello. */
@@ -39,10 +40,20 @@ struct known_member {
      * incarnation appears, and cleared by any sign of life from this incarnation. */
     uint64_t overdue_at;
     bool ended; /* the incarnation is gone, even if its links are up */
-    /* The nonces of incarnations that run on copied directories; unused elements are 0. */
-    uint64_t copies[COPIES_KNOWN];
-    unsigned copy_count;
 };
+
+/* An incarnation that runs on a copied data directory. */
+struct known_copy {
+    uint64_t member_id, nonce; /* both 0: unused */
+};
+
+/* Whether the identity is the incarnation with this nonce, or a later one of the same directory. */
+static inline bool identity_descends_from(const struct identity *identity, uint64_t nonce) {
+    for (size_t i = 0; i < RUNS_KEPT && nonce != 0; i++)
+        if (identity->runs[i] == nonce)
+            return true;
+    return false;
+}
 
 /* A member's latest incarnation, as recorded before this node started. */
 struct past_incarnation {
@@ -53,7 +64,8 @@ struct past_incarnation {
 struct incarnations {
     struct past_incarnation past[MEMBERS_MAX];
     size_t count;
-    char *text; /* the content of the file, as last read or written */
+    char *text;      /* the content of the file, as last read or written */
+    bool is_unsaved; /* `text` is not on the disk yet */
 };
 
 /* Before a leader refuses a node's announcement, it commits a barrier (announce_replies.c).
@@ -70,6 +82,7 @@ struct announcement {
     bool under_way;    /* an announcement is in flight */
     bool followed;     /* the announcement goes to the leader that the last reply named */
     bool was_heard;    /* a leader has replied */
+    bool may_be_copy;  /* since this node last had a leader, a link has failed because of a copy */
     uint64_t next_at;
     unsigned unreached;                   /* consecutive attempts without a reply */
     unsigned turn;                        /* selects the next address */
@@ -97,6 +110,7 @@ struct announce_replies {
     /* The refused node that announced itself last, and the barrier that confirms this term. */
     uint64_t member_id, incarnation, term;
     bool confirming;
+    bool is_slow; /* the node has come back too late for an earlier barrier */
     struct proposal barrier;
     uint64_t confirmed_until;
 };
@@ -117,6 +131,10 @@ struct copies {
     uint64_t examined_id;
     uint64_t examined_nonce; /* the nonce of the incarnation that has tried to connect */
     uint64_t probed_at;      /* when the probe began */
+
+    /* copy_proofs.c */
+    struct known_copy known[COPIES_KNOWN]; /* the newest first */
+    uint64_t unpublished; /* the nonce of a copy of this node that is yet to be reported; 0: none */
 };
 
 /* An incarnation of another member, at that member's address, with an older data directory. */
@@ -244,7 +262,7 @@ struct repair_replies {
 
     /* An entry must commit before a stand-in may set files aside: either a replacement of the
      * member or a barrier. These fields track that entry. */
-    uint64_t stand_in, member_id;
+    uint64_t stand_in, stand_in_nonce, member_id;
     bool in_flight;
     struct change replacement;
     struct proposal barrier;
@@ -406,6 +424,20 @@ int copies_check(struct node *node, const struct identity *from, struct failure 
 /* Stops this node because it runs on a copy. `why` is a sentence for the journal. */
 void copies_found(struct node *node, const char *why);
 
+/* copy_proofs.c */
+/* Whether `identity` is known to be a copy, or is a later incarnation of such a copy. */
+bool copy_proofs_cover(const struct node *node, const struct identity *identity);
+/* The caller saves the incarnations after these two functions. */
+void copy_proofs_add(struct node *node, struct known_copy copy);
+void copy_proofs_forget(struct node *node, const struct identity *admitted);
+/* Asks a member's last known incarnation to prove that `other` runs beside it. */
+void copy_proofs_ask(struct node *node, const struct known_member *known,
+                     const struct identity *other);
+/* Reports this node's copy to the members. Call it when the incarnations were saved. */
+void copy_proofs_publish(struct node *node);
+void copy_proofs_receive_question(struct node *node, const Raftkv__V1__CopyQuestion *question);
+void copy_proofs_receive(struct node *node, uint64_t from, const Raftkv__V1__CopyProof *proof);
+
 /* rollback.c */
 /* Whether this node contradicts a leader, is superseded, or is refused as outdated. If so, it must
  * serve nothing. */
@@ -454,6 +486,9 @@ void other_cluster_raise(struct node *node, const char *name, const char *addres
 /* Raises the alarm if `from`, which has dialled this node, counts this node as a member of another
  * cluster. */
 void other_cluster_note_call(struct node *node, const struct identity *from);
+/* Raises the alarm if a link has failed because its peer is in another cluster. */
+void other_cluster_note_failure(struct node *node, const struct peer *peer,
+                                const struct failure *failure);
 /* Adds the reason to the refusal of a link, if the call of `from` has raised the alarm. */
 void other_cluster_explain(const struct node *node, const struct identity *from,
                            struct failure *failure);

@@ -16,8 +16,8 @@
 
 enum {
     TURN_MS = 10 * 1000,
-    CONFIRMED_MS = 3000,
-    REPORTED_MS = 15 * 1000, /* how long the status shows a repair request */
+    CONFIRMED_MS = 3000 + QUESTION_MAX_MS, /* until the stand-in's next request */
+    REPORTED_MS = 15 * 1000,               /* how long the status shows a repair request */
 };
 
 #define REPLACE_BY_HAND "remove the member, and add it again with an empty data directory."
@@ -326,6 +326,7 @@ static void propose(struct node *node, const struct server *server, const struct
 
     replies->in_flight = true;
     replies->stand_in = from->member_id;
+    replies->stand_in_nonce = from->runs[0];
     replies->member_id = server->id;
     replies->confirmed_until = 0;
     replies->failure.code = ERROR_OK;
@@ -373,7 +374,8 @@ static void proceed(struct node *node, const struct server *server, const struct
                     struct announce_reply *ret) {
     struct repair_replies *replies = &node->peers->repairs;
     enum damage damage = damage_to_repair(server, from, ret);
-    bool has_asked = replies->stand_in == from->member_id;
+    bool has_asked =
+        replies->stand_in == from->member_id && replies->stand_in_nonce == from->runs[0];
 
     strcpy(replies->turn, server->name);
     replies->turn_until = node_now(node) + TURN_MS;

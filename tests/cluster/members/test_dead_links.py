@@ -87,8 +87,10 @@ def test_a_paused_member_is_not_replaced_by_its_copy(proxied, make_node, directo
     proxied.wait_until_it_works()
 
 
-def test_a_running_member_is_not_replaced_by_a_clone_that_takes_its_address(proxied, make_node, directory):
-    leader, original = proxied.cluster.leader(), proxied.cluster.followers()[0]
+@pytest.mark.parametrize("role", ["follower", "leader"])
+def test_a_clone_that_takes_the_address_of_a_running_member_exits(proxied, make_node, directory, role):
+    leader = proxied.cluster.leader()
+    original = leader if role == "leader" else proxied.cluster.followers()[0]
     proxy = proxied.proxy_of(original)
     clone = make_node(original.name, directory / "image")
     clone.settings = (f"AdvertisePeers={proxy.address}",)
@@ -98,8 +100,9 @@ def test_a_running_member_is_not_replaced_by_a_clone_that_takes_its_address(prox
     original.resume()
     proxy.target = clone.peer_port
     clone.launch()
-    wait_until("the clone is refused", lambda: "is already connected" in clone.said())
-    proxied.wait_for_receipts([original], 4)  # a member that has restarted is admitted sooner
-    leader.kill()  # the links between the followers have carried only pings
-    with original.client() as client:
-        wait_until("the original takes a write", lambda: client.put(b"key", b"value"))
+    assert clone.wait_for_exit() == EXIT_STATUS_COPY
+    assert "will not start with this directory again" in clone.said()
+    for node in proxied.cluster.nodes:
+        wait_until("it has recorded the copy", lambda node=node: "copy=" in (node.data / "runs").read_text())
+    proxy.target = original.peer_port
+    proxied.wait_until_it_works()

@@ -27,6 +27,9 @@ static struct story {
     bool has_copy;         /* a copy of the running incarnation is at ELSEWHERE */
     struct identity clone; /* has taken over the member's address; member_id 0: none has */
     bool was_elsewhere;    /* the member or its copy has been at ELSEWHERE */
+    /* The observer's last CopyQuestion, and the last CopyProof, while they are in flight. */
+    uint64_t asked_nonce, suspect_nonce, proved_nonce;
+    bool has_proof; /* a proof has reached the observer */
     size_t question_count;
     struct question questions[QUESTIONS_MAX];
 } story;
@@ -79,6 +82,47 @@ static void host_ask(struct host *host, const char *address, uint64_t timeout_ms
     question->data = data;
     question->has_arrived = false;
     strcpy(question->address, address);
+}
+
+static void host_send(struct host *host, uint64_t id, bool urgent, uint8_t *data, size_t size) {
+    Raftkv__V1__PeerMessage *message = raftkv__v1__peer_message__unpack(NULL, size, data);
+
+    (void)host, (void)id, (void)urgent;
+    if (message->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_COPY_QUESTION) {
+        story.asked_nonce = message->copy_question->run;
+        story.suspect_nonce = message->copy_question->other_run;
+    }
+    raftkv__v1__peer_message__free_unpacked(message, NULL);
+    free(data);
+}
+
+/* The real node 3 reads the question as the running incarnation, which may be a later one than was
+ * asked. Its disk never finishes writing, so the proof stays where the test can take it. */
+static bool member_reads_question(void) {
+    Raftkv__V1__CopyQuestion question = RAFTKV__V1__COPY_QUESTION__INIT;
+    struct node *subject = world_node(SUBJECT);
+
+    if (story.suspect_nonce == 0)
+        return false;
+    question.run = story.asked_nonce;
+    question.other_run = story.suspect_nonce;
+    memcpy(subject->identity.runs, story.running.runs, sizeof story.running.runs);
+    subject->peers->copies.unpublished = story.suspect_nonce = 0;
+    copy_proofs_receive_question(subject, &question);
+    story.proved_nonce = subject->peers->copies.unpublished ?: story.proved_nonce;
+    return true;
+}
+
+static bool proof_arrives(void) {
+    Raftkv__V1__CopyProof proof = RAFTKV__V1__COPY_PROOF__INIT;
+
+    if (story.proved_nonce == 0)
+        return false;
+    proof.run = story.proved_nonce;
+    story.proved_nonce = 0;
+    story.has_proof = true;
+    copy_proofs_receive(observer, story.running.member_id, &proof);
+    return true;
 }
 
 static void arrive(struct question *question) {
@@ -330,6 +374,8 @@ static void late_messages_neither_refuse_a_member_nor_admit_its_copy(void **stat
         reply_arrives,
         no_reply_comes,
         link_shows_life,
+        member_reads_question,
+        proof_arrives,
         NULL,
     };
 
@@ -408,6 +454,50 @@ static void a_clone_at_the_address_of_a_member_that_answers_is_refused(void **st
     member_greets();
     clone_takes_address();
     print_message("%u orders\n", explore(&(struct play){events, finish_with_clone}, 4));
+}
+
+static bool clone_restarts(void) {
+    struct identity *clone = &story.clone;
+
+    if (!story.has_proof)
+        return false;
+    clone->incarnation++;
+    memmove(&clone->runs[1], &clone->runs[0], (RUNS_KEPT - 1) * sizeof clone->runs[0]);
+    clone->runs[0] = ++last_nonce;
+    return true;
+}
+
+/* The clone tries again, whether or not the original still gives signs of life. */
+static bool clone_is_refused_for_good(void) {
+    if (!story.has_proof)
+        return false;
+    assert_int_equal(greet(&story.clone), ERROR_ALREADY_EXISTS);
+    assert_int_equal(welcome(&story.clone), ERROR_ALREADY_EXISTS);
+    return true;
+}
+
+static void finish_with_proof(void) {
+    proof_arrives();
+    answer_all();
+    links_close();
+    clone_is_refused_for_good();
+    assert_int_equal(is_called_a_copy(&story.clone), observer_number == LEADER);
+    assert_int_equal(greet(&story.running), 0);
+    clone_is_refused_for_good();
+}
+
+static void a_clone_that_has_run_beside_its_original_is_never_admitted(void **state) {
+    static const event events[] = {
+        proof_arrives,   clone_is_refused_for_good, clone_restarts, links_close,    member_greets,
+        member_restarts, link_shows_life,           reply_arrives,  no_reply_comes, NULL,
+    };
+
+    (void)state;
+    member_greets();
+    clone_takes_address();
+    clone_greets();
+    assert_true(member_reads_question());
+    print_message("%u orders\n", explore(&(struct play){events, finish_with_proof}, 4));
 }
 
 /* ---- relocation ---- */
@@ -589,6 +679,7 @@ static int observe_from(unsigned number) {
     usual_host = *observer->host;
     observer->host->linked = observer->host->hears = host_is_linked;
     observer->host->identify = observer->host->search = host_ask;
+    observer->host->send = host_send;
     return 0;
 }
 
@@ -615,6 +706,8 @@ int main(void) {
         TEST(late_messages_neither_refuse_a_member_nor_admit_its_copy, observe_from_leader),
         TEST(a_clone_at_the_address_of_a_member_that_answers_is_refused, observe_from_follower),
         TEST(a_clone_at_the_address_of_a_member_that_answers_is_refused, observe_from_leader),
+        TEST(a_clone_that_has_run_beside_its_original_is_never_admitted, observe_from_follower),
+        TEST(a_clone_that_has_run_beside_its_original_is_never_admitted, observe_from_leader),
         TEST(only_moves_redirect_links_and_no_error_lasts, observe_from_follower),
         TEST(only_moves_redirect_links_and_no_error_lasts, observe_from_leader),
     };

@@ -154,6 +154,17 @@ static void who_is_being_added_is_not_told(void **state) {
     assert_int_equal(asked(&from), ERROR_NOT_FOUND);
 }
 
+static void who_asks_over_a_slow_line_is_told(void **state) {
+    struct identity from = fourth();
+
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(asked(&from), ERROR_OK);
+        world_pass(7000);
+    }
+    assert_int_equal(asked(&from), ERROR_NOT_FOUND);
+}
+
 static bool node_4_exits(void) {
     return node_exit(world_node(4)) != NODE_EXIT_NONE;
 }
@@ -205,6 +216,7 @@ int main(void) {
         TEST(the_leader_says_it_after_a_majority_has_confirmed_that_it_leads),
         TEST(a_leader_that_is_cut_off_says_nothing),
         TEST(who_is_being_added_is_not_told),
+        TEST(who_asks_over_a_slow_line_is_told),
         TEST(a_node_that_is_added_while_it_asks_for_a_repair_keeps_running),
         cmocka_unit_test_teardown(one_leader_outlasts_any_number_of_members, world_teardown),
     };
