@@ -31,7 +31,7 @@ QUEUES = [
 ]
 # These come first. Beside dozens of test processes, they would take ten times as long, while the hosts wait.
 FIRST_QUEUES = [(0, ["short-build", "build-packages"]), (0, ["build", "build-sanitize"])]
-SHORT_QUEUES = [(0, ["short-cluster"]), (7, ["unit", "short-sim"]), (0, ["short-etcd"])]
+SHORT_QUEUES = [(0, ["short-cluster"]), (7, ["short-unit", "short-sim"]), (0, ["short-etcd"])]
 PROGRESS_SECONDS = 20
 # As pytest, ninja and meson print it.
 PROGRESS = re.compile(r"\[ *(\d+%)\]|^\[(\d+/\d+)\]|^ *(\d+/\d+) ", re.MULTILINE)

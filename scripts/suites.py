@@ -161,9 +161,23 @@ def run_daemon_tests(run: Run, directory: Path, folder: str, selected: Sequence[
     run_pytest(run, folder, arguments, wrapper, RAFTKV_BUILD=str(directory), OPENSSL_CONF=os.devnull)
 
 
+def short_leaves_out_broker() -> bool:
+    """The short run does not install dbus-broker, so it selects the tests on that bus only if they can run.
+    In CI they must, because the second run does not repeat them."""
+    probe = REPOSITORY / "tests/support/net/dbus_broker.py"
+    return not unrun.is_strict() and subprocess.run(probe).returncode != 0
+
+
+def run_short_unit(run: Run) -> None:
+    directory = build_for_tests("unit")
+    names = [name for name in meson_tests(directory, "unit") if not name.endswith("-on-broker")]
+    run_meson(run, directory, "unit", names if short_leaves_out_broker() else [])
+
+
 def run_short_files(run: Run, folder: str) -> None:
     """Runs the short set's files without building. A build would have to wait for that of the unit tests."""
-    run_daemon_tests(run, BUILD_ROOT / "build-test", folder, [SHORT_LIMIT, *sets.SHORT_FILES[folder]])
+    selected = [*sets.SHORT_FILES[folder], *(["-k", "not dbus-broker"] if short_leaves_out_broker() else [])]
+    run_daemon_tests(run, BUILD_ROOT / "build-test", folder, [SHORT_LIMIT, *selected])
 
 
 def run_folder(run: Run, folder: str) -> None:
@@ -339,6 +353,7 @@ SUITES: dict[str, Callable[[Run], object]] = {
     "short-build": lambda run: build("build-test", *sets.SHORT_PROGRAMS),
     "short-cluster": lambda run: run_short_files(run, "cluster"),
     "short-etcd": lambda run: run_short_files(run, "etcd"),
+    "short-unit": run_short_unit,
     "short-sim": run_short_simulations,
     "build-sanitize": lambda run: build("build-sanitize"),
     "build-fuzz": lambda run: build("build-fuzz", "fuzz-targets"),

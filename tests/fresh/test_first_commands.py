@@ -43,8 +43,7 @@ def test_the_short_run_and_the_tests_of_the_python_package_pass(system):
     *_, left_out, totals = lines = system.measure("the short run", first_command(2))
     assert left_out.endswith("scripts/test all")
     [skipped] = re.findall(r"^\d{3,} passed, 0 failed, (\d+) skipped$", totals)
-    on_broker = re.findall(r"^Skipped: (\d+) tests: needs dbus-broker", "\n".join(lines), re.MULTILINE)
-    assert int(skipped) - sum(map(int, on_broker)) < 10
+    assert int(skipped) < 10 and "needs dbus-broker" not in "\n".join(lines)
     [version] = system.run(f"{system.python} --version", system.user)
     tests = f"RAFTKV_BUILD=$PWD/build-test {system.python} -m pytest -q {PYTHON_TESTS}"
     assert re.match(r"\d{2,} passed", system.measure(f"the tests with {version}", tests)[-1])

@@ -1,7 +1,8 @@
 #!/usr/bin/python3 -IS
-"""Usage: dbus_broker.py CONFIGURATION SOCKET
+"""Usage: dbus_broker.py [CONFIGURATION SOCKET]
 
 Runs a private dbus-broker on the socket, and prints its address. Exits with 77 if this machine cannot.
+Without arguments, it only checks that.
 
 The broker's launcher insists on the journal's socket in /run, so it gets a mount namespace with a dummy.
 This process becomes the launcher, and the broker is its only child."""
@@ -56,9 +57,7 @@ def open_dummy_journal():
     os.set_inheritable(journal.detach(), True)
 
 
-def main(configuration, path):
-    if not os.path.exists(LAUNCHER) or not hide_journal():
-        sys.exit(CANNOT)
+def launch(configuration, path):
     listener = socket.socket(socket.AF_UNIX)
     listener.bind(path)
     os.chmod(path, 0o666)
@@ -73,4 +72,7 @@ def main(configuration, path):
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    if not os.path.exists(LAUNCHER) or not hide_journal():
+        sys.exit(CANNOT)
+    if sys.argv[1:]:
+        launch(*sys.argv[1:])
