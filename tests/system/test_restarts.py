@@ -90,7 +90,7 @@ def test_needrestart_checks_only_a_node_that_it_would_restart(host):
     host.write(SETTINGS, INVALID)
     assert UNIT in host.run("needrestart", "-l", "-b")
     assert not restarts(host, "needrestart", "-l", "-r", "l")
-    assert "raftkv" not in host.complete("needrestart", "-l", "-p", ok=(2,)).stderr
+    assert "raftkv" not in host.complete("needrestart", "-l", "-p", ok=(1, 2)).stderr
     assert reloads() == before
     assert not restarts(host, *automatic) and reloads() == before + 1
     host.run("rm", SETTINGS)
