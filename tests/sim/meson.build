@@ -123,6 +123,7 @@ scenarios = {
   'first_start': {'seeds': 60},
   'full_member': {'seeds': 6},
   'idle_leases': {'seeds': 6},
+  'keys_with_a_ttl': {'seeds': 10},
   'lagging': {'seeds': 6},
   'large_deletes': {'seeds': 6},
   'late_return': {'seeds': 6},
