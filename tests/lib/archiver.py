@@ -4,6 +4,8 @@ import calendar
 import re
 import signal
 import time
+from contextlib import suppress
+from pathlib import Path
 
 from lib.cluster import RAFTKVCTL, assert_no_complaint, environment
 from lib.processes import start_child
@@ -70,12 +72,19 @@ class Archiver:
 
         wait_until(f"the archive has revision {revision}", has)
 
+    def last_time(self):
+        """The time at which the newest file of changes ends, or the idle time after it."""
+        files = []
+        with suppress(FileNotFoundError):
+            files += [Path(name) for name in (self.place / "latest.idle").read_text().split()[:1]]
+        return max((end_of(file)[0] for file in files + self.files("changes")), default=0)
+
     def wait_until_it_has_time(self, second):
         """Waits until the archive can restore the state at that time."""
 
         def has():
             assert self.process.poll() is None, self.said()
-            return any(end_of(file)[0] >= second for file in self.files("changes"))
+            return self.last_time() >= second
 
         wait_until(f"the archive has the time {second}", has)
 

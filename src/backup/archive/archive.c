@@ -10,7 +10,9 @@
 #include "backup/format/backup.h"
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/crc32c.h"
 #include "base/shortage.h"
+#include "base/starts_with.h"
 
 #define COMPARE(a, b) (((a) > (b)) - ((a) < (b)))
 
@@ -110,6 +112,46 @@ bool archive_name_parse(const char *name, struct archive_file *ret) {
     return true;
 }
 
+/* ---- idle time ---- */
+
+char *archive_idle_text(const struct archive_file *file) {
+    const struct archive_name name = archive_name_of(file);
+
+    return xasprintf("%s %08" PRIx32 "\n", name.text, crc32c(0, name.text, strlen(name.text)));
+}
+
+/* The end of an earlier, longer text may follow the line. */
+static bool read_idle(const struct archive *archive, struct archive_file *ret) {
+    _cleanup_close_ int fd = openat(archive->fd, ARCHIVE_IDLE, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    _cleanup_free_ char *name = NULL, *expected = NULL;
+    char text[ARCHIVE_NAME_SIZE + sizeof " 01234567\n"] = "";
+    struct archive_file file;
+
+    if (fd < 0 || read(fd, text, sizeof text - 1) < 0)
+        return false;
+    name = xasprintf("%.*s", (int)strcspn(text, " "), text);
+    if (!archive_name_parse(name, &file) || file.kind != ARCHIVE_CHANGES ||
+        file.through.revision != file.after.revision)
+        return false;
+    expected = archive_idle_text(&file);
+    if (!starts_with(text, expected))
+        return false;
+    file.is_idle = true;
+    *ret = file;
+    return true;
+}
+
+static bool continues_timeline(const struct archive_file *idle, const struct buffer *found) {
+    const struct archive_file *files = (const struct archive_file *)found->data;
+    struct archive_position end = {0};
+
+    for (size_t i = 0; i < found->size / sizeof *files; i++)
+        if (archive_same_timeline(&files[i], idle) &&
+            archive_position_compare(files[i].through, end) > 0)
+            end = files[i].through;
+    return end.revision > 0 && archive_position_compare(end, idle->after) == 0;
+}
+
 /* ---- listing ---- */
 
 static int compare_files(const void *first, const void *second) {
@@ -145,19 +187,25 @@ static int read_names(const struct archive *archive, struct buffer *files) {
 
 int archive_list(struct archive *archive, struct failure *failure) {
     _cleanup_(buffer_deinit) struct buffer found = BUFFER_NULL;
+    struct archive_file idle = {0}, *files;
+    /* This comes first, so that the listing has the file that it continues. */
+    const bool has_idle = !archive->ignores_idle && read_idle(archive, &idle);
     int error = read_names(archive, &found);
-    size_t count = found.size / sizeof *archive->files;
-    struct archive_file *files;
+    size_t count;
 
     if (error != 0)
         return archive_fail(archive, "list", NULL, error, failure);
+    if (has_idle && continues_timeline(&idle, &found))
+        buffer_append(&found, &idle, sizeof idle);
+    count = found.size / sizeof *files;
     files = (struct archive_file *)TAKE(found.data);
     if (count > 0)
         qsort(files, count, sizeof *files, compare_files);
     for (size_t i = 0, old = 0; i < count; i++) {
         while (old < archive->count && compare_files(&archive->files[old], &files[i]) < 0)
             old++;
-        if (old < archive->count && compare_files(&archive->files[old], &files[i]) == 0)
+        if (old < archive->count && compare_files(&archive->files[old], &files[i]) == 0 &&
+            !archive->files[old].is_idle)
             files[i] = archive->files[old];
     }
     free(archive->files);

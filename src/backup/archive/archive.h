@@ -46,6 +46,7 @@ struct archive_file {
     uint64_t size;                          /* 0: not known yet */
     /* The revision of the file's last change, or 0 if it has none. Set once the file is sound. */
     uint64_t last_change;
+    bool is_idle; /* it has no changes, and exists only as the text of ARCHIVE_IDLE */
 };
 
 static inline bool archive_same_timeline(const struct archive_file *a,
@@ -60,6 +61,15 @@ struct archive_name {
 struct archive_name archive_name_of(const struct archive_file *file);
 bool archive_name_parse(const char *name, struct archive_file *ret);
 
+/*
+ * The one file that changes. It names an empty file of changes that has not been written yet,
+ * because a synced file for each idle second would wear out the disk. It is overwritten without a
+ * sync, so it may be old or torn, and counts only if it is intact and continues its timeline.
+ */
+#define ARCHIVE_IDLE "latest.idle"
+/* The text that stands for `file` in ARCHIVE_IDLE. The caller frees it. */
+char *archive_idle_text(const struct archive_file *file);
+
 /* Whether input that starts with these bytes is a file of changes, or the record of a gap. */
 bool archive_file_matches(struct bytes head);
 
@@ -69,6 +79,7 @@ struct archive {
     /* Sorted by timeline, then by `after`. For equal `after`, the longest file comes first. */
     struct archive_file *files;
     size_t count;
+    bool ignores_idle; /* the list has only files that exist */
 };
 #define ARCHIVE_NULL ((struct archive){.fd = -1})
 

@@ -81,9 +81,10 @@ int archive_check(struct archive *archive, const struct backup_context *context,
         if (r != 0)
             return r;
     }
-    totals.files = archive->count;
-    for (size_t i = 0; i < archive->count; i++)
+    for (size_t i = 0; i < archive->count; i++) {
+        totals.files += !archive->files[i].is_idle;
         totals.bytes += archive->files[i].size;
+    }
     totals.faults = checking.damaged + count_holes(archive, context);
     *ret = totals;
     return 0;

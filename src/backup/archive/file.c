@@ -333,8 +333,11 @@ static int read_records(struct input *input, file_visit visit, void *data) {
 int file_read(const struct archive *archive, struct archive_file *file, file_visit visit,
               void *data, struct failure *failure) {
     struct input input = {.archive = archive, .file = file, .failure = failure};
-    int r = file_open(archive, file, &input.fd, failure);
+    int r;
 
+    if (file->is_idle)
+        return 0;
+    r = file_open(archive, file, &input.fd, failure);
     if (r != 0)
         return r;
     r = read_header(&input) ?: read_records(&input, visit, data) ?: read_trailer(&input);

@@ -8,6 +8,7 @@
 
 #include "backup/archive/file.h"
 #include "backup/format/backup.h"
+#include "base/cleanup.h"
 
 struct archive_writer {
     const struct archive *archive;
@@ -102,6 +103,37 @@ int archive_writer_commit(struct archive_writer *writer, struct archive_position
     if (r == 0)
         writer->next.after = through;
     return start_over(writer, r);
+}
+
+bool archive_writer_note_idle(const struct archive_writer *writer,
+                              struct archive_position through) {
+    struct archive_file file = writer->next;
+    _cleanup_free_ char *text = NULL;
+    _cleanup_close_ int fd = -1;
+
+    if (through.revision != file.after.revision || through.time <= file.after.time ||
+        through.time >= file.after.time + ARCHIVE_IDLE_SEC)
+        return false;
+    file.through = through;
+    text = archive_idle_text(&file);
+    /* With O_TRUNC, ext4 would write the file out at each close(). */
+    fd = openat(writer->archive->fd, ARCHIVE_IDLE,
+                O_WRONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0600);
+    return fd >= 0 && fd_write(fd, text_bytes(text)) == 0;
+}
+
+int archive_settle_idle(struct archive *archive, struct failure *failure) {
+    _cleanup_(file_output_discard) struct file_output output = {0};
+    int r = 0;
+
+    for (size_t i = 0; i < archive->count; i++)
+        if (archive->files[i].is_idle)
+            r = file_output_begin(&output, archive, &archive->files[i], NULL)
+                    ?: file_output_finish(&output, archive->files[i].through, NULL);
+    if (r == 0)
+        (void)unlinkat(archive->fd, ARCHIVE_IDLE, 0);
+    archive->ignores_idle = true;
+    return archive_list(archive, failure);
 }
 
 int archive_write_gap(const struct archive *archive, uint64_t cluster_id, uint64_t timeline,

@@ -1,7 +1,7 @@
 /*
- * Adds files to an archive, and removes them. A file is synced before it gets its name, and never
- * changes afterwards. There must be only one writer; the caller locks the directory. Errors are as
- * in backup/archive/archive.h, and leave no file behind.
+ * Adds files to an archive, and removes them. Apart from ARCHIVE_IDLE, a file is synced before it
+ * gets its name, and never changes afterwards. There must be only one writer; the caller locks the
+ * directory. Errors are as in backup/archive/archive.h, and leave no file behind.
  */
 #pragma once
 
@@ -30,11 +30,20 @@ int archive_writer_add(struct archive_writer *writer, const Raftkv__V1__Change *
                        struct failure *failure);
 /*
  * Makes the added changes durable. All of the cluster's changes up to `through` must have been
- * added. Call it about once a second. It writes a file even if only the time has advanced.
+ * added. It writes a file even if only the time has advanced.
  * Otherwise a reader could not distinguish an idle cluster from a stopped archiver.
  */
 int archive_writer_commit(struct archive_writer *writer, struct archive_position through,
                           struct failure *failure);
+/* Records in ARCHIVE_IDLE that only the time has advanced since the last commit. Returns false if
+ * a commit is needed instead: for a new revision, after ARCHIVE_IDLE_SEC, or after an error. */
+bool archive_writer_note_idle(const struct archive_writer *writer, struct archive_position through);
+/* A power failure, or a release that does not read ARCHIVE_IDLE, loses at most so much idle time.
+ */
+enum { ARCHIVE_IDLE_SEC = 60 };
+/* Replaces ARCHIVE_IDLE with the file that it names, as far as the disk allows. Lists the archive
+ * again, from now on without idle time. Call it before any other function here. */
+int archive_settle_idle(struct archive *archive, struct failure *failure);
 
 enum { ARCHIVE_REASON_MAX = 255 };
 /* Records that no changes follow the position `last`. `reason` is a sentence, which the command

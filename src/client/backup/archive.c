@@ -149,22 +149,30 @@ static void resume(struct archiver *archiver) {
                archive_base_by(&archiver->archive, &span, UINT64_MAX));
 }
 
+static struct archive_position position_of(const Position *position) {
+    return (struct archive_position){position->revision, position->time};
+}
+
+static void note_stored(struct archiver *archiver) {
+    archiver->stored = archiver->received;
+    archiver->store_due = transport_now() + STORE_MS;
+}
+
 static int store(struct archiver *archiver, struct failure *failure) {
+    const uint64_t before = archive_writer_position(archiver->writer).time;
     const Position *position = &archiver->received;
     int r;
 
     if (position->partial_revision > 0)
         return 0;
-    r = archive_writer_commit(
-        archiver->writer, (struct archive_position){position->revision, position->time}, failure);
+    r = archive_writer_commit(archiver->writer, position_of(position), failure);
     if (r != 0) {
         archiver->received = archiver->stored; /* the writer has discarded what it had not stored */
         return r;
     }
-    if (position->time > archiver->stored.time)
+    if (position->time > before)
         archiver->upkeep.advanced_at = transport_now();
-    archiver->stored = *position;
-    archiver->store_due = transport_now() + STORE_MS;
+    note_stored(archiver);
     return 0;
 }
 
@@ -424,6 +432,11 @@ static int step(struct archiver *archiver, struct failure *failure) {
         return store(archiver, failure) ?: r;
     if (r != 0 || (!force && transport_now() < archiver->store_due))
         return r;
+    if (!force && archiver->received.partial_revision == 0 &&
+        archive_writer_note_idle(archiver->writer, position_of(&archiver->received))) {
+        note_stored(archiver);
+        return 0;
+    }
     r = store(archiver, failure);
     if (r == 0)
         upkeep_stored(&archiver->upkeep, archive_writer_position(archiver->writer));
@@ -501,6 +514,7 @@ static int finish(struct archiver *archiver) {
                     failure.message);
         return EXIT_STATUS_LOCAL;
     }
+    (void)unlinkat(archiver->archive.fd, ARCHIVE_IDLE, 0);
     if (archiver->upkeep.base_state == BASE_GOOD)
         service_log(LOG_INFO, NULL,
                     "Stopped. The archive is complete through revision %" PRIu64 ".",
@@ -602,8 +616,11 @@ int run_archive(struct invocation *invocation, const struct arguments *arguments
         return fail_local(invocation, "%s: %s", path,
                           r == -EWOULDBLOCK ? "Another archiver or backup is writing there."
                                             : strerror(-r));
-    if (archive_open(&archiver.archive, path, &failure) != 0)
+    if (archive_open(&archiver.archive, path, &failure) != 0 ||
+        archive_settle_idle(&archiver.archive, &failure) != 0) {
+        archive_deinit(&archiver.archive);
         return fail_with(invocation, &failure);
+    }
     /* Record replaced clusters in the archive's directory as a last resort, because the archiver's
      * unit may permit no writes elsewhere. */
     login_replaced_memory()->fallback = path;

@@ -158,7 +158,7 @@ def test_the_archive_is_at_most_two_seconds_behind(make_cluster, make_node, dire
 
     def stays_current():
         nonlocal current_since
-        lag = int(time.time()) - max(end_of(file)[0] for file in archiver.files("changes"))
+        lag = int(time.time()) - archiver.last_time()
         if lag > 2 or metrics_of(node)["archive_lag_seconds"] > 3:
             current_since = time.time()
         return time.time() > current_since + 4

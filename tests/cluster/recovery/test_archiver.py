@@ -96,6 +96,36 @@ def test_an_idle_cluster_is_not_written_to_and_the_lag_outlives_the_archiver(mak
     wait_until("the lag grows", lambda: metrics_of(node)["archive_lag_seconds"] > lag)
 
 
+def test_idle_seconds_take_no_files_and_can_be_restored(make_cluster, make_node, directory):
+    def can_restore(second):
+        result = ctl(node, "diff", "key", f"--source={archiver.place}", f"--from=@{second}")
+        return result.returncode == 0
+
+    cluster = make_cluster(1)
+    node = cluster.nodes[0]
+    with Archiver(directory, over_tcp(node)) as archiver:
+        archiver.start()
+        archiver.wait_until_it_says("Saved a base")
+        archiver.wait_until_it_has(cluster.put(node, b"key", b"value").revision)
+        files, second = archiver.files("changes"), archiver.last_time() + 5
+        archiver.wait_until_it_has_time(second)
+        archiver.kill()
+        assert len(archiver.files("changes")) <= len(files) + 1  # one that was combined
+        assert can_restore(second) and not can_restore(archiver.last_time() + 1)
+        assert ctl(node, "check", archiver.place).returncode == 0
+
+        # Those seconds also outlast a gap.
+        other = make_node("other", bootstrap=True)
+        other.start()
+        archiver.options = [over_tcp(other)]
+        archiver.start()
+        archiver.wait_until_it_says("Saved a base")
+        archiver.wait_until_it_has_time(archiver.last_time() + 2)
+        archiver.stop()
+        assert archiver.files("gap") and can_restore(second)
+        assert not list(archiver.place.glob("*.idle"))
+
+
 def test_a_full_disk_only_delays_the_archive(make_cluster, make_node, directory):
     cluster = make_cluster(1)
     node = cluster.nodes[0]
@@ -201,10 +231,6 @@ def test_a_lost_base_is_replaced_and_no_progress_is_reported_meanwhile(make_clus
     node = cluster.nodes[0]
     with Archiver(directory, over_tcp(node)) as archiver:
 
-        def wait_for_two_more_files():
-            count = len(archiver.files("changes"))
-            wait_until("two more files are stored", lambda: len(archiver.files("changes")) >= count + 2)
-
         def assert_replaced(harm, reason):
             cluster.put(node, b"key", reason.encode())
             with node.client() as first, node.client() as second:  # the node allows only two backups
@@ -213,7 +239,7 @@ def test_a_lost_base_is_replaced_and_no_progress_is_reported_meanwhile(make_clus
                 harm()
                 archiver.wait_until_it_says(reason)
                 reported = metrics_of(node)["archive_timestamp_seconds"]
-                wait_for_two_more_files()
+                archiver.wait_until_it_has_time(archiver.last_time() + 3)
                 assert metrics_of(node)["archive_timestamp_seconds"] == reported
             wait_until("it reports again", lambda: metrics_of(node)["archive_timestamp_seconds"] > reported)
 

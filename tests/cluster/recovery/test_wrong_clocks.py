@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from lib.archiver import Archiver, end_of
+from lib.archiver import Archiver
 from lib.clocks import DAY, HOUR, Clock
 from lib.ctl import ctl
 from lib.scraping import metrics_of
@@ -79,7 +79,7 @@ def test_times_are_refused_until_a_wrong_clock_is_corrected_and_then_right(node,
         put(node, "good")
         after = next_second()
         archiver.wait_until_it_has(put(node, "mistake"))
-        wait_until("it has that time", lambda: end_of(archiver.files("changes")[-1])[0] >= after)
+        archiver.wait_until_it_has_time(after)
         for source in sources:
             for second in before, during:
                 assert_refused(revert(node, second, *source))

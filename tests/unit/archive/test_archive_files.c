@@ -193,12 +193,56 @@ static void a_damaged_file_is_neither_combined_nor_trusted_to_replace_others(voi
     assert_int_equal(count_entries(f), 3 + 2);
 }
 
+static uint64_t last_second(struct fixture *f) {
+    _cleanup_free_ struct archive_span *spans = NULL;
+    struct archive_totals totals;
+    size_t count;
+
+    assert_int_equal(archive_list(&f->archive, NULL), 0);
+    assert_int_equal(archive_check(&f->archive, &f->context, &totals, NULL), 0);
+    assert_int_equal(totals.faults, 0);
+    spans = archive_spans(&f->archive, &count);
+    assert_int_equal(count, 1);
+    return spans->last.time - START;
+}
+
+static void idle_time_counts_only_if_it_is_intact_and_continues_the_archive(void **state) {
+    struct fixture *f = *state;
+    _cleanup_close_ int fd = -1;
+    struct archive_file last;
+    char byte;
+
+    write_base(f, AT(1, 0));
+    write_files(f, 2, 2);
+    assert_false(archive_writer_note_idle(f->writer, AT(3, 9)));
+    assert_false(archive_writer_note_idle(f->writer, AT(2, 3 + ARCHIVE_IDLE_SEC)));
+    assert_true(archive_writer_note_idle(f->writer, AT(2, 9)));
+    assert_int_equal(last_second(f), 9);
+    fd = openat(f->archive.fd, ARCHIVE_IDLE, O_RDWR);
+    for (off_t i = 0; pread(fd, &byte, 1, i) == 1; i++) {
+        assert_int_equal(pwrite(fd, &(char){(char)(byte ^ 1)}, 1, i), 1);
+        assert_int_equal(last_second(f), 3);
+        assert_int_equal(pwrite(fd, &byte, 1, i), 1);
+    }
+    commit(f, AT(5, 7));
+    assert_int_equal(last_second(f), 7);
+
+    /* A copy may have got the idle time, but not the file before it. */
+    assert_true(archive_writer_note_idle(f->writer, AT(5, 20)));
+    last = find_file(f, ARCHIVE_CHANGES, 5);
+    last.after = AT(2, 3);
+    last.through = AT(5, 7);
+    assert_int_equal(archive_remove(&f->archive, &last, NULL), 0);
+    assert_int_equal(last_second(f), 3);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_exact_spelling_of_a_name_counts),
         WITH_ARCHIVE(every_changed_byte_and_every_cut_is_found),
         WITH_ARCHIVE(a_file_under_another_name_is_damaged),
         WITH_ARCHIVE(each_idle_second_takes_one_file),
+        WITH_ARCHIVE(idle_time_counts_only_if_it_is_intact_and_continues_the_archive),
         WITH_ARCHIVE(the_writer_stores_nothing_that_the_reader_refuses),
         WITH_ARCHIVE(a_write_that_fails_at_any_byte_leaves_nothing_and_can_be_repeated),
         WITH_ARCHIVE(past_minutes_hours_and_days_become_one_file_each),
