@@ -45,15 +45,22 @@ def locate(source, defect, hook):
     return matches[0].span(1)
 
 
-def insertions(source, defect, hook):
-    """The hook's insertions. Each has a position, its order among those at that position, and a text."""
+def line_directive(number, path):
+    return f'\n#line {number} "{os.path.relpath(path)}"\n'
+
+
+def insertions(path, source, defect, hook):
+    """The hook's insertions. Each has a position, its order among those at that position, and a text. The
+    compiler reports an error in the replacement at its place in the table."""
     start, end = locate(source, defect, hook)
+    back = line_directive(source.count("\n", 0, start) + 1, path)
+    replacement = line_directive(hook.line, hook.table) + hook.replacement + back
     if not hook.replacement.endswith((";", "}")):
-        opening, closing = f"({defect.variable} ? ({hook.replacement}) : (", "))"
+        opening, closing = f"({defect.variable} ? ({replacement}) : (", "))"
     elif start < end:
-        opening, closing = f"{{ if ({defect.variable}) {{ {hook.replacement} }} else {{ ", " } }"
+        opening, closing = f"{{ if ({defect.variable}) {{ {replacement} }} else {{ ", " } }"
     else:
-        return [(start, (1, 0), f"if ({defect.variable}) {{ {hook.replacement} }} ")]
+        return [(start, (1, 0), f"if ({defect.variable}) {{ {replacement} }} ")]
     return [(start, (2, -end), opening), (end, (0, -start), closing)]
 
 
@@ -61,11 +68,11 @@ def with_hooks(path, hooks):
     """Returns the source file's text with the hooks inserted. Keeps the line numbers, so that messages and
     debuggers point to the real source."""
     source = text = path.read_text()
-    found = [insertion for defect, hook in hooks for insertion in insertions(source, defect, hook)]
+    found = [insertion for defect, hook in hooks for insertion in insertions(path, source, defect, hook)]
     for position, _, insertion in sorted(found, reverse=True):
         text = text[:position] + insertion + text[position:]
     variables = ", ".join(sorted({defect.variable for defect, _ in hooks}))
-    return f'extern _Bool {variables};\n#line 1 "{os.path.relpath(path)}"\n{text}'
+    return f"extern _Bool {variables};{line_directive(1, path)}{text}"
 
 
 def defect_list(defects):

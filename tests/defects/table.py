@@ -18,6 +18,8 @@ class Hook:
     file: str
     original: str
     replacement: str
+    table: Path
+    line: int  # of the replacement in its table
 
 
 @dataclass
@@ -36,7 +38,7 @@ class Defect:
         return "defect_" + self.name.replace("-", "_")
 
 
-def parse(paragraph, place):
+def parse(paragraph, place, first_line):
     lines = [line for line in paragraph.splitlines() if not line.startswith("#")]
     rows = [row.partition(": ")[::2] for row in re.split(r"\n(?! )", "\n".join(lines))]
     rows = [(key, re.sub(r"\n +", " ", value)) for key, value in rows]
@@ -47,14 +49,19 @@ def parse(paragraph, place):
         raise TableError(f"{place}: this paragraph lacks Defect or Found-By:\n{paragraph}")
     if not keys or keys != list(HOOK_FIELDS) * (len(keys) // 3):
         raise TableError(f"{place}: {fields['Defect']} needs groups of {HOOK_FIELDS}, not {keys}")
-    return Defect(fields["Defect"], fields, [Hook(*values[i:i + 3]) for i in range(0, len(values), 3)])
+    numbered = enumerate(paragraph.splitlines(), first_line)
+    numbers = [number for number, line in numbered if line.startswith("Replacement:")]
+    hooks = [Hook(*values[3 * i:3 * i + 3], Path(place), number) for i, number in enumerate(numbers)]
+    return Defect(fields["Defect"], fields, hooks)
 
 
 def read(tables=None):
     defects = {}
     for table in tables or sorted(FOLDER.glob("*.txt")):
-        for paragraph in Path(table).read_text().strip().split("\n\n"):
-            defect = parse(paragraph, table)
+        line = 1
+        for paragraph in Path(table).read_text().rstrip().split("\n\n"):
+            defect = parse(paragraph, table, line)
+            line += paragraph.count("\n") + 2
             if defects.setdefault(defect.name, defect) is not defect:
                 raise TableError(f"{table}: the defect {defect.name} is described twice")
     return list(defects.values())
