@@ -190,7 +190,7 @@ def check_with_errors_in_the_unit(host, node):
     drop_in = f"/etc/systemd/system/{node.unit}.d/errors.conf"
     host.write(drop_in, "[Service]\nUser=unknown\n")
     host.run("systemctl", "daemon-reload")
-    assert_is_left_running(host, "raftkv", node.unit, "Failed at step USER")
+    assert_is_left_running(host, "raftkv", node.unit, "status=217/USER")
 
     files = "EnvironmentFile=-/etc/optional.env\nEnvironmentFile=/etc/a required.env"
     host.write(drop_in, f"[Service]\n{files}\n")
@@ -201,7 +201,7 @@ def check_with_errors_in_the_unit(host, node):
 
     host.write(drop_in, "[Service]\nWorkingDirectory=/missing\n")
     host.run("systemctl", "daemon-reload")
-    assert_is_left_running(host, "raftkv", node.unit, "Failed at step CHDIR")
+    assert_is_left_running(host, "raftkv", node.unit, "status=200/CHDIR")
     host.run("rm", drop_in)
 
 

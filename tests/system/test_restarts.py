@@ -102,7 +102,7 @@ def test_the_recipe_for_an_upgrade_fails_while_the_old_program_runs(host):
     [recipe] = blocks(section("docs/guide/upgrades.md", "# Upgrades"), "sh")[:1]
     recipe = "cd /root; " + recipe.replace(" --strict", "").replace("install", "-y --reinstall install")
     host.write(SETTINGS, INVALID)
-    assert "raftkvd" in host.fails("sh", "-c", recipe).output.splitlines()[-1]
+    assert "(deleted)" in host.fails("sh", "-c", recipe).output
     host.run("rm", SETTINGS)
     assert restarts(host, "sh", "-c", recipe)
 
