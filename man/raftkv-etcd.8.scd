@@ -66,8 +66,9 @@ reads the TLS files as root.
 Each start and restore creates the file _proxy_ in the directory. That file keeps etcd from starting there as an empty
 store. Remove it to go back to etcd.
 
-If the directory holds etcd's _member/snap_ or _member/wal_, *raftkv-etcd* changes nothing and exits. To move the data, see
-_guide/move-from-etcd.md_.
+If etcd's *snapshot restore* has written the subdirectory _member_, the next start converts it, with the effect of *raftkv-etcd snapshot
+restore*, and removes it. The node opens no port meanwhile. An interrupted conversion begins again. If etcd has run on _member_, or the
+node has data too, *raftkv-etcd* changes nothing and exits. To move etcd's data, see _guide/move-from-etcd.md_.
 
 A node without data does not create a cluster while a subdirectory such as _raftkv.old_ holds data of a raftkv node, or any
 subdirectory holds data of etcd. Restore first, or move that subdirectory elsewhere.
@@ -128,9 +129,13 @@ _/var/lib/raftkv-etcd_. The package does not enable it.
 
 # SNAPSHOTS
 
+*etcdctl snapshot save* gets a file in etcd's format, which is also a complete raftkv backup. The node converts it first, and needs free
+space of twice its size, plus up to 300 MB, next to its data. Without that space, or with users or roles, the node sends raftkv's format
+and logs why. etcd's restore rounds TTLs up to seconds, ends sessions, and drops the snapshot's cluster and date.
+
 *snapshot status* and *snapshot restore* replace the commands of
 *etcdutl* and *etcdctl*. _FILE_ is a snapshot of etcd 3.4 to 3.7, the file _member/snap/db_ of a
-stopped member, or a raftkv backup, which is what *etcdctl snapshot save* gets from raftkv. Options may precede *snapshot*.
+stopped member, or a raftkv backup in either format. Options may precede *snapshot*.
 The connection options of *etcdctl* are accepted and ignored. *--timeout* is ignored too: a file that a running etcd uses is
 refused at once.
 
@@ -351,6 +356,9 @@ Most of these become a key of *raftkv.conf*(5). A number outside the key's range
 
 *--raftkv-repair*
 	Repair=; etcd has no such setting. Default: _true_.
+
+*--raftkv-snapshot-format*=etcd|raftkv
+	EtcdSnapshotFormat=; etcd has no such setting. Default: _etcd_.
 
 # SETTINGS WITHOUT EFFECT
 

@@ -208,6 +208,11 @@ drop-in with an empty value.
 *EtcdLifecycle*=
 	If _yes_, the node's readiness, exit status, name and access to TLS files follow the rules of *raftkv-etcd*(8). Default: _no_.
 
+*EtcdSnapshotFormat*=
+	The format of the file that *etcdctl snapshot save* gets: _raftkv_ or _etcd_. raftkv's tools read both. For _etcd_, see
+	SNAPSHOTS in *raftkv-etcd*(8). Default: _raftkv_.
+	Changes take effect on reload.
+
 *EtcdMaxRequestBytes*=
 	The maximum size of a write through the etcd v3 API. Other requests may be 512K larger. One value has at most 4M.
 	Takes a size from 1 to 8M. Default: _8M_.

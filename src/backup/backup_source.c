@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "backup/etcd/appendix.h"
 #include "base/file.h"
 #include "base/temporary.h"
 
@@ -65,22 +66,43 @@ static bool is_whole_file(const struct backup_source *source) {
            lseek(source->keys.fd, 0, SEEK_CUR) == (off_t)source->head.size;
 }
 
-static int open_etcd_file(struct backup_source *source, const struct backup_source_options *options,
-                          struct failure *failure) {
-    const struct backup_context *context = &source->context;
-    int output, r = is_whole_file(source) ? 0 : copy_to_temporary_file(source, failure);
+int backup_source_convert(struct backup_source *source, struct failure *failure) {
+    int output = temporary_open(source->context.temporary, failure), r;
 
-    source->kind = BACKUP_SOURCE_ETCD;
-    if (r == 0)
-        r = etcd_file_open(&source->etcd, source->keys.fd, options->etcd_digest, context, failure);
-    if (r != 0 || options->keep_etcd_file)
-        return r;
-    output = temporary_open(context->temporary, failure);
     if (output < 0)
         return output;
-    r = etcd_file_convert(&source->etcd, output, context, &source->etcd_contents, failure);
+    backup_summary_deinit(&source->keys.summary);
+    r = etcd_file_convert(&source->etcd, output, &source->context, &source->etcd_contents, failure);
     replace_file(source, output);
     return r;
+}
+
+/* Verifies a node's snapshot without writing the backup, which might not fit anywhere. */
+static int verify_in_place(struct backup_source *source, struct failure *failure) {
+    struct backup_summary *summary = &source->keys.summary;
+    int r = etcd_file_convert(&source->etcd, -1, &source->context, &source->etcd_contents, failure);
+
+    summary->records = source->etcd_contents.keys;
+    summary->bytes = source->etcd_contents.bytes;
+    summary->size = source->etcd.size;
+    source->is_verified = r == 0;
+    return r;
+}
+
+static int open_etcd_file(struct backup_source *source, const struct backup_source_options *options,
+                          struct failure *failure) {
+    struct etcd_file *file = &source->etcd;
+    int r = is_whole_file(source) ? 0 : copy_to_temporary_file(source, failure);
+
+    if (r == 0)
+        r = etcd_file_open(file, source->keys.fd, options->etcd_digest, &source->context, failure);
+    source->kind = file->appendix ? BACKUP_SOURCE_BACKUP : BACKUP_SOURCE_ETCD;
+    if (r == 0 && file->appendix)
+        r = etcd_appendix_read_header(file, &source->keys.summary.header, failure);
+    if (r != 0 || options->keep_etcd_file)
+        return r;
+    return file->appendix && options->only_verify ? verify_in_place(source, failure)
+                                                  : backup_source_convert(source, failure);
 }
 
 static int open_archive(struct backup_source *source, const char *path,

@@ -13,8 +13,8 @@
 #include "backup/format/backup_keys.h"
 
 enum backup_source_kind {
-    BACKUP_SOURCE_BACKUP,
-    BACKUP_SOURCE_ETCD, /* a snapshot, or the database of a stopped member */
+    BACKUP_SOURCE_BACKUP, /* also a snapshot that a node has sent in etcd's format */
+    BACKUP_SOURCE_ETCD,   /* a snapshot, or the database of a stopped member */
     BACKUP_SOURCE_ARCHIVE,
 };
 
@@ -27,7 +27,9 @@ struct backup_source_options {
      * if it is set. */
     struct point until;
     enum digest_policy etcd_digest;
-    bool keep_etcd_file; /* do not convert etcd's file; only source->etcd is usable then */
+    /* Do not convert a file in etcd's format. Only source->etcd is usable then, and the header of a
+     * backup. */
+    bool keep_etcd_file;
 };
 
 /* An open source must not be moved. A zeroed one is closed. */
@@ -38,6 +40,7 @@ struct backup_source {
     struct etcd_file etcd; /* its descriptor is closed by the conversion */
     struct etcd_contents etcd_contents;
     struct archive_point point;
+    bool is_verified; /* `only_verify` has filled keys.summary already; the keys cannot be read */
 
     struct backup_context context;
     struct buffer head;
@@ -56,6 +59,8 @@ int backup_source_open(struct backup_source *source, const char *path,
  * already. */
 int backup_source_open_fd(struct backup_source *source, int fd, struct bytes head,
                           const struct backup_source_options *options, struct failure *failure);
+/* Converts a file in etcd's format that `keep_etcd_file` has kept. */
+int backup_source_convert(struct backup_source *source, struct failure *failure);
 void backup_source_close(struct backup_source *source);
 
 /* Warns if the source's header says that the data may be out of date. */

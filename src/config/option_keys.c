@@ -27,6 +27,11 @@ static const char *const demands[] = {
     [TLS_REQUIRES_CERTIFICATE] = "require",
     NULL,
 };
+static const char *const snapshot_formats[] = {
+    [SNAPSHOT_FORMAT_RAFTKV] = "raftkv",
+    [SNAPSHOT_FORMAT_ETCD] = "etcd",
+    NULL,
+};
 static const char *const repair_policies[] = {
     [REPAIR_NO] = "no",
     [REPAIR_YES] = "yes",
@@ -130,6 +135,10 @@ const struct option_key option_keys[KEY_COUNT] = {
          .reloads = false, .shared = true},
     [KEY_ETCD_LIFECYCLE] = {"Node", "EtcdLifecycle", OPTION_BOOLEAN, AT(etcd_lifecycle), "no", 0, 0,
                             "Start, report readiness and exit as etcd does.", .reloads = false},
+    [KEY_ETCD_SNAPSHOT_FORMAT] =
+        {"Node", "EtcdSnapshotFormat", OPTION_CHOICE, AT(etcd_snapshot_format), "raftkv", 0, 0,
+         "The format of the file that etcdctl snapshot save gets: raftkv or etcd.", .reloads = true,
+         .choices = snapshot_formats},
     [KEY_ETCD_MAX_REQUEST_BYTES] = {"Node", "EtcdMaxRequestBytes", OPTION_SIZE,
                                     AT(etcd_max_request_bytes), "8M", 1, REQUEST_SIZE_MAX,
                                     "Maximum size of a write through the etcd v3 API.",

@@ -27,6 +27,8 @@ enum leadership { LEADERSHIP_ALLOW, LEADERSHIP_AVOID };
 /* Which of the node's own files exist. SOURCE_FILE: the main one, with or without drop-ins. */
 enum option_source { SOURCE_NONE, SOURCE_DROP_INS, SOURCE_FILE };
 
+enum snapshot_format { SNAPSHOT_FORMAT_RAFTKV, SNAPSHOT_FORMAT_ETCD };
+
 struct options {
     enum option_source source;
     char name[MEMBER_NAME_MAX + 1];
@@ -48,6 +50,7 @@ struct options {
     bool plain_passwords;
     uint64_t etcd_token_lifetime; /* ms; 0: unlimited */
     bool etcd_status_requires_user;
+    uint64_t etcd_snapshot_format; /* enum snapshot_format */
     bool etcd_token_renewal;
     bool etcd_access_rules;
     bool etcd_lifecycle;
@@ -155,6 +158,7 @@ enum {
     KEY_ETCD_STATUS_REQUIRES_USER,
     KEY_ETCD_ACCESS_RULES,
     KEY_ETCD_LIFECYCLE,
+    KEY_ETCD_SNAPSHOT_FORMAT,
     KEY_ETCD_MAX_REQUEST_BYTES,
     KEY_ETCD_MAX_TXN_OPS,
     KEY_ETCD_MAX_STREAMS,

@@ -213,12 +213,18 @@ static int write_directory(const struct restored_member *restored, const char *m
     struct initial_members initial = {.name = values[KEY_NAME],
                                       .members = values[KEY_INITIAL_CLUSTER],
                                       .token = values[KEY_INITIAL_CLUSTER_TOKEN]};
+    _cleanup_free_ char *origin = NULL;
     struct restored result;
     int r =
         backup_source_open_fd(&source, restored->database, (struct bytes){0}, &options, failure);
 
     if (r != 0)
         return r;
+    origin = origin_describe(origin_of_source(&source));
+    journal(
+        LOG_NOTICE,
+        "%s etcd's restore keeps neither; `raftkvctl check` shows both for a snapshot of raftkv.",
+        origin);
     initial.revision_step = source.etcd_contents.bump;
     r = offline_restore_initial(source.keys.fd, converted, &initial, clock_us(CLOCK_REALTIME),
                                 &result, failure);

@@ -107,6 +107,8 @@ int snapshot_export(const struct export_request *request, const struct backup_co
     r = backup_source_open(&source, request->backup, &options, failure);
     if (r == 0)
         r = check_source(&source, request, failure);
+    if (r == 0 && source.etcd.appendix)
+        r = backup_source_convert(&source, failure);
     if (r == 0)
         r = write_snapshot(&source, request, &exported, failure);
     progress_end();

@@ -34,9 +34,7 @@ static void report(const struct restored *restored, const struct translation *tr
         puts("Restore the same file on the other members. Stop all old members before you start "
              "the first new one.");
     if (restored->start.doubt != REVISION_NO_DOUBT)
-        backup_warn(&source->context,
-                    "The system clock does not fit this data, so new revisions may overlap "
-                    "with those of another restore. See --bump-revision.");
+        backup_warn(&source->context, CLOCK_DOUBT_WARNING);
 }
 
 static int write_directory(const struct backup_source *source,

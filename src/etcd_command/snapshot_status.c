@@ -121,7 +121,7 @@ int snapshot_status(const char *file, enum status_format format,
     struct etcd_status status = {0};
     int r = backup_source_open(&source, file, &options, failure);
 
-    if (r == 0 && source.kind == BACKUP_SOURCE_ETCD)
+    if (r == 0 && source.etcd.size > 0)
         r = etcd_file_status(&source.etcd, &source.context, &status, failure);
     else if (r == 0)
         r = read_backup(&source.keys, &status, failure);

@@ -91,6 +91,8 @@ const struct setting setting_table[] = {
      "LogWrites=, with commas or spaces between the prefixes; etcd has no such setting", 0, NULL},
     {"raftkv-repair", "true", SETTING_BOOLEAN, HONOURED, "Repair=; etcd has no such setting", 0,
      NULL},
+    {"raftkv-snapshot-format", "etcd", SETTING_TEXT, HONOURED,
+     "EtcdSnapshotFormat=; etcd has no such setting", 0, "etcd|raftkv"},
 
     {"wal-dir", "", SETTING_TEXT, NO_EFFECT, "the log is always in the data directory", 0, NULL},
     {"max-snapshots", "0", SETTING_COUNT, NO_EFFECT, OWN_FILES, 0, NULL},

@@ -46,6 +46,8 @@ int translate(struct settings *settings, const struct stored_member *stored,
      * it again. */
     translation_set(translation, KEY_REPAIR,
                     settings_number(settings, "raftkv-repair") ? "yes" : "no");
+    translation_set(translation, KEY_ETCD_SNAPSHOT_FORMAT,
+                    settings_text(settings, "raftkv-snapshot-format"));
     translation_set(translation, KEY_TLS_ETCD_RULES, "yes");
     if (r == 0)
         r = translate_member(settings, stored, translation, failure);

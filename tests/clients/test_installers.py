@@ -7,20 +7,22 @@ import pytest
 
 from installers import INSTALLERS, files_in
 from lib.etcd_command import RAFTKV_ETCD
+from lib.real_etcd import ETCDUTL
 
 
 def back_up_and_restore(cluster, programs):
-    """Runs a backup and restore job that was written for etcd, with raftkv-etcd in place of etcdutl."""
+    """Runs a backup and restore job that was written for etcd. With users, raftkv-etcd replaces etcdutl."""
+    tool = RAFTKV_ETCD if cluster.login else ETCDUTL
     cluster.etcdctl("snapshot", "save", "snapshot.db", members=cluster.members[:1])
-    status = programs.run(RAFTKV_ETCD, "snapshot", "status", "snapshot.db", "--write-out=json")
-    assert json.loads(status)["totalKey"] >= 1
+    status = programs.run(tool, "snapshot", "status", "snapshot.db", "--write-out=json")
+    assert json.loads(status.splitlines()[-1])["totalKey"] >= 1
     cluster.etcdctl("put", "colour", "too late")
     for member in cluster.members:
         member.program.kill()
         shutil.rmtree(member.data)
     for member in cluster.members:
         programs.run(
-            RAFTKV_ETCD, "snapshot", "restore", "snapshot.db", "--name", member.name,
+            tool, "snapshot", "restore", "snapshot.db", "--name", member.name,
             "--initial-cluster", cluster.initial_cluster, "--initial-cluster-token", cluster.token,
             "--initial-advertise-peer-urls", member.peer_url, "--data-dir", member.data,
         )  # fmt: skip

@@ -10,6 +10,7 @@ import pytest
 from documents import blocks, section
 from installers import Kubespray, Member
 from lib.etcd_command import RAFTKV_ETCD, READY
+from lib.real_etcd import ETCDUTL
 from lib.waiting import LIMIT, wait_until
 
 
@@ -85,9 +86,13 @@ def test_the_first_host_is_replaced(cluster):
     cluster.assert_complete()
 
 
-def test_a_lost_quorum_is_recovered(cluster, programs):
+@pytest.mark.parametrize("has_user", [False, True])
+def test_a_lost_quorum_is_recovered(cluster, programs, has_user):
     *lost, survivor = cluster.members
     cluster.assert_complete()
+    if has_user:
+        cluster.etcdctl("user", "add", "shop", "--no-password")
+        cluster.etcdctl("get", "key", members=[survivor])  # waits until the survivor has the user
     for member in lost:
         member.program.kill()
     cluster.reorder([survivor])
@@ -99,8 +104,10 @@ def test_a_lost_quorum_is_recovered(cluster, programs):
     play = programs.directory / shlex.split(edit)[-1]
     play.parent.mkdir(parents=True)
     play.write_text("{{ bin_dir }}/etcdctl snapshot restore")
-    programs.run("sh", "-c", edit)
-    command = [RAFTKV_ETCD if word == "/usr/bin/raftkv-etcd" else word for word in play.read_text().split()]
+    if has_user:
+        programs.run("sh", "-c", edit)
+    words = play.read_text().replace("{{ bin_dir }}/etcdctl", str(ETCDUTL)).split()
+    command = [RAFTKV_ETCD if word == "/usr/bin/raftkv-etcd" else word for word in words]
     programs.run(
         *command, "snapshot.db", "--name", survivor.name, "--initial-cluster", cluster.initial_cluster,
         "--initial-cluster-token", cluster.token, "--initial-advertise-peer-urls", survivor.peer_url,

@@ -150,6 +150,7 @@ def test_revisions_can_continue_just_above_those_of_etcd(old, members, connect, 
 def test_the_guides_move_prints_no_advice(old, directory):
     script = "".join(blocks(section("docs/guide/move-from-etcd.md", "## Move with a snapshot"), "sh"))
     script = script.replace("etcdctl snapshot save", 'cp "$0"').replace("/var/lib/", "")
+    script = script.replace("etcdutl", "raftkv-etcd")
     shutil.copytree(old.database.parents[1], directory / "etcd/member")
     path = f"{RAFTKVCTL.parent}:{RAFTKV_ETCD.parent}:{os.environ['PATH']}"
     result = run("bash", "-ec", script, old.file, cwd=directory, variables={"PATH": path})
@@ -160,8 +161,10 @@ def test_the_guides_move_prints_no_advice(old, directory):
 def test_etcd_starts_only_after_the_move_is_undone(old, members, connect, directory):
     member = members[0]
     member.settings["data-dir"] = top = directory / "etcd"
-    shutil.copytree(old.database.parents[1], top / "member.old")
-    restore(member, old.file, [member])
+    shutil.copytree(old.database.parents[2], directory / "etcd.old")
+    run(ETCDUTL, "snapshot", "restore", old.file, "--data-dir", top, check=True)
+    member.start()
+    member.stop()
     etcd = RealEtcd(directory, "--heartbeat-interval=10", "--election-timeout=100")
     assert run(*etcd.command, variables={"ETCD_UNSUPPORTED_ARCH": "arm64"}).returncode != 0
     [block] = blocks(section("docs/guide/back-to-etcd.md", "## Return to etcd's old data"), "console")
@@ -189,6 +192,7 @@ def test_a_restore_that_was_killed_prevents_the_start_until_it_is_repeated(old, 
 
 def test_the_remains_of_a_restore_with_etcds_tool_are_recognized(members, connect, directory):
     member, file = members[0], directory / "nightly.db"
+    member.settings["raftkv-snapshot-format"] = "raftkv"
     member.start()
     etcdctl(member, "put", "key", "value")
     etcdctl(member, "snapshot", "save", file)

@@ -1,7 +1,7 @@
 /*
  * api/etcd: etcd's v3 services as an adapter onto the request path (docs/internals/etcd.md). It
  * translates messages and errors, and never stores data or decides who may do what. It may use
- * base, proto, metrics, format, http, api/rpc, service and libuv.
+ * base, proto, metrics, format, http, api/rpc, service, offline/export and libuv.
  */
 #pragma once
 

@@ -4,6 +4,7 @@ lib_etcd = static_library(
     'admin/auth.c',
     'admin/auth_changes.c',
     'admin/cluster.c',
+    'admin/converter.c',
     'admin/health.c',
     'admin/maintenance.c',
     'admin/member_changes.c',
@@ -30,7 +31,7 @@ lib_etcd = static_library(
     'watch/progress.c',
     'watch/watch.c',
   ],
-  link_with: [lib_etcd_role, lib_rpc],
+  link_with: [lib_etcd_export, lib_etcd_role, lib_rpc],
   dependencies: [dep_etcd_proto, libuv, openssl],
   implicit_include_directories: false, # kv/kv.h is that of src/kv
   include_directories: includes,

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "backup/etcd/appendix.h"
 #include "backup/etcd/schema.h"
 #include "base/escape.h"
 
@@ -94,7 +95,8 @@ int etcd_file_convert(const struct etcd_file *file, int output,
     _cleanup_(conversion_deinit) struct conversion conversion = {.context = context};
     _cleanup_(etcd_keys_deinit) struct etcd_keys keys = {0};
     /* Require protocol 6, because earlier releases cannot check etcd's passwords. */
-    struct backup_header header = {.snapshot.protocol = PROTOCOL_V6};
+    _cleanup_(backup_header_deinit) struct backup_header header = {.snapshot.protocol =
+                                                                       PROTOCOL_V6};
     struct etcd_contents contents = {0};
     struct backup_totals totals;
     int r = check_version(file, failure) ?: etcd_keys_sort(&keys, file, context, failure);
@@ -105,8 +107,12 @@ int etcd_file_convert(const struct etcd_file *file, int output,
     header.snapshot.index = file->is_restored ? keys.unbumped : keys.revision;
     contents.bump = keys.revision - header.snapshot.index;
     header.snapshot.term = MAX(file->term, 1);
+    r = file->appendix ? etcd_appendix_read_header(file, &header, failure) : 0;
+    if (r != 0)
+        return r;
     conversion.builder = backup_builder_new(output, &header, context);
-    r = bolt_walk(&file->bolt, "lease", add_lease, &conversion, failure);
+    r = file->appendix ? etcd_appendix_read(file, conversion.builder, &conversion.leases, failure)
+                       : bolt_walk(&file->bolt, "lease", add_lease, &conversion, failure);
     if (r == 0 && !context->keys_only)
         r = etcd_accounts_convert(file, header.snapshot.index, conversion.builder, context,
                                   &contents, failure);
@@ -116,6 +122,8 @@ int etcd_file_convert(const struct etcd_file *file, int output,
         r = backup_builder_finish(conversion.builder, &totals, failure);
     if (r != 0)
         return r;
+    contents.keys = totals.keys;
+    contents.bytes = totals.bytes;
     contents.leases = totals.leases;
     *ret = contents;
     return 0;

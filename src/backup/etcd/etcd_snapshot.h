@@ -19,7 +19,8 @@ struct etcd_file {
     struct bolt bolt;
     uint64_t size;
     bool has_digest;
-    bool is_restored;             /* opened with DIGEST_REMOVED */
+    bool is_restored;  /* opened with DIGEST_REMOVED */
+    uint64_t appendix; /* its offset, if a node has saved the file (appendix.h); otherwise 0 */
     uint64_t applied_index, term; /* 0: not recorded */
     uint64_t compacted;           /* a revision, or 0 */
     uint64_t last_compaction;     /* the revision of the last one that has finished, or 0 */
@@ -32,8 +33,9 @@ struct etcd_file {
 int etcd_file_open(struct etcd_file *ret, int fd, enum digest_policy policy,
                    const struct backup_context *context, struct failure *failure);
 
-/* What a conversion has kept, besides the keys. */
+/* What a conversion has kept. */
 struct etcd_contents {
+    uint64_t keys, bytes; /* of keys and values */
     uint64_t leases, users, roles;
     bool auth_enabled;
     /* For a restored file: the --bump-revision of the restore, which is not part of the backup's
@@ -42,12 +44,14 @@ struct etcd_contents {
 };
 
 /* Writes the latest revision as a backup. Users, roles and permissions that raftkv cannot represent
- * are left out with a warning. Can also return the errors of backup_builder_finish(). */
+ * are left out with a warning. Can also return the errors of backup_builder_finish(). With `output`
+ * -1, only checks the data. */
 int etcd_file_convert(const struct etcd_file *file, int output,
                       const struct backup_context *context, struct etcd_contents *ret,
                       struct failure *failure);
 
-/* The status of a snapshot, as etcdutl reports it in the etcd version that wrote the file. */
+/* The status of a snapshot, as etcdutl reports it in the etcd version that wrote the file. For a
+ * file with an appendix, `keys` counts only the keys. */
 struct etcd_status {
     uint32_t hash;
     uint64_t revision, keys, size;

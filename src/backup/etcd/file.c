@@ -9,6 +9,7 @@
 
 #include "backup/etcd/bolt_write.h"
 #include "backup/etcd/schema.h"
+#include "backup/format/backup_read.h"
 #include "backup/format/digest.h"
 #include "base/check.h"
 
@@ -146,6 +147,19 @@ static void warn_of_doubts(const struct survey *survey, const struct backup_cont
         backup_warn(context, "etcd had the alarm CORRUPT: the data of its members differed.");
 }
 
+static int find_appendix(struct etcd_file *file, uint64_t size, struct failure *failure) {
+    const uint64_t end = file->bolt.pages * file->bolt.page_size;
+    _cleanup_(buffer_deinit) struct buffer magic = BUFFER_NULL;
+    int r;
+
+    if (!file->has_digest || end == size)
+        return 0;
+    r = bolt_read(file->bolt.fd, end, BACKUP_MAGIC_SIZE, &magic, failure);
+    if (r == 0 && memcmp(magic.data, BACKUP_MAGIC, BACKUP_MAGIC_SIZE) == 0)
+        file->appendix = end;
+    return r;
+}
+
 static int read_file(struct etcd_file *file, int fd, enum digest_policy policy,
                      const struct backup_context *context, struct failure *failure) {
     const uint64_t size = file->size - (file->has_digest ? SHA256_DIGEST_LENGTH : 0);
@@ -157,7 +171,10 @@ static int read_file(struct etcd_file *file, int fd, enum digest_policy policy,
     if (file->has_digest && policy != DIGEST_IGNORED)
         r = check_digest(fd, size, context, failure);
     if (r == 0)
-        r = bolt_open(&file->bolt, fd, size, failure);
+        r = bolt_open(&file->bolt, fd, size, failure) ?: find_appendix(file, size, failure);
+    /* The checksums of a raftkv backup are always checked. */
+    if (r == 0 && file->appendix && policy == DIGEST_IGNORED)
+        r = check_digest(fd, size, context, failure);
     if (r == 0)
         r = bolt_walk_buckets(&file->bolt, note_bucket, &survey, failure);
     if (r != 0)

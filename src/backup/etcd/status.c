@@ -5,6 +5,7 @@
 struct tally {
     const struct bolt *bolt;
     bool in_changes;
+    uint64_t puts;
     struct etcd_status status;
 };
 
@@ -18,6 +19,7 @@ static int add_item(void *data, const struct bolt_item *item, struct failure *fa
     status->keys++;
     if (!tally->in_changes)
         return 0;
+    tally->puts += item->value.size > 0;
     return schema_read_revision(item->key, item->offset, &status->revision, &deletes, failure);
 }
 
@@ -43,6 +45,8 @@ int etcd_file_status(const struct etcd_file *file, const struct backup_context *
                           .status.size = file->bolt.pages * file->bolt.page_size};
     int r = bolt_walk_buckets(&file->bolt, add_bucket, &tally, failure);
 
+    if (file->appendix) /* such a file has one change for each key */
+        tally.status.keys = tally.puts;
     /* etcd 3.6 counts the keys that exist, and earlier versions the items of all buckets. */
     if (r == 0 && file->version[0]) {
         tally.status.keys = 0;

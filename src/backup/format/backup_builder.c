@@ -71,7 +71,9 @@ static int flush(struct backup_builder *builder, bool last, struct failure *fail
         r = backup_writer_end(&builder->backup, output, &why);
     if (r < 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "The data is invalid: %s", why.message);
-    r = temporary_write(builder->fd, builder->context->temporary, buffer_bytes(output), failure);
+    if (builder->fd >= 0)
+        r = temporary_write(builder->fd, builder->context->temporary, buffer_bytes(output),
+                            failure);
     builder->totals.size += output->size;
     chunk->size = output->size = 0;
     return r;

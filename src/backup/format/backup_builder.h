@@ -14,8 +14,9 @@
 
 struct backup_builder;
 
-/* Creates a builder that writes to `fd`, from the current file position. Borrows the context. The
- * header's index and term must be above 0 and below BACKUP_NUMBER_LIMIT; its version is ignored. */
+/* Creates a builder that writes to `fd`, from the current file position, or nowhere if that is -1.
+ * Borrows the context. The header's index and term must be above 0 and below BACKUP_NUMBER_LIMIT;
+ * its version is ignored. */
 struct backup_builder *backup_builder_new(int fd, const struct backup_header *header,
                                           const struct backup_context *context);
 struct backup_builder *backup_builder_free(struct backup_builder *builder);

@@ -22,6 +22,10 @@ void backup_show_progress(const struct backup_context *context, const char *phas
         context->progress(context->data, phase, done, total);
 }
 
+int backup_may_continue(const struct backup_context *context, struct failure *failure) {
+    return context->may_continue ? context->may_continue(context->data, failure) : 0;
+}
+
 int compare_with_prefix(struct bytes key, struct bytes prefix) {
     return bytes_compare((struct bytes){key.data, MIN(key.size, prefix.size)}, prefix);
 }

@@ -1,6 +1,7 @@
 /* The caller's options and callbacks for reading the keys of a backup, or for building a backup. */
 #pragma once
 
+#include "base/error.h"
 #include "base/memory.h"
 
 /* All members but `temporary` may be zero. */
@@ -12,6 +13,8 @@ struct backup_context {
     void (*warn)(void *data, const char *sentence);
     /* Reports progress in bytes. `total` is 0 if it is unknown. */
     void (*progress)(void *data, const char *phase, uint64_t done, uint64_t total);
+    /* Asked after about each MiB that an export reads or writes. A result other than 0 ends it. */
+    int (*may_continue)(void *data, struct failure *failure);
     void *data;
 };
 
@@ -19,6 +22,7 @@ void backup_warn(const struct backup_context *context, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void backup_show_progress(const struct backup_context *context, const char *phase, uint64_t done,
                           uint64_t total);
+int backup_may_continue(const struct backup_context *context, struct failure *failure);
 /* Returns 0 if `key` starts with `prefix`. Otherwise the result is negative if `key` sorts before
  * the keys with that prefix, and positive if it sorts after them. */
 int compare_with_prefix(struct bytes key, struct bytes prefix);

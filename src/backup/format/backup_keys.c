@@ -41,7 +41,8 @@ static int begin_pass(struct backup_keys *keys, struct backup_header *ret,
 static int read_chunk(struct backup_keys *keys, struct failure *failure) {
     snapshot_chunk_deinit(&keys->chunk);
     keys->next = 0;
-    return backup_file_next(&keys->file, &keys->chunk, failure);
+    return backup_may_continue(keys->context, failure)
+               ?: backup_file_next(&keys->file, &keys->chunk, failure);
 }
 
 /* ---- the first pass ---- */

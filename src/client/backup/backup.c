@@ -503,7 +503,7 @@ int run_check(struct invocation *invocation, const struct arguments *arguments) 
 
     if (r == 0 && source.kind == BACKUP_SOURCE_ARCHIVE)
         return check_archive(invocation, path, &source.context);
-    if (r == 0)
+    if (r == 0 && !source.is_verified)
         r = backup_keys_verify(&source.keys, &failure);
     if (r != 0)
         return fail_file(invocation, strcmp(path, "-") == 0 ? "standard input" : path, r, &failure);

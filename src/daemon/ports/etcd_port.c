@@ -33,16 +33,21 @@ static void configure(struct etcd_port *port, const struct options *options) {
     enum { MESSAGE_OVERHEAD = 512 * 1024 }; /* as in etcd */
 
     rpc_server_limit_messages(port->rpc, options->etcd_max_request_bytes + MESSAGE_OVERHEAD);
-    etcd_configure(port->etcd, &(struct etcd_settings){
-                                   .token_lifetime_ms = options->etcd_token_lifetime,
-                                   .renews_tokens = options->etcd_token_renewal,
-                                   .status_requires_user = options->etcd_status_requires_user,
-                                   .access_rules = options->etcd_access_rules,
-                                   .max_write_bytes = options->etcd_max_request_bytes,
-                                   .max_txn_operations = options->etcd_max_txn_ops,
-                                   .progress_ms = options->etcd_progress_ms,
-                                   .quota_bytes = options->quota_bytes,
-                               });
+    etcd_configure(port->etcd,
+                   &(struct etcd_settings){
+                       .token_lifetime_ms = options->etcd_token_lifetime,
+                       .renews_tokens = options->etcd_token_renewal,
+                       .status_requires_user = options->etcd_status_requires_user,
+                       .access_rules = options->etcd_access_rules,
+                       .max_write_bytes = options->etcd_max_request_bytes,
+                       .max_txn_operations = options->etcd_max_txn_ops,
+                       .progress_ms = options->etcd_progress_ms,
+                       .spool_directory = options->etcd_snapshot_format == SNAPSHOT_FORMAT_ETCD
+                                              ? options->data_directory
+                                              : NULL,
+                       .reserve_bytes = options->reserve_bytes,
+                       .quota_bytes = options->quota_bytes,
+                   });
 }
 
 static void pass_to_clients(void *clients, struct connection *connection, struct bytes input) {

@@ -5,15 +5,17 @@
  *    revision with only the keys that have not changed since.
  *
  * The file has no storage version, so every release of etcd assumes that the same or an earlier
- * release wrote it. It has no bucket for raftkv's other records: etcd would keep such a bucket
- * unchanged for ever.
+ * release wrote it.
  */
 #include "offline/export/export.h"
 
 #include <endian.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <sys/param.h>
+#include <unistd.h>
 
+#include "backup/etcd/appendix.h"
 #include "backup/format/stored_lease.h"
 #include "base/check.h"
 #include "base/escape.h"
@@ -24,8 +26,13 @@
 #define ETCD_QUOTA (UINT64_C(2) << 30)
 enum { ETCD_REQUEST_SIZE = 1536 * 1024 };
 
+enum { ASK_EVERY = 1024 * 1024 }; /* bytes between two calls of backup_may_continue() */
+
 struct conversion {
     const struct backup_context *context;
+    const struct etcd_export_options *options;
+    const struct backup_header *header;
+    struct backup_builder *appendix;
     struct bolt_writer writer;
     struct exported_accounts accounts;
     struct etcd_exported totals;
@@ -35,6 +42,7 @@ struct conversion {
 };
 
 static void conversion_deinit(struct conversion *conversion) {
+    backup_builder_free(conversion->appendix);
     bolt_writer_deinit(&conversion->writer);
     exported_accounts_deinit(&conversion->accounts);
     free(conversion->first_large_key);
@@ -62,9 +70,26 @@ static int write_lease(struct conversion *conversion, const struct snapshot_shar
                            (struct bytes){encoded, size}, failure);
 }
 
+static struct backup_builder *appendix_of(struct conversion *conversion) {
+    if (!conversion->appendix)
+        conversion->appendix =
+            backup_builder_new(conversion->writer.fd, conversion->header, conversion->context);
+    return conversion->appendix;
+}
+
+static int add_to_appendix(struct conversion *conversion, const struct snapshot_shared *record,
+                           struct failure *failure) {
+    if (record->name.data[0] == SHARED_USER || record->name.data[0] == SHARED_ROLE)
+        return failure_set(failure, ERROR_UNSUPPORTED, EXPORT_HAS_ACCOUNTS);
+    return etcd_appendix_add(appendix_of(conversion), record, failure);
+}
+
 static int take_shared(void *data, const struct snapshot_shared *record, struct failure *failure) {
     struct conversion *conversion = data;
+    int r = conversion->options->is_spool ? add_to_appendix(conversion, record, failure) : 0;
 
+    if (r != 0)
+        return r;
     conversion->invitations += record->name.data[0] == SHARED_INVITATION;
     if (record->name.data[0] == SHARED_LEASE)
         return write_lease(conversion, record, failure);
@@ -88,7 +113,9 @@ static int write_accounts(struct conversion *conversion, const struct etcd_expor
                           struct failure *failure) {
     struct exported_accounts *accounts = &conversion->accounts;
     const bool enabled = !kv_access_is_open(accounts->access);
-    int r = options->get_root_hash(options->data, enabled, &accounts->root_hash, failure);
+    int r = options->is_spool
+                ? 0
+                : options->get_root_hash(options->data, enabled, &accounts->root_hash, failure);
 
     if (r != 0)
         return r;
@@ -134,6 +161,8 @@ static int write_sorted_keys(struct conversion *conversion, struct sorter *sorte
         place = be64toh(number) == revision ? place + 1 : 0;
         revision = be64toh(number);
         r = bolt_writer_add(writer, schema_write_revision(revision, place, memory), value, failure);
+        if (r == 0 && written / ASK_EVERY != (written + value.size) / ASK_EVERY)
+            r = backup_may_continue(conversion->context, failure);
         if (r != 0)
             return r;
         written += value.size;
@@ -162,9 +191,12 @@ static int write_keys(struct conversion *conversion, struct backup_keys *backup,
         r = backup_keys_next(backup, &item, failure)
                 ?: collect_key(conversion, sorter, item, failure);
     }
-    if (r == ERROR_NOT_FOUND)
-        r = write_sorted_keys(conversion, sorter, backup->size, failure);
-    return r ?: bolt_writer_end_bucket(&conversion->writer, "key", failure);
+    if (r != ERROR_NOT_FOUND)
+        return r;
+    if (conversion->options->is_spool && ftruncate(backup->fd, 0) < 0)
+        return -errno;
+    return write_sorted_keys(conversion, sorter, backup->size, failure)
+               ?: bolt_writer_end_bucket(&conversion->writer, "key", failure);
 }
 
 /* ---- the rest ---- */
@@ -218,6 +250,8 @@ int etcd_export(struct backup_keys *backup, const struct etcd_export_options *op
                 struct etcd_exported *ret, struct failure *failure) {
     _cleanup_(conversion_deinit) struct conversion conversion = {
         .context = backup->context,
+        .options = options,
+        .header = &backup->summary.header,
         .writer.fd = options->output,
         .accounts.context = backup->context,
     };
@@ -233,10 +267,13 @@ int etcd_export(struct backup_keys *backup, const struct etcd_export_options *op
     if (r == 0)
         r = bolt_writer_finish(&conversion.writer, &size, failure);
     if (r == 0)
-        r = etcd_file_append_digest(options->output, size, backup->context, failure);
+        r = options->is_spool
+                ? etcd_appendix_write(appendix_of(&conversion), options->output, &size, failure)
+                : etcd_file_append_digest(options->output, size, backup->context, failure);
     if (r != 0)
         return r;
     warn_of_differences(&conversion, size);
     *ret = conversion.totals;
+    ret->size = size;
     return 0;
 }

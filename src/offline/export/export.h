@@ -1,11 +1,14 @@
 /*
  * offline/export: converts a backup into a snapshot that etcd 3.4 to 3.7 can restore, in bounded
  * memory. It never prints or prompts; data that etcd cannot store is reported as a warning through
- * the backup's context. May use base, proto, backup and kv.
+ * the backup's context. May use base, proto, backup, kv and store.
  */
 #pragma once
 
 #include "backup/format/backup_keys.h"
+
+#define EXPORT_HAS_ACCOUNTS \
+    "The cluster has users or roles, which etcd's format cannot hold in full."
 
 struct etcd_export_options {
     int output; /* an empty regular file; the export does not sync it */
@@ -13,10 +16,15 @@ struct etcd_export_options {
      * user root, malloc'd. *ret may stay NULL unless `is_required`. */
     int (*get_root_hash)(const void *data, bool is_required, char **ret, struct failure *failure);
     const void *data;
+    /* For spool.c. The snapshot gets an appendix (backup/etcd/appendix.h), but no SHA-256 yet. A
+     * backup with users or roles is refused with ERROR_UNSUPPORTED, so get_root_hash is not used.
+     * The backup's file is emptied as soon as it has been read. */
+    bool is_spool;
 };
 
 struct etcd_exported {
     uint64_t revision, keys, leases, users, roles;
+    uint64_t size; /* without the SHA-256 */
     bool auth_enabled;
 };
 

@@ -34,3 +34,7 @@ bool callers_refuse_upload(struct service *service, const struct asker *asker) {
     audit_refusal(service, asker, "upload", ERROR_UNAUTHENTICATED);
     return true;
 }
+
+bool callers_have_accounts(const struct service *service) {
+    return kv_user_at(service->access, 0) || kv_role_at(service->access, 0);
+}

@@ -3,6 +3,9 @@
 
 #include "service/service.h"
 
+/* Whether this node's state has a user or a role, even if the roles are not enforced. */
+bool callers_have_accounts(const struct service *service);
+
 /* Returns the name to which a port charges the caller's input. That is the user's name, or NULL if
  * the caller is not a user. While access control is off, it is the caller's address. The result is
  * valid until the service runs again. */

@@ -1,9 +1,11 @@
 /*
- * Maintenance.Snapshot streams a raftkv backup file:
+ * Maintenance.Snapshot streams a backup, in raftkv's format or in etcd's:
  *
  * 1. A linearizable read finds the cluster's revision, and the node waits until it has applied it.
  *    Without a leader, the backup holds what the node has and is marked as stale.
- * 2. Each chunk is read when the client has taken the previous one.
+ * 2. In raftkv's format, each chunk is read when the client has taken the previous one. For etcd's
+ *    format, the whole backup first goes to a converter. If that fails, the client has received
+ *    nothing yet, and gets a new backup in raftkv's format.
  * 3. The file is padded to a multiple of 512 bytes and followed by its SHA-256, because etcdctl
  *    refuses to save a file in any other form.
  */
@@ -12,22 +14,30 @@
 #include <time.h>
 
 #include "api/etcd/admin/admin.h"
+#include "api/etcd/admin/converter.h"
 #include "backup/format/backup.h"
 #include "base/check.h"
+#include "base/journal.h"
+#include "offline/export/export.h"
 #include "proto/bytes.h"
+#include "service/auth/callers.h"
 #include "service/condition.h"
 
 enum { BLOB_SIZE = 128 * 1024, PADDED_TO = 512 };
 
 struct download {
     bool confirmed;
+    bool cannot_convert, has_last_chunk;
+    struct converter *converter;
+    uint64_t idle_ms; /* for which the client has taken nothing of a converted file */
     uint64_t token, sequence;
     struct backup_writer writer;
     EVP_MD_CTX *digest;
     uint64_t size;
 };
 
-static void release(struct etcd_call *call) {
+/* Ends the node's backup, so that another one can begin. */
+static void end_backup(struct etcd_call *call) {
     Raftkv__V1__BackupRequest end = RAFTKV__V1__BACKUP_REQUEST__INIT;
     struct download *download = call->data;
 
@@ -35,7 +45,24 @@ static void release(struct etcd_call *call) {
     end.end = true;
     if (end.token != 0)
         etcd_submit_orphan(call->etcd, &call->asker, REQUEST_OF(BACKUP, backup, &end));
+    download->token = download->sequence = 0;
     backup_writer_deinit(&download->writer);
+    download->writer = (struct backup_writer){0};
+}
+
+static void end_conversion(struct etcd_call *call) {
+    struct download *download = call->data;
+
+    call->etcd->converters -= download->converter != NULL;
+    download->converter = converter_free(download->converter);
+    call->tick = NULL;
+}
+
+static void release(struct etcd_call *call) {
+    struct download *download = call->data;
+
+    end_backup(call);
+    end_conversion(call);
     EVP_MD_CTX_free(download->digest);
 }
 
@@ -76,8 +103,93 @@ static void finish(struct etcd_call *call) {
     etcd_finish(call);
 }
 
-static int encode_header(struct download *download, ProtobufCBinaryData encoded,
-                         struct buffer *content, struct failure *failure) {
+/* ---- etcd's format ---- */
+
+static void read_chunk(struct etcd_call *call);
+
+static void give_up_etcd_format(struct download *download, int priority, const char *reason) {
+    download->cannot_convert = true;
+    journal(priority,
+            "A snapshot is sent in raftkv's format, which etcd's tools cannot read. %s Restore it "
+            "with `raftkv-etcd snapshot restore`.",
+            reason);
+}
+
+static void read_converted(struct etcd_call *call) {
+    struct download *download = call->data;
+
+    download->idle_ms = 0;
+    call->writable = rpc_has_capacity(call->rpc) ? NULL : read_converted;
+    if (!call->writable)
+        converter_start(download->converter, CONVERTER_READ, (struct bytes){0});
+}
+
+/* A client that has stopped reading must not keep the disk space. */
+static void watch_client(struct etcd_call *call) {
+    struct download *download = call->data;
+
+    download->idle_ms += call->writable ? ETCD_TICK_MS : 0;
+    if (download->idle_ms > BACKUP_IDLE_MS)
+        etcd_fail(call, RPC_DEADLINE_EXCEEDED,
+                  "The snapshot was aborted: the client has stopped reading.");
+}
+
+static void step_done(void *data, enum converter_step step, struct bytes content,
+                      const struct failure *failure) {
+    struct etcd_call *call = data;
+    struct download *download = call->data;
+
+    if (failure && download->size > 0) {
+        etcd_fail(call, RPC_DATA_LOSS, failure->message);
+    } else if (failure) {
+        give_up_etcd_format(download, LOG_WARNING, failure->message);
+        end_conversion(call);
+        end_backup(call);
+        read_chunk(call);
+    } else if (step == CONVERTER_APPEND && !download->has_last_chunk) {
+        read_chunk(call);
+    } else if (step == CONVERTER_APPEND) {
+        end_backup(call);
+        converter_start(download->converter, CONVERTER_CONVERT, (struct bytes){0});
+    } else if (step == CONVERTER_READ && content.size == 0) {
+        finish(call);
+    } else {
+        send_content(call, content);
+        call->tick = watch_client;
+        read_converted(call);
+    }
+}
+
+/* Starts a converter, unless the snapshot has to be in raftkv's format. */
+static int choose_format(struct etcd_call *call, const struct snapshot_header *header,
+                         struct failure *failure) {
+    struct download *download = call->data;
+    struct etcd *etcd = call->etcd;
+
+    if (download->cannot_convert || !etcd->settings.spool_directory)
+        return 0;
+    if (callers_have_accounts(etcd->service)) {
+        give_up_etcd_format(download, LOG_NOTICE, EXPORT_HAS_ACCOUNTS);
+        return 0;
+    }
+    if (etcd->converters == BACKUPS_MAX)
+        return failure_set(failure, ERROR_BUSY,
+                           "This node is already serving %d backups, which is the limit.",
+                           BACKUPS_MAX);
+    download->converter = converter_new(etcd->tick.loop, etcd->settings.spool_directory,
+                                        etcd->settings.reserve_bytes, header, step_done, call);
+    if (download->converter)
+        etcd->converters++;
+    else
+        give_up_etcd_format(download, LOG_WARNING, "No thread can be started for the conversion.");
+    return 0;
+}
+
+/* ---- the backup ---- */
+
+static int begin_file(struct etcd_call *call, ProtobufCBinaryData encoded, struct buffer *content,
+                      struct failure *failure) {
+    struct download *download = call->data;
     const uint64_t now = (uint64_t)time(NULL);
     struct backup_header header;
     int r = backup_header_decode(&header, encoded.data, encoded.len, failure);
@@ -87,8 +199,9 @@ static int encode_header(struct download *download, ProtobufCBinaryData encoded,
     header.taken = now <= BACKUP_TAKEN_MAX ? now : 0;
     header.stale = !download->confirmed;
     backup_writer_begin(&download->writer, &header, content);
+    r = choose_format(call, &header.snapshot, failure);
     backup_header_deinit(&header);
-    return 0;
+    return r;
 }
 
 /* If the response is an error, ends the call and returns true. A lasting refusal must not use the
@@ -106,8 +219,6 @@ static bool has_failed(struct etcd_call *call, const Raftkv__V1__Response *respo
     return response->error != NULL;
 }
 
-static void read_chunk(struct etcd_call *call);
-
 static void chunk_read(struct etcd_call *call, const Raftkv__V1__Response *response) {
     _cleanup_(buffer_deinit) struct buffer content = BUFFER_NULL;
     const Raftkv__V1__BackupResponse *backup = response->backup;
@@ -119,14 +230,19 @@ static void chunk_read(struct etcd_call *call, const Raftkv__V1__Response *respo
         return;
     download->token = backup->token;
     if (download->sequence++ == 0)
-        r = encode_header(download, backup->header, &content, &failure);
+        r = begin_file(call, backup->header, &content, &failure);
     if (r == 0)
         r = backup_writer_chunk(&download->writer, backup->chunk.data, backup->chunk.len, &content,
                                 &failure);
     if (r == 0 && backup->last)
         r = backup_writer_end(&download->writer, &content, &failure);
     if (r != 0) {
-        etcd_fail(call, RPC_DATA_LOSS, failure.message);
+        etcd_fail(call, r == ERROR_BUSY ? RPC_UNAVAILABLE : RPC_DATA_LOSS, failure.message);
+        return;
+    }
+    if (download->converter) {
+        download->has_last_chunk = backup->last;
+        converter_start(download->converter, CONVERTER_APPEND, buffer_bytes(&content));
         return;
     }
     send_content(call, buffer_bytes(&content));

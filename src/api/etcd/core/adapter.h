@@ -30,7 +30,8 @@ struct etcd {
     struct list tasks;
     uv_timer_t task_timer;
     size_t assembly_bytes;
-    uint64_t events_id; /* watcher_events_id() of the events most recently sent to a watch */
+    unsigned converters; /* of Snapshot calls */
+    uint64_t events_id;  /* watcher_events_id() of the events most recently sent to a watch */
     /* Those events in encoded form. Empty until another watch needs the same events. */
     struct buffer encoded_events;
     unsigned open_handles;

@@ -15,5 +15,9 @@ struct etcd_settings {
     /* The interval between a watch's progress notifications. 0 selects the default interval, which
      * is shorter if the revision has changed since the last notification. */
     uint64_t progress_ms;
-    uint64_t quota_bytes; /* reported to clients, but not enforced here; 0: no quota */
+    /* The directory in which a snapshot is converted to etcd's format; borrowed. NULL: snapshots
+     * have raftkv's format. */
+    const char *spool_directory;
+    uint64_t reserve_bytes; /* ReserveBytes= */
+    uint64_t quota_bytes;   /* reported to clients, but not enforced here; 0: no quota */
 };
