@@ -1,9 +1,11 @@
-"""Links between this version and 0.9.0, which knows neither pings nor receipts."""
+"""Links between this version and 0.9.0, which knows neither pings nor receipts, or 0.10.0."""
 
 from lib.proxied import Proxied
 from lib.releases import build_release
+from lib.waiting import wait_until
 
 WITHOUT_RECEIPTS = "21ec84d5"
+WITHOUT_PROOFS = "c808d954"
 
 
 def test_idle_links_stay_and_an_old_member_returns_behind_a_proxy(make_cluster):
@@ -19,3 +21,16 @@ def test_idle_links_stay_and_an_old_member_returns_behind_a_proxy(make_cluster):
         proxied.cut_power(old)
         old.start()
         proxied.wait_until_it_works()
+
+
+def test_a_member_that_knows_a_copy_goes_back_to_a_release_without_proofs(make_cluster):
+    cluster = make_cluster(3)
+    node = cluster.followers()[0]
+    node.stop()
+    runs = node.data / "runs"
+    members = runs.read_text()
+    runs.write_text(f"{members}copy={members.split('=')[0]} 1234abcd\n")
+    node.program = build_release(WITHOUT_PROOFS) / "src/daemon/raftkvd"
+    node.start()
+    cluster.assert_serves()
+    wait_until("it has kept the members' lines", lambda: runs.read_text() == members)
