@@ -8,6 +8,8 @@
 #include "base/check.h"
 #include "base/cluster/settings_text.h"
 #include "base/memory.h"
+#include "base/moment.h"
+#include "base/wall_clock.h"
 #include "proto/reason.h"
 
 const char *health_state_name(Raftkv__V1__HealthState state) {
@@ -393,6 +395,58 @@ static void add_unenforced_revocations(Raftkv__V1__Health *health,
             old->name);
 }
 
+static int64_t seconds_of(const Raftkv__V1__MemberStatus *member) {
+    return (int64_t)(member->clock / 1000);
+}
+
+/* The margin includes the time that an answer may take. */
+bool health_clock_agrees(const Raftkv__V1__MemberStatus *member, int64_t time) {
+    enum { MARGIN_S = 60 };
+
+    return imaxabs(seconds_of(member) - time) <= MARGIN_S;
+}
+
+static bool clocks_agree(const Raftkv__V1__MemberStatus *a, const Raftkv__V1__MemberStatus *b) {
+    return health_clock_agrees(a, seconds_of(b));
+}
+
+/* Returns the member with whose clock the most members agree, or NULL if no clock can be right. */
+static const Raftkv__V1__MemberStatus *find_usual_clock(const Raftkv__V1__StatusResponse *status) {
+    const Raftkv__V1__MemberStatus *usual = NULL;
+    size_t most = 0;
+
+    for (size_t i = 0; i < status->n_members; i++) {
+        size_t agreeing = 0;
+
+        for (size_t j = 0; j < status->n_members; j++)
+            agreeing += clocks_agree(status->members[i], status->members[j]);
+        if (agreeing > most && seconds_of(status->members[i]) >= WALL_CLOCK_EARLIEST) {
+            usual = status->members[i];
+            most = agreeing;
+        }
+    }
+    return usual;
+}
+
+static void add_clock_problems(Raftkv__V1__Health *health,
+                               const Raftkv__V1__StatusResponse *status) {
+    const Raftkv__V1__MemberStatus *usual = find_usual_clock(status);
+
+    for (size_t i = 0; i < status->n_members; i++) {
+        const Raftkv__V1__MemberStatus *member = status->members[i];
+
+        if (member->clock == 0 || (usual && clocks_agree(member, usual)))
+            continue;
+        if (usual)
+            health_add_problem(health, "the clock of %s shows %s, but that of %s shows %s",
+                               member->name, moment_format_utc(seconds_of(member)).text,
+                               usual->name, moment_format_utc(seconds_of(usual)).text);
+        else
+            health_add_problem(health, "the clock of %s shows %s, which is wrong", member->name,
+                               moment_format_utc(seconds_of(member)).text);
+    }
+}
+
 /* Returns how many votes `candidate` could get from sound voters, including its own vote. */
 static size_t count_votes(const Raftkv__V1__StatusResponse *status, const struct survey *survey,
                           const Raftkv__V1__MemberStatus *candidate) {
@@ -433,6 +487,7 @@ Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint6
     else
         add_outage(health, status, &survey);
     unavailable = health->n_problems > 0;
+    add_clock_problems(health, status);
     for (size_t i = 0; i < status->n_members; i++) {
         add_member_problems(health, &survey, status->members[i]);
         add_link_problems(health, status, &survey, status->members[i]);

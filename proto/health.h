@@ -37,3 +37,5 @@ bool health_lacks_space(const Raftkv__V1__StatusResponse *status);
 Raftkv__V1__RepairReason health_repair_reason(const Raftkv__V1__MemberStatus *member);
 /* Whether the member is running with a damaged file of keys or values. */
 bool health_has_unreadable_keys(const Raftkv__V1__MemberStatus *member);
+/* Whether the member's clock shows about this time, in seconds since 1970. */
+bool health_clock_agrees(const Raftkv__V1__MemberStatus *member, int64_t time);

@@ -168,7 +168,7 @@ static void close_rest(struct daemon *daemon) {
     notify_close(&daemon->notify);
     renewal_close(&daemon->renewal);
     refresh_close(&daemon->refresh);
-    certificates_close(&daemon->certificates);
+    certificates_release(&daemon->certificates);
     uv_close((uv_handle_t *)&daemon->prepare, NULL);
     uv_close((uv_handle_t *)&daemon->check, NULL);
     uv_close((uv_handle_t *)&daemon->hang_up, NULL);
@@ -545,7 +545,6 @@ static void init_handles(struct daemon *daemon) {
     check(uv_loop_init(&daemon->loop) == 0);
     host_uv_init(&daemon->host, &daemon->loop, fatal);
     notify_init(&daemon->notify, &daemon->loop, &daemon->host.lanes, describe, daemon);
-    certificates_init(&daemon->certificates, &daemon->loop);
     renewal_init(&daemon->renewal, &daemon->loop, &daemon->certificates, daemon->options);
     daemon->ports = (struct ports){
         .loop = &daemon->loop, .options = daemon->options, .certificates = &daemon->certificates};

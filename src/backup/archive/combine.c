@@ -6,6 +6,7 @@
 
 #include "backup/archive/file.h"
 #include "backup/archive/read.h"
+#include "base/wall_clock.h"
 
 enum {
     COMBINED_SIZE_MAX = 32 * 1024 * 1024,
@@ -123,6 +124,14 @@ static int add_to_run(struct combining *combining, size_t index) {
 
 /* ---- removing ---- */
 
+/* A file that is dated well into the future was written with a wrong clock, and must not wait for
+ * that date. */
+static bool is_recent(int64_t now, int64_t written) {
+    const struct wall_span span = {written - ARCHIVE_COPY_SEC, written + ARCHIVE_COPY_SEC};
+
+    return now < WALL_CLOCK_EARLIEST || wall_span_has(span, now);
+}
+
 /* Removes `file`, whose changes are all contained in `cover`. Does so only if `cover` is at least
  * ARCHIVE_COPY_SEC old and can be read. */
 static int remove_covered(struct combining *combining, const struct archive_file *file,
@@ -130,7 +139,7 @@ static int remove_covered(struct combining *combining, const struct archive_file
     struct stat found;
     int r = look_up(combining, cover, &found);
 
-    if (r != 0 || (uint64_t)found.st_mtime + ARCHIVE_COPY_SEC > combining->now)
+    if (r != 0 || is_recent((int64_t)combining->now, found.st_mtime))
         return r;
     if (cover->health != ARCHIVE_SOUND) {
         count_work(combining, cover->size);

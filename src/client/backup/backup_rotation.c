@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -12,38 +13,59 @@
 #include <unistd.h>
 
 #include "backup/archive/write.h"
+#include "backup/format/backup_read.h"
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/memory.h"
 
 #define TIME_PATTERN "[0-9]???????T??????.???Z"
 
-/* Removes the files that match `pattern`. It keeps the new backup, and the `spared` other files
- * whose names sort last. */
-static int remove_matching(const struct backup_rotation *rotation, const char *pattern,
-                           uint64_t spared) {
+/* A file of the directory, other than the new backup. */
+struct file {
+    char name[NAME_MAX + 1];
+    uint64_t revision;
+    bool is_in_future; /* its name has a later date than that of the new backup */
+};
+
+/* Appends a struct file for each name that matches `pattern`. */
+static int list_matching(const struct backup_rotation *rotation, const char *pattern,
+                         struct buffer *files) {
     struct dirent **entries;
-    int count = scandirat(rotation->fd, ".", &entries, NULL, alphasort), r = 0;
+    int count = scandirat(rotation->fd, ".", &entries, NULL, NULL);
 
     if (count < 0)
         return -errno;
     while (count-- > 0) {
         _cleanup_free_ struct dirent *entry = entries[count];
+        int order = strcmp(entry->d_name, rotation->name);
+        struct file file = {.is_in_future = order > 0};
 
-        if (fnmatch(pattern, entry->d_name, 0) != 0 || strcmp(entry->d_name, rotation->name) == 0)
+        if (fnmatch(pattern, entry->d_name, 0) != 0 || order == 0)
             continue;
-        if (spared > 0)
-            spared--;
-        else if (unlinkat(rotation->fd, entry->d_name, 0) < 0 && errno != ENOENT)
-            r = -errno;
+        strcpy(file.name, entry->d_name);
+        buffer_append(files, &file, sizeof file);
     }
     free(entries);
+    return 0;
+}
+
+static int remove_files(const struct backup_rotation *rotation, const struct file *files,
+                        size_t count) {
+    int r = 0;
+
+    for (size_t i = 0; i < count; i++)
+        if (unlinkat(rotation->fd, files[i].name, 0) < 0 && errno != ENOENT)
+            r = -errno;
     return r;
 }
 
 int backup_rotation_remove_incomplete(const struct backup_rotation *rotation, const char *pattern) {
     _cleanup_free_ char *whole = xasprintf(ARCHIVE_INCOMPLETE "%s", pattern);
+    _cleanup_(buffer_deinit) struct buffer list = BUFFER_NULL;
 
-    return remove_matching(rotation, whole, 0);
+    return list_matching(rotation, whole, &list)
+               ?: remove_files(rotation, (const struct file *)list.data,
+                               list.size / sizeof(struct file));
 }
 
 int backup_rotation_open(struct backup_rotation *rotation, const char *directory) {
@@ -77,10 +99,53 @@ char *backup_rotation_new_path(struct backup_rotation *rotation, uint64_t cluste
     return xasprintf("%s/%s", rotation->directory, rotation->name);
 }
 
+/* Returns the revision of a backup, or UINT64_MAX if its header cannot be read. */
+static uint64_t read_revision(const struct backup_rotation *rotation, const char *name) {
+    _cleanup_close_ int fd = openat(rotation->fd, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    _cleanup_(backup_file_deinit) struct backup_file file = {.fd = fd};
+    _cleanup_(backup_header_deinit) struct backup_header header = {0};
+    struct failure ignored;
+
+    return fd >= 0 && backup_file_begin(&file, &header, &ignored) == 0 ? header.snapshot.index
+                                                                       : UINT64_MAX;
+}
+
+/* Sets the revisions of all files, or of none. They do not tell the order of the files if one is
+ * unknown, or if the cluster has been rolled back. */
+static void read_revisions(const struct backup_rotation *rotation, struct file *files,
+                           size_t count) {
+    uint64_t newest = read_revision(rotation, rotation->name);
+    bool are_usable = newest != UINT64_MAX;
+
+    for (size_t i = 0; are_usable && i < count; i++) {
+        files[i].revision = read_revision(rotation, files[i].name);
+        are_usable = files[i].revision <= newest;
+    }
+    for (size_t i = 0; !are_usable && i < count; i++)
+        files[i].revision = 0;
+}
+
+/* The dates in the names come last, because a clock may have been wrong. */
+static int oldest_first(const void *first, const void *second) {
+    const struct file *a = first, *b = second;
+
+    if (a->revision != b->revision)
+        return a->revision < b->revision ? -1 : 1;
+    return b->is_in_future - a->is_in_future ?: strcmp(a->name, b->name);
+}
+
 int backup_rotation_prune(const struct backup_rotation *rotation, uint64_t keep) {
     _cleanup_free_ char *pattern = xasprintf("%s%s", TIME_PATTERN, strchr(rotation->name, '-'));
+    _cleanup_(buffer_deinit) struct buffer list = BUFFER_NULL;
+    int r = list_matching(rotation, pattern, &list);
+    struct file *files = (struct file *)list.data;
+    size_t count = list.size / sizeof *files;
 
-    return remove_matching(rotation, pattern, keep - 1);
+    if (r != 0 || count < keep)
+        return r;
+    read_revisions(rotation, files, count);
+    qsort(files, count, sizeof *files, oldest_first);
+    return remove_files(rotation, files, count - (size_t)(keep - 1));
 }
 
 void backup_rotation_close(struct backup_rotation *rotation) {

@@ -27,7 +27,7 @@ int backup_rotation_open(struct backup_rotation *rotation, const char *directory
 int backup_rotation_remove_incomplete(const struct backup_rotation *rotation, const char *pattern);
 /* Chooses the name of the new backup, and returns its path (malloc'd). */
 char *backup_rotation_new_path(struct backup_rotation *rotation, uint64_t cluster_id);
-/* Removes the oldest backups of the new backup's cluster, so that `keep` remain. The new backup
- * stays even if the clock went back. */
+/* Removes the oldest backups of the new backup's cluster, so that `keep` remain. Their revisions
+ * tell which are the oldest, whatever the clock showed. The new backup always stays. */
 int backup_rotation_prune(const struct backup_rotation *rotation, uint64_t keep);
 void backup_rotation_close(struct backup_rotation *rotation);

@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "base/memory.h"
+#include "base/moment.h"
 #include "base/starts_with.h"
 #include "client/commands/commands.h"
 #include "client/core/hints.h"
@@ -23,6 +24,15 @@ enum {
 
 /* ---- requests ---- */
 
+static void compare_clocks(const Raftkv__V1__MemberStatus *node) {
+    int64_t own = time(NULL), other = (int64_t)(node->clock / 1000);
+    _cleanup_free_ char *name = text_cell(node->name);
+
+    if (node->clock != 0 && !health_clock_agrees(node, own))
+        warning("This machine's clock shows %s, but that of %s shows %s.",
+                moment_format_utc(own).text, name, moment_format_utc(other).text);
+}
+
 /* Requests the cluster's health. Returns NULL if there is no answer in time, which is no error,
  * because the exit status does not depend on this answer. */
 static Raftkv__V1__Health *ask(struct transport *transport) {
@@ -30,6 +40,8 @@ static Raftkv__V1__Health *ask(struct transport *transport) {
     struct failure failure;
 
     (void)transport_get_status(transport, true, &response, &failure);
+    if (response)
+        compare_clocks(response->status->self);
     return response ? health_of_status(response->status) : NULL;
 }
 

@@ -6,6 +6,7 @@
 #include "client/core/hints.h"
 
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/cluster/alarm.h"
@@ -98,7 +99,7 @@ static const struct hint of_tls[] = {
      "You need a new certificate. " REPLACE_CERTIFICATE},
     {.part = "the other side rejected our certificate",
      "Your certificate may not be valid yet. Check the clocks, and that this is a client port. If "
-     "it was issued while a clock was ahead, you need a new one."},
+     "it was issued while a clock was ahead, you need a new one, as from a new invitation."},
     {.part = "is not from the CA that the token names",
      "If the CA was replaced after the token was created, you need a new invitation."},
     {0},
@@ -133,7 +134,8 @@ static const char *const of_alarms[ALARM_COUNT] = {
     [ALARM_NO_SPACE] =
         "Free some space on the member's disk, or delete keys; see \"raftkvctl usage\".",
     [ALARM_CERTIFICATE_ENDS] =
-        "If the CA expires, replace it with \"raftkvctl certificate rotate\", or by hand if it is "
+        "Check the member's clock. If the CA expires, replace it with \"raftkvctl certificate "
+        "rotate\", or by hand if it is "
         "not from init. Otherwise renew the certificate that the node's journal names, and reload "
         "the node.",
     [ALARM_NO_SPACE_FOR_SNAPSHOT] =
@@ -196,8 +198,24 @@ static bool print_hint_for_user(FILE *file, const struct tls_choice *tls) {
     return true;
 }
 
+/* Prints a hint if a node has refused a certificate as expired that is still valid here. */
+static void print_hint_for_clock(FILE *file, const char *message, const struct tls_choice *tls) {
+    _cleanup_free_ char *directory = tls_directory_of_user(tls);
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    struct failure ignored;
+
+    if (strstr(message, "reports that our certificate has expired") && directory &&
+        certificate_load(directory, &certificate, &ignored) == 0 &&
+        wall_span_has(certificate_validity(certificate), time(NULL)))
+        fprintf(file,
+                "raftkvctl: hint: By this machine's clock, your certificate is valid until %s. "
+                "Check the clocks first.\n",
+                certificate_time(certificate_validity(certificate).until).text);
+}
+
 void hint_for_unreachable(FILE *file, const char *message, const char *origin,
                           const struct tls_choice *tls) {
+    print_hint_for_clock(file, message, tls);
     if (rejects_certificate(message) && print_hint_for_user(file, tls))
         return;
     if (print_hint(file, of_tls, ERROR_OK, message) ||

@@ -29,8 +29,6 @@
     "To use the copy, these users need \"raftkvctl invite --user=NAME\", and \"join " \
     "--directory=DIR\" with a new directory: "
 
-enum { BACKDATED_S = 3600 }; /* a new CA is valid from this long before its creation */
-
 static bool has_note(const struct new_node *node, const char *line) {
     return node->marker.notes && strstr(node->marker.notes, line);
 }
@@ -265,7 +263,7 @@ static bool archive_confirms(const struct restore *restore, const char *director
 static enum evidence compare_authority(const struct restore *restore, const char *directory,
                                        const X509 *authority) {
     const struct backup_header *header = &restore->summary.header;
-    int64_t created = certificate_seconds(X509_get0_notBefore(authority)) + BACKDATED_S;
+    int64_t created = authority_created_at(authority);
 
     if (restore->is_archive && archive_confirms(restore, directory, authority))
         return EVIDENCE_FOR;
@@ -297,7 +295,7 @@ static void examine_authority(const struct restore *restore, const X509 *authori
                              : compare_authority(restore, saved ?: own, authority);
     hazard_set_subject(task, HAZARD_REPLACED_CA, "%s", saved ?: own);
     hazard_set_subject(task, HAZARD_UNVERIFIED_CA, "%s (valid since %.10s)", saved ?: own,
-                       certificate_time(certificate_seconds(X509_get0_notBefore(authority))).text);
+                       certificate_time(certificate_start(authority)).text);
 }
 
 static void examine_settings(struct new_node *node) {

@@ -78,6 +78,8 @@ static void add_user(struct rotate_users *users, const Raftkv__V1__User *record,
     int64_t revoked_at = crl ? crl_name_revoked_at(crl, &identity) : 0;
     int64_t signed_at = certificate_terms(rotation->old, 0).first_issued;
 
+    if (signed_at > time(NULL)) /* the clock was ahead */
+        signed_at = 0;
     users->list[users->count++] = (struct renewing_user){
         .name = name, .record = record, .valid_from = MAX(revoked_at + 1, signed_at)};
     text_join(&users->renewing, ", ", name);

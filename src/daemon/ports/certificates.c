@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "base/address.h"
-#include "base/check.h"
 #include "base/journal.h"
 #include "base/memory.h"
 #include "config/parser.h"
@@ -106,8 +105,6 @@ static void bring_up_to_date(const struct options *options, const struct certifi
         buffer_append(&loaded->renewed, current->renewed.data, current->renewed.size);
     if (tls_adopt_renewed(loaded->sides[SIDE_NODE], buffer_bytes(&loaded->renewed)))
         loaded->unsaved = current && current->unsaved;
-    else
-        buffer_deinit(&loaded->renewed);
     certify_address(loaded, options->advertise_clients);
     if (options->listen_etcd[0] && !loaded->sides[SIDE_ETCD])
         certify_address(loaded, options->advertise_etcd);
@@ -310,7 +307,8 @@ static void check_expiry(void *data, const struct tls_expiry *expiry) {
     bool expired = has_passed(survey, expiry->end), vital = kinds[expiry->kind].vital;
     bool needs_rotation =
         survey->can_rotate && (expiry->kind == TLS_ISSUING_CA || expiry->ends_with_issuer);
-    const char *remedy = expired ? "the CA has expired: " ROTATE "each member"
+    const char *remedy = expired ? "the CA has expired: " ROTATE
+                                   "each member, if this machine's clock is right"
                                  : "the CA expires soon: " ROTATE "a member";
     _cleanup_free_ char *advice =
         needs_rotation ? xasprintf("It cannot be renewed, because %s", remedy)
@@ -328,8 +326,7 @@ static void check_expiry(void *data, const struct tls_expiry *expiry) {
                  expired ? "expired" : "expires", expiry->date, advice);
 }
 
-static void check_expiries(uv_timer_t *timer) {
-    struct certificates *certificates = timer->data;
+static void check_expiries(struct certificates *certificates) {
     int64_t now = time(NULL);
     struct survey survey = {.now = now, .next = now + DAY};
 
@@ -340,7 +337,15 @@ static void check_expiries(uv_timer_t *timer) {
     }
     memcpy(certificates->expiries, survey.expiries, sizeof survey.expiries);
     service_set_alarm(certificates->service, ALARM_CERTIFICATE_ENDS, survey.alarm);
-    check(uv_timer_start(timer, check_expiries, (uint64_t)(survey.next - now) * 1000, 0) == 0);
+    certificates->checked = (struct wall_span){now, survey.next};
+}
+
+void certificates_review(struct certificates *certificates) {
+    if (wall_span_has(certificates->checked, time(NULL)))
+        return;
+    if (certificates->sides[SIDE_NODE])
+        tls_adopt_renewed(certificates->sides[SIDE_NODE], buffer_bytes(&certificates->renewed));
+    check_expiries(certificates);
 }
 
 void certificates_add_statistics(const struct certificates *certificates,
@@ -360,12 +365,6 @@ void certificates_add_statistics(const struct certificates *certificates,
 
 /* ---- a running node ---- */
 
-void certificates_init(struct certificates *certificates, uv_loop_t *loop) {
-    *certificates = (struct certificates){0};
-    check(uv_timer_init(loop, &certificates->timer) == 0);
-    certificates->timer.data = certificates;
-}
-
 static const char *old_authority_alarm(const struct certificates *certificates) {
     if (rotation_is_unfinished(&certificates->rotation))
         return "the replacement of the CA is not finished";
@@ -380,14 +379,14 @@ void certificates_watch(struct certificates *certificates, struct service *servi
     service_set_revocations(service, &certificates->revocations);
     service_set_signer(service, certificates->signer);
     service_set_alarm(service, ALARM_OLD_CA_TRUSTED, old_authority_alarm(certificates));
-    check_expiries(&certificates->timer);
+    check_expiries(certificates);
 }
 
 int certificates_renew(struct certificates *certificates, struct failure *failure) {
     int r = renew(certificates, NULL, failure);
 
     if (r == 0)
-        check_expiries(&certificates->timer);
+        check_expiries(certificates);
     return r;
 }
 
@@ -449,9 +448,4 @@ void certificates_replace(struct certificates *certificates, struct certificates
     newer->renewed = BUFFER_NULL;
     certificates->reloads++;
     certificates_watch(certificates, certificates->service);
-}
-
-void certificates_close(struct certificates *certificates) {
-    certificates_release(certificates);
-    uv_close((uv_handle_t *)&certificates->timer, NULL);
 }

@@ -1,9 +1,8 @@
 /* certificates: loads and validates a node's TLS files, and warns before they expire. */
 #pragma once
 
-#include <uv.h>
-
 #include "base/cluster/crl_summary.h"
+#include "base/wall_clock.h"
 #include "config/options.h"
 #include "daemon/ports/tls_sides.h"
 #include "net/secure.h"
@@ -18,13 +17,14 @@ struct certificates {
     struct signer *signer;                /* NULL: no usable SigningDirectory= */
     bool can_rotate;                      /* SigningDirectory= is the default directory */
     struct rotation rotation;             /* the latest replacement of the signing CA */
-    /* the node's renewed certificate; empty if it uses none */
+    /* The node's last renewed certificate; may be empty. It is kept even if it is not in use,
+     * because it may become valid when the clock is corrected. */
     struct buffer renewed;
     bool unsaved;                   /* `renewed` is not in the data directory yet */
     struct crl_summary revocations; /* a summary of the CRLs in use */
     uint64_t reloads;               /* counts the calls of certificates_replace() */
     struct service *service;
-    uv_timer_t timer; /* triggers the next expiry check */
+    struct wall_span checked; /* the dates for which the last check for expiry holds */
     /* The earliest expiry of each kind of certificate or CRL, as Unix time; 0 if there is none. */
     int64_t expiries[TLS_CRL + 1];
 };
@@ -41,7 +41,7 @@ bool certificates_can_be_checked(void);
 
 /* Validates the files for --check-config. */
 int certificates_check(const struct options *options, const char *file, struct failure *failure);
-/* Loads the files at the start, after certificates_init(). */
+/* Loads the files at the start. `certificates` must be zeroed. */
 int certificates_open(struct certificates *certificates, const struct options *options,
                       const char *file, struct failure *failure);
 /* The first half of a reload: reads the files into `loaded`. It may run on any thread. Call
@@ -53,10 +53,11 @@ int certificates_read(const struct options *options, const char *file, struct ce
 int certificates_prepare(const struct certificates *certificates, const struct options *options,
                          struct certificates *loaded, struct failure *failure);
 
-void certificates_init(struct certificates *certificates, uv_loop_t *loop);
-/* Passes the signer to the service, and starts checking for expiry. A certificate that expires soon
- * causes daily warnings and an alarm. */
+/* Passes the signer to the service, and checks for expiry. A certificate that expires soon causes a
+ * warning and an alarm. */
 void certificates_watch(struct certificates *certificates, struct service *service);
+/* Repeats the check for expiry if the clock has left `checked`, which lasts a day at most. */
+void certificates_review(struct certificates *certificates);
 /* Renews the node's certificate for new connections. Returns 0 or a positive error code. */
 int certificates_renew(struct certificates *certificates, struct failure *failure);
 void certificates_add_statistics(const struct certificates *certificates,
@@ -70,6 +71,4 @@ struct secure_rules certificates_etcd_rules(const struct certificates *certifica
                                             const struct options *options);
 /* Takes over the credentials of `newer`. Call it after the ports have switched to them. */
 void certificates_replace(struct certificates *certificates, struct certificates *newer);
-/* Frees only the credentials, the signer and the renewed certificate. */
 void certificates_release(struct certificates *certificates);
-void certificates_close(struct certificates *certificates);

@@ -1,6 +1,8 @@
 /* etcd_port: the server for ListenEtcd=. If that is not set, these functions do nothing. */
 #pragma once
 
+#include <uv.h>
+
 #include "daemon/ports/certificates.h"
 #include "service/condition.h"
 

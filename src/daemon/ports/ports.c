@@ -4,6 +4,7 @@
 #include "api/etcd/etcd.h"
 #include "base/address.h"
 #include "net/peer/links.h"
+#include "service/cluster/link_failures.h"
 
 /* ---- the handler of the links; `data` is the node ---- */
 
@@ -29,6 +30,8 @@ static void peer_alive(void *data, uint64_t member_id) {
 }
 
 static void peer_link_failed(void *data, const struct peer *peer, const struct failure *failure) {
+    service_note_link_failure(node_service(data), peer->member_id,
+                              failure->code == ERROR_UNAUTHENTICATED);
     node_link_failed(data, peer, failure);
 }
 

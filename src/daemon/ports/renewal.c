@@ -1,24 +1,30 @@
 #include "daemon/ports/renewal.h"
 
+#include <limits.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "base/check.h"
 #include "base/journal.h"
 
-enum {
-    WAIT_MAX_MS = 60 * 1000, /* wake up this often, because the wall clock may jump */
-    MARGIN_MS = 20,          /* an extra wait, because time() lags behind the precise clock */
-};
+enum { MARGIN_MS = 20 }; /* an extra wait, because time() lags behind the precise clock */
 
 static void advance(uv_timer_t *timer);
 
-static void back_off(struct backoff *backoff, struct renewal *renewal, const char *action,
-                     const struct failure *failure) {
-    unsigned seconds = renewal_retry_seconds(backoff->failures++);
+/* Logs a failure, at growing intervals. Returns the seconds until the next attempt, which are the
+ * current interval, but at most `limit`. */
+static unsigned back_off(struct backoff *backoff, struct renewal *renewal, unsigned limit,
+                         const char *action, const struct failure *failure) {
+    unsigned interval = renewal_retry_seconds(backoff->failures), seconds = MIN(interval, limit);
+    uint64_t now = uv_now(renewal->timer.loop);
 
-    backoff->until = uv_now(renewal->timer.loop) + (uint64_t)seconds * 1000;
+    if (now < backoff->until)
+        return seconds;
+    backoff->failures++;
+    backoff->until = now + (uint64_t)interval * 1000;
     journal_with(LOG_ERR, (const char *const[]){MESSAGE_CERTIFICATE_NOT_RENEWED, NULL},
                  "Cannot %s, trying again in %u s: %s", action, seconds, failure->message);
+    return seconds;
 }
 
 /* ---- saving ---- */
@@ -36,8 +42,8 @@ static void finish_save(struct job *job) {
 
     renewal->job_runs = false;
     if (renewal->result != 0) {
-        back_off(&renewal->saving, renewal, "save the renewed certificate, which is in use",
-                 &renewal->failure);
+        back_off(&renewal->saving, renewal, UINT_MAX,
+                 "save the renewed certificate, which is in use", &renewal->failure);
     } else {
         renewal->saving = (struct backoff){0};
         if (bytes_compare(buffer_bytes(&renewal->text), buffer_bytes(&certificates->renewed)) == 0)
@@ -67,32 +73,39 @@ static uint64_t save_if_needed(struct renewal *renewal) {
     return UINT64_MAX;
 }
 
-/* Renews the certificate if that is due, and returns the milliseconds until the next check.
- * Renewing never waits for the file to be saved, so a full or hanging disk cannot make the
- * certificate expire. */
-static uint64_t renew_if_due(struct renewal *renewal) {
-    uint64_t now = uv_now(renewal->timer.loop), wall = renewal->host->wall_clock(renewal->host);
-    int64_t seconds = time(NULL);
-    int64_t due = tls_renewal_due(renewal->certificates->sides[SIDE_NODE], seconds);
+/* ---- the timer ---- */
+
+static bool renews(const struct renewal *renewal) {
+    return renewal->certificates->sides[SIDE_NODE] && renewal->options->signing_directory[0];
+}
+
+/* Renews the certificate if that is due, and returns the date of the next attempt. A failed attempt
+ * is repeated soon, because its cause may be the clock. Renewing never waits for the file to be
+ * saved, so a full or hanging disk cannot make the certificate expire. */
+static int64_t renew_if_due(struct renewal *renewal, int64_t now) {
+    int64_t due = tls_renewal_due(renewal->certificates->sides[SIDE_NODE], now);
     struct failure failure;
 
-    if (due > seconds)
-        return MARGIN_MS + ((uint64_t)due * 1000 > wall ? (uint64_t)due * 1000 - wall : 0);
-    if (now < renewal->signing.until)
-        return renewal->signing.until - now;
-    if (certificates_renew(renewal->certificates, &failure) == 0)
-        renewal->signing = (struct backoff){0};
-    else
-        back_off(&renewal->signing, renewal, "renew the node's certificate", &failure);
-    return MARGIN_MS;
+    if (due > now)
+        return due;
+    if (certificates_renew(renewal->certificates, &failure) != 0)
+        return now + back_off(&renewal->signing, renewal, WALL_CLOCK_LOOK_S,
+                              "renew the node's certificate", &failure);
+    renewal->signing = (struct backoff){0};
+    return now + 1;
 }
 
 static void advance(uv_timer_t *timer) {
     struct renewal *renewal = timer->data;
-    uint64_t renew_in = renew_if_due(renewal), save_in = save_if_needed(renewal);
-    uint64_t wait = renew_in < save_in ? renew_in : save_in;
+    int64_t now = time(NULL), next = renews(renewal) ? renew_if_due(renewal, now) : INT64_MAX;
+    uint64_t save_in = save_if_needed(renewal), wait;
+    uint64_t fraction = renewal->host->wall_clock(renewal->host) % 1000;
 
-    check(uv_timer_start(timer, advance, wait < WAIT_MAX_MS ? wait : WAIT_MAX_MS, 0) == 0);
+    certificates_review(renewal->certificates);
+    wait = wall_clock_wait(MIN(next, renewal->certificates->checked.until), now) * UINT64_C(1000);
+    /* Wake up when that second begins. */
+    wait -= MIN(wait, fraction);
+    check(uv_timer_start(timer, advance, MIN(wait + MARGIN_MS, save_in), 0) == 0);
 }
 
 /* ---- start and end ---- */
@@ -107,7 +120,7 @@ void renewal_init(struct renewal *renewal, uv_loop_t *loop, struct certificates 
 void renewal_start(struct renewal *renewal, struct host *host) {
     struct certificates *certificates = renewal->certificates;
 
-    if (!certificates->sides[SIDE_NODE] || !renewal->options->signing_directory[0])
+    if (!certificates->sides[SIDE_NODE] && !certificates->sides[SIDE_ETCD])
         return;
     if (certificates->signer)
         certificates->signer->lifetime_ms = renewal->options->certificate_lifetime;

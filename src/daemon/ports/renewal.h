@@ -1,14 +1,17 @@
 /*
- * renewal: renews the node's certificate when it is due, and keeps the result in the data
+ * renewal: the one timer for all that the date decides about a node's certificates. It checks them
+ * for expiry, renews the node's certificate when it is due, and keeps the result in the data
  * directory. The node may write only in that directory, and root never writes there.
  */
 #pragma once
 
+#include <uv.h>
+
 #include "daemon/ports/certificates.h"
 
 struct backoff {
-    unsigned failures; /* the number of failures in a row */
-    uint64_t until;    /* the earliest time for the next attempt, on the clock of uv_now() */
+    unsigned failures; /* the number of failures in a row that were logged */
+    uint64_t until;    /* the earliest time to log another one, on the clock of uv_now() */
 };
 
 struct renewal {
@@ -27,8 +30,8 @@ struct renewal {
 
 void renewal_init(struct renewal *renewal, uv_loop_t *loop, struct certificates *certificates,
                   const struct options *options);
-/* Starts renewing the certificate whenever it is due. Call it once the data directory is open, and
- * after each reload. */
+/* Starts the timer. Call it after certificates_watch(), once the data directory is open, and after
+ * each reload. */
 void renewal_start(struct renewal *renewal, struct host *host);
 /* Submits no more jobs. A running job continues to its end. */
 void renewal_stop(struct renewal *renewal);

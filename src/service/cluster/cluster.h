@@ -38,6 +38,8 @@ struct cluster {
     size_t collections;        /* calls that wait for the status of all members */
     char *alarms[ALARM_COUNT]; /* the message of each alarm; NULL if it is not raised */
     bool unprotected;
+    /* By position in the configuration: the member's ID if TLS with it has failed last, or 0. */
+    uint64_t tls_failures[MEMBERS_MAX];
     struct crl_summary revocations; /* for MemberStatus */
 };
 

@@ -9,6 +9,7 @@
 #include "proto/health.h"
 #include "service/auth/user_record.h"
 #include "service/cluster/cluster.h"
+#include "service/cluster/link_failures.h"
 #include "service/cluster/revocations.h"
 #include "service/cluster/shared_settings.h"
 #include "service/core/core.h"
@@ -71,6 +72,7 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
     status->settings = xstrdup(service->shared_settings);
     if (not_ready)
         status->not_ready = xstrdup(not_ready);
+    status->clock = service->host->wall_clock(service->host);
     status->due_index = due_index(&service->due, service->host->now(service->host));
     service->node->fill_status(service->node->data, status);
     add_unlinked(service, status);
@@ -298,12 +300,23 @@ static void collection_answered(struct call *call, size_t seat,
         collection_finish(call);
 }
 
-static Raftkv__V1__MemberStatus *unlinked_member(const struct service *service,
+void service_note_link_failure(struct service *service, uint64_t member_id, bool is_of_tls) {
+    const struct configuration *configuration = member_configuration(service->member);
+
+    for (size_t i = 0; i < configuration->count; i++)
+        if (configuration->servers[i].id == member_id)
+            service->cluster->tls_failures[i] = is_of_tls ? member_id : 0;
+}
+
+static Raftkv__V1__MemberStatus *unlinked_member(const struct service *service, size_t seat,
                                                  const struct server *server) {
     const struct service_node *node = service->node;
     const char *damage = node && node->damage_of ? node->damage_of(node->data, server->id) : NULL;
     _cleanup_free_ char *text = damage ? xasprintf("it waits for a repair: %s", damage) : NULL;
 
+    /* A member whose clock is far off cannot report that, because no certificate is valid there. */
+    if (!text && service->cluster->tls_failures[seat] == server->id)
+        return silent_member(server, "there is no link to it, because TLS fails; check the clocks and certificates");
     return silent_member(server, text ?: "there is no link to it");
 }
 
@@ -317,7 +330,7 @@ static void ask(struct call *call, size_t seat, const struct server *server, uin
         return;
     }
     if (!service->host->linked(service->host, server->id)) {
-        collection->members[seat] = unlinked_member(service, server);
+        collection->members[seat] = unlinked_member(service, seat, server);
         return;
     }
     collection->members[seat] = silent_member(server, HEALTH_ANSWER_IS_LATE);
