@@ -63,7 +63,9 @@ static uint64_t wanted_from(const struct node *node) {
         return 0;
     from = lonely_from(node, &view);
     /* A copy must exit before it meets a member that has not heard of it. */
-    return from != UINT64_MAX && view.leader == 0 && node->peers->announcement.may_be_copy ? 0 : from;
+    if (from != UINT64_MAX && view.leader == 0 && node->peers->announcement.may_be_copy)
+        return 0;
+    return from;
 }
 
 void announce_add_join(struct node *node, const char *address) {
