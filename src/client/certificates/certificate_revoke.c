@@ -13,6 +13,7 @@
 #include "client/certificates/cluster_crl.h"
 #include "client/certificates/issuer.h"
 #include "client/certificates/local_cluster.h"
+#include "client/transport/outage.h"
 #include "proto/access_list.h"
 #include "proto/user_certificates.h"
 #include "tls/certificates/crl.h"
@@ -322,7 +323,7 @@ static int revoke_user(struct revocation *revocation) {
 
 static int revoke_in_cluster(struct revocation *revocation) {
     if (!revocation->cluster.transport)
-        return ERROR_UNAVAILABLE;
+        return (int)revocation->cluster.failure.code ?: ERROR_UNAVAILABLE;
     if (revocation->invitation > 0)
         return revoke_invitation(&revocation->cluster, revocation->invitation);
     if (revocation->holder.name)
@@ -405,6 +406,18 @@ static void advise_repeating(int error, const char *reason) {
             error == ERROR_UNSUPPORTED ? "all members are upgraded" : "the cluster has a leader");
 }
 
+/* Waiting does not help here. The CRL still locks out only what was to be revoked. */
+static int fail_as_refused(struct revocation *revocation, int error) {
+    int r;
+
+    warning("The revocation is not in force, because the cluster has refused it. It goes only into "
+            "the CRL, which backups do not hold.");
+    r = revoke_in_crl(revocation);
+    return r != 0 ? r
+                  : failure_set(&revocation->task->failure, error, "%s",
+                                revocation->cluster.failure.message);
+}
+
 static int carry_out(struct revocation *revocation, bool has_authority) {
     const char *reason = revocation->cluster.failure.message;
     int r;
@@ -418,8 +431,10 @@ static int carry_out(struct revocation *revocation, bool has_authority) {
     }
     if (!has_authority || revocation->invitation > 0)
         return failure_set(&revocation->task->failure, r > 0 ? r : ERROR_UNAVAILABLE, "%s", reason);
-    if (r != ERROR_NOT_FOUND)
+    if (is_outage(r) || r == ERROR_UNSUPPORTED)
         advise_repeating(r, reason);
+    else if (r != ERROR_NOT_FOUND)
+        return fail_as_refused(revocation, r);
     return revoke_in_crl(revocation);
 }
 

@@ -226,8 +226,9 @@ static void execute_update(struct call *call) {
     if (!put_certificate(&user, capacity, &certificate)) {
         call_fail_with(
             call, ERROR_TOO_LARGE,
-            "User %s already has the maximum of %d revoked certificates. Revoke all with "
-            "\"raftkvctl certificate revoke user %s\".",
+            "User %s already has the maximum of %d revoked certificates. To make room, move the "
+            "machines that you keep to a new user with \"raftkvctl invite\" and \"raftkvctl join "
+            "--force\". Then lock out the rest with \"raftkvctl certificate revoke user %s\".",
             body->user, CERTIFICATES_OF_USER_MAX, body->user);
         return;
     }

@@ -21,6 +21,7 @@ from lib.waiting import LIMIT, wait_until
 pytestmark = needs_mounts
 
 RECORDED = "The cluster has recorded that for all members"
+TOO_LARGE = 18
 
 
 def files_of(machine):
@@ -295,6 +296,32 @@ def test_users_revoke_only_their_own_certificate_and_mistakes_are_refused(networ
     assert_revoked(files_of(other), member)
     for user in one, add_user(network, member, "shop"):
         user.ok("put", "app/x", "1")
+
+
+def test_a_revocation_beyond_the_limit_fails_with_remedies_that_spare_the_other_machines(network):
+    [member] = form_cluster(network, 1)
+    kept = add_user(network, member, "shop")
+    with member.client(client_context(files_of(member))) as client:
+        for number in range(1000):
+            certificate = {"invitation": 10**6 + number, "issued": 1, "revoked": 2}
+            client.call("update_certificates", user="shop", certificate=certificate)
+    stolen, lost = add_user(network, member, "shop"), network.add(with_bus=False)
+    invitation = member.ok("invite", "--user=shop")
+    lost.ok("join", invitation["token"])
+
+    message = refusal(member.ctl("certificate", "revoke", files_of(stolen) / "tls.crt"), TOO_LARGE)
+    assert "maximum of 1000" in message and "leader" not in message and "reload the nodes" in message
+    member.nodes[member.name].send_signal(signal.SIGHUP)
+    wait_until("the CRL is in force", lambda: stolen.ctl("put", "app/x", "1").returncode != 0)
+    for machine in kept, lost:
+        machine.ok("put", "app/x", "1")
+
+    message = refusal(member.ctl("certificate", "revoke", "invitation", str(invitation["id"])), TOO_LARGE)
+    assert message.index("new user") < message.index("certificate revoke user shop")
+    kept.ok("join", "--force", member.ok("invite", "--user=shop2", "--role=app")["token"])
+    member.ok("certificate", "revoke", "user", "shop")
+    assert_revoked(files_of(lost), member)
+    kept.ok("put", "app/x", "1")
 
 
 def test_the_removal_of_a_revoked_user_says_how_to_keep_it_out(network):
