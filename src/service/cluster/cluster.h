@@ -40,6 +40,7 @@ struct cluster {
     bool unprotected;
     /* By position in the configuration: the member's ID if TLS with it has failed last, or 0. */
     uint64_t tls_failures[MEMBERS_MAX];
+    uint64_t tls_suspected_until;   /* TLS has just failed with a member that is not listed there */
     struct crl_summary revocations; /* for MemberStatus */
 };
 

@@ -149,8 +149,11 @@ size_t service_local_members(struct service *service,
 
 enum {
     SEATS_MAX = MEMBERS_MAX + 1,
+    REDIAL_MS = 10000,       /* a node dials again several times within this time */
     STATUS_ANSWER_MS = 2000, /* for another member's own status */
 };
+
+#define TLS_FAILS "TLS fails; check the clocks and certificates"
 
 /* The answers to one status request with `cluster`. */
 struct collection {
@@ -273,6 +276,11 @@ static void collection_finish(struct call *call) {
     status.members = collection->members;
     status.health = collection->standing ? health_withhold(status.self, collection->standing)
                                          : health_judge(&status, 0);
+    /* After a restart without a leader, the configuration may lack the members that it dials. */
+    if (!status.self->leader[0] &&
+        call->service->host->now(call->service->host) < call->service->cluster->tls_suspected_until)
+        health_add_problem(status.health, "%s cannot reach other members, because " TLS_FAILS,
+                           status.self->name);
     call_answer(call, RESPONSE_OF(STATUS, status, &status));
     raftkv__v1__health__free_unpacked(status.health, NULL);
     collection_free(collection);
@@ -302,10 +310,12 @@ static void collection_answered(struct call *call, size_t seat,
 
 void service_note_link_failure(struct service *service, uint64_t member_id, bool is_of_tls) {
     const struct configuration *configuration = member_configuration(service->member);
+    const struct server *server = configuration_find(configuration, member_id);
 
-    for (size_t i = 0; i < configuration->count; i++)
-        if (configuration->servers[i].id == member_id)
-            service->cluster->tls_failures[i] = is_of_tls ? member_id : 0;
+    if (server)
+        service->cluster->tls_failures[server - configuration->servers] = is_of_tls ? member_id : 0;
+    else if (is_of_tls)
+        service->cluster->tls_suspected_until = service->host->now(service->host) + REDIAL_MS;
 }
 
 static Raftkv__V1__MemberStatus *unlinked_member(const struct service *service, size_t seat,
@@ -316,7 +326,7 @@ static Raftkv__V1__MemberStatus *unlinked_member(const struct service *service, 
 
     /* A member whose clock is far off cannot report that, because no certificate is valid there. */
     if (!text && service->cluster->tls_failures[seat] == server->id)
-        return silent_member(server, "there is no link to it, because TLS fails; check the clocks and certificates");
+        return silent_member(server, "there is no link to it, because " TLS_FAILS);
     return silent_member(server, text ?: "there is no link to it");
 }
 

@@ -6,13 +6,15 @@ All things run at once, so each fault is injected once for each of its lengths."
 import threading
 import time
 from contextlib import contextmanager, suppress
+from itertools import product
 
 import pytest
 from documents import document
 
 from lib import figures
 from lib.client import Refused
-from lib.outages.faults import FAULTS
+from lib.faults import needs_preload
+from lib.outages.faults import CLOCK_ERRORS, FAULTS, wrong_clock
 from lib.outages.site import Site
 from lib.outages.things import THINGS
 from lib.waiting import SANITIZED, wait_until
@@ -32,11 +34,22 @@ def cases():
             yield pytest.param(fault, seconds, marks=marks, id=f"{fault.replace(' ', '-')}-{seconds}")
 
 
+def clock_cases():
+    for case in product(("signer", "follower", "client"), CLOCK_ERRORS, ("start", "step")):
+        marks = [] if case == ("signer", "a year ahead", "step") else [pytest.mark.long]
+        yield pytest.param(*case, marks=marks, id="-".join(case).replace(" ", "-"))
+
+
 @pytest.fixture
-def site(directory):
+def clock_of():
+    """Tests with a wrong clock override this."""
+
+
+@pytest.fixture
+def site(directory, clock_of):
     if SANITIZED:
         pytest.skip("python3 lacks the sanitizer's runtime")
-    with Site(directory) as made:
+    with Site(directory, clock_of) as made:
         made.open()
         yield made
 
@@ -121,6 +134,29 @@ def test_everything_works_again_or_has_ended_with_an_error(site, fault, seconds)
     assert [name for name, result in results.items() if result == STUCK] == []
 
 
+def problems(site):
+    return " ".join(site.call("status", cluster=True).health.problems)
+
+
+@needs_preload
+@pytest.mark.parametrize("clock_of, error, when", clock_cases())
+def test_everything_works_again_after_a_wrong_clock(site, clock_of, error, when):
+    site.make_leader(site.cluster.nodes[clock_of != "signer"])
+    try:
+        things = start_things(site)
+        with wrong_clock(site, error, when == "start"):
+            endure(site, things, SHORT)
+            if clock_of != "client":
+                wait_until("the health names the clock", lambda: "the clock" in problems(site))
+        results = judge(site, things, "clock", SHORT)
+        wait_until("the cluster is healthy", lambda: not problems(site))
+    finally:
+        print(site.describe())
+    figures.record(f"outage: clock {error}, {clock_of}, {when}", False, **results)
+    assert [name for name, result in results.items() if result == STUCK] == []
+
+
 def test_the_reference_has_every_thing_and_fault():
     page = document("docs/reference/outages.md")
-    assert [name for name in (*FAULTS, *(kind.name for kind in THINGS)) if f"| {name} |" not in page] == []
+    names = *FAULTS, *CLOCK_ERRORS, *(kind.name for kind in THINGS)
+    assert [name for name in names if f"| {name} |" not in page] == []

@@ -6,11 +6,13 @@ import signal
 from contextlib import contextmanager, suppress
 from itertools import count
 
+from lib.clocks import YEAR, back_to_1970
 from lib.outages.site import CLIENT_DISK
 from lib.processes import processes_of
 from lib.waiting import wait_until
 
 FAULTS = {}
+CLOCK_ERRORS = {"in 1970": back_to_1970, "a year ahead": lambda: YEAR, "twenty years ahead": lambda: 20 * YEAR}
 # These programs keep their limit of descriptors. The singleton's guard needs descriptors to stop the unit,
 # and service-manager stands in for systemd.
 KEEP_DESCRIPTORS = ("guard", "service-manager")
@@ -171,3 +173,19 @@ def full_client_disk(site):
 def full_node_disks(site):
     with full(site, site.node_disk):
         yield
+
+
+@contextmanager
+def wrong_clock(site, error, from_the_start):
+    """Sets the site's clock. With `from_the_start`, the node or the clients' units start again with it."""
+    site.clock.set(CLOCK_ERRORS[error]())
+    if from_the_start and site.clock_of == "client":
+        for program in site.programs.values():
+            if program.restarter:
+                program.process.kill()
+    elif from_the_start:
+        site.kill(site.node)
+        site.launch_without_waiting(site.node)
+    cut_clients(site)
+    yield
+    site.clock.set(0)

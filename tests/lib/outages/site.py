@@ -18,6 +18,7 @@ from documents import REPOSITORY
 
 from lib.certificates import HOSTS, Authority, client_context
 from lib.client import Refused
+from lib.clocks import Clock
 from lib.cluster import Cluster, assert_no_complaint, environment, free_port
 from lib.machines import Machine, write
 from lib.processes import start_child
@@ -119,9 +120,12 @@ class Program:
 class Site(ExitStack):
     call_seconds = 0.5  # the timeout of the test's own requests
 
-    def __init__(self, directory):
+    def __init__(self, directory, clock_of=None):
+        """`clock_of` is the machine that `self.clock` applies to: "client", or the clients' node as a "signer"
+        or as a "follower", which lacks the CA's key."""
         super().__init__()
-        self.directory = directory
+        self.directory, self.clock_of = directory, clock_of
+        self.clock = clock_of and Clock(directory / "clock")
         self.programs = {}
         self.clients = {}  # the test's connections, by the process of their node
         self.numbers = count(1)
@@ -134,7 +138,7 @@ class Site(ExitStack):
         write(self.machine.directory / "etc/resolv.conf", "nameserver 127.0.0.1")
         self.name_server = NameServer()
         self.callback(self.name_server.close)
-        self.authority = Authority(self.directory)
+        self.authority = Authority(self.directory, days=3650)
         self.tls = CLIENT_DISK / "tls"
         self.authority.sign(self.path(self.tls), "alice", "clientAuth")
         self.proxies = []
@@ -143,6 +147,8 @@ class Site(ExitStack):
         self.archive_route = ["--bus=system", f"--node={self.node.name}"]
         self.endpoints = ",".join(node.advertised for node in self.cluster.nodes)
         self.variables = self.machine.variables | {"RAFTKV_TLS": self.tls, "RAFTKV_ENDPOINTS": self.endpoints}
+        if self.clock_of == "client":
+            self.variables |= self.clock.variables
 
     def path(self, path):
         """Translates a path in the site's mount namespace into one that the test can open."""
@@ -181,6 +187,8 @@ class Site(ExitStack):
                 "InitialCluster=" + " ".join(f"{name}={address}" for name, address in peers.items()),
                 "ReserveBytes=32M", "[TLS]", f"SigningDirectory={signing}", "CertificateLifetimeSec=20d",
             ]  # fmt: skip
+            if self.clock_of == "follower" and node.name == NAMES[0]:
+                node.settings = node.settings[:node.settings.index("[TLS]")]
             node.write_configuration()
             hosts = f"{HOSTS},DNS:{node.name}.example"
             self.authority.sign(cluster.directory / node.name, node.name, hosts=hosts)
@@ -194,9 +202,13 @@ class Site(ExitStack):
             node.kill()
         self.cluster.close()
 
+    def launch_without_waiting(self, node):
+        has_clock = self.clock_of in ("signer", "follower") and node.name == NAMES[0]
+        node.launch(self.machine.enter, **self.clock.variables if has_clock else {})
+
     def launch(self, *nodes):
         for node in nodes:
-            node.launch(self.machine.enter)
+            self.launch_without_waiting(node)
         for node in nodes:
             node.wait_until_it_answers()
 

@@ -6,6 +6,8 @@ import sys
 from pathlib import Path
 
 from lib.archiver import numbers_in
+from lib.certificates import client_context
+from lib.client import Client
 from lib.cluster import RAFTKVCTL
 from lib.machines import write
 from lib.outages.site import CLIENT_DISK
@@ -285,10 +287,15 @@ class Archiver(Thing):
         site.start("archiver", *words, unit="raftkv-archive")
 
     def works(self, events):
-        """Whether the archive has the last event, and no gap."""
+        """Whether the archive has the last event, and no gap. Only a step of the leader's clock may start a
+        new timeline, which needs a base of its own."""
         place = self.site.path(self.place)
         revisions = [numbers_in(file.name)[-1] for file in (*place.glob("*.changes"), *place.glob("*.base"))]
-        is_whole = any(place.glob("*.base")) and not any(place.glob("*.gap"))
+        gaps, bases = ([*place.glob(pattern)] for pattern in ("*.gap", "*.base"))
+        if not all(self.site.clock_of == "signer" and b"clock was set" in gap.read_bytes() for gap in gaps):
+            return False
+        ended = max((numbers_in(gap.name)[0] for gap in gaps), default=-1)
+        is_whole = any(numbers_in(base.name)[0] > ended for base in bases)
         return is_whole and max(revisions) >= events[-1].modify_revision
 
 
@@ -308,7 +315,12 @@ class Renewal(Thing):
         return wait_until("it has connected", program.has_socket)
 
     def works(self, events):
-        return (self.site.path(self.place) / "tls.crt").read_text() != self.first
+        """Whether there is a new certificate, and the clients' node admits it."""
+        files = self.site.path(self.place)
+        if (files / "tls.crt").read_text() == self.first:
+            return False
+        with Client(self.site.node.client_port, tls=client_context(files)) as client:
+            return client.status()
 
 
 # The order matters: the lock that the application waits for must be taken before the application starts.

@@ -77,6 +77,21 @@ static void every_alarm_degrades_and_the_severe_ones_cost_a_voter(void **state) 
     }
 }
 
+static void the_clock_that_differs_from_most_is_named(void **state) {
+    const uint64_t in_2030 = UINT64_C(1893456000000);
+
+    (void)state;
+    for (size_t i = 0; i < COUNT - 1; i++) /* the last member runs an earlier release */
+        members[i].clock = in_2030 + i * 10000;
+    assert_health("healthy", 2, NULL);
+    members[0].clock = in_2030 + 3600000;
+    assert_health("degraded", 2, "the clock of a shows 2030-01-01T01:00:00Z, but that of b");
+    members[0].clock = members[1].clock = members[2].clock = 60000;
+    assert_health("degraded", 2, "the clock of a shows 1970-01-01T00:01:00Z, but that of d");
+    members[3].clock = 60000;
+    assert_health("degraded", 2, "the clock of a shows 1970-01-01T00:01:00Z, which is wrong");
+}
+
 static void slow_disks_everywhere_are_no_outage_but_full_ones_are(void **state) {
     (void)state;
     for (size_t i = 0; i < COUNT; i++)
@@ -217,6 +232,7 @@ int main(void) {
         cmocka_unit_test_setup(the_text_of_an_alarm_counts_only_if_a_member_sends_no_reason, setup),
         cmocka_unit_test_setup(only_voters_count_toward_the_tolerated_failures, setup),
         cmocka_unit_test_setup(every_alarm_degrades_and_the_severe_ones_cost_a_voter, setup),
+        cmocka_unit_test_setup(the_clock_that_differs_from_most_is_named, setup),
         cmocka_unit_test_setup(slow_disks_everywhere_are_no_outage_but_full_ones_are, setup),
         cmocka_unit_test_setup(one_new_member_suffices_to_see_that_older_ones_are_stuck, setup),
         cmocka_unit_test_setup(a_deposed_leader_and_its_log_do_not_count, setup),

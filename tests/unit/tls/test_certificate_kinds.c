@@ -10,6 +10,7 @@
 #include <openssl/rsa.h>
 #include <openssl/x509v3.h>
 
+#include "tls/certificates/crl.h"
 #include "tls/certificates/trust.h"
 
 static struct subject make_identity(enum certificate_kind kind, const char *name,
@@ -136,6 +137,38 @@ static void no_certificate_outlives_its_authority(void **state) {
         ASN1_TIME_compare(X509_get0_notAfter(user), X509_get0_notAfter(authority.certificate)), 0);
 }
 
+/* tests/cluster/security/test_32_bits.py runs this with a time_t that ends in 2038. */
+static void dates_may_lie_after_2038(void **state) {
+    const int64_t in_2100 = INT64_C(4102444800),
+                  lifetime = (int64_t)CERTIFICATE_DAYS_MAX * CERTIFICATE_DAY;
+    _cleanup_(authority_deinit) struct authority authority = make_authority(CERTIFICATE_DAYS_MAX);
+    _cleanup_(subject_deinit) struct subject alice = make_identity(CERTIFICATE_USER, "alice", NULL);
+    const struct crl_change change = {.holder = &alice, .issued_until = in_2100};
+    _cleanup_(crl_free) X509_CRL *crl = NULL;
+    struct failure failure;
+
+    (void)state;
+    assert_true(certificate_validity(authority.certificate).until >=
+                certificate_start(authority.certificate) + lifetime);
+    assert_int_equal(authority_check(&authority, &failure), 0);
+    assert_string_equal(certificate_time(in_2100 + 61).text, "2100-01-01T00:01:01Z");
+    assert_int_equal(crl_new(&authority, NULL, &change, &crl, &failure), 0);
+    assert_true(crl_name_revoked_at(crl, &alice) == in_2100);
+}
+
+static void a_new_ca_is_dated_back_and_does_not_count_as_extended(void **state) {
+    int64_t before = time(NULL);
+    _cleanup_(authority_deinit) struct authority authority = make_authority(5);
+    struct failure failure;
+
+    (void)state;
+    assert_true(certificate_validity(authority.certificate).from == WALL_CLOCK_EARLIEST);
+    assert_in_range(authority_created_at(authority.certificate), before, time(NULL));
+    assert_true(authority_extended_at(authority.certificate) == 0);
+    assert_int_equal(authority_extend(&authority, 30, &failure), 0);
+    assert_true(authority_extended_at(authority.certificate) >= before);
+}
+
 static void an_end_is_soon_in_the_last_tenth(void **state) {
     char issuer[] = "ours";
     struct certificate_summary summary = {.issuer = issuer, .from = 1000, .until = 2000};
@@ -255,6 +288,8 @@ int main(void) {
         cmocka_unit_test(a_node_is_always_reached_at_localhost),
         cmocka_unit_test(a_certificate_says_whom_it_is_for),
         cmocka_unit_test(no_certificate_outlives_its_authority),
+        cmocka_unit_test(dates_may_lie_after_2038),
+        cmocka_unit_test(a_new_ca_is_dated_back_and_does_not_count_as_extended),
         cmocka_unit_test(an_end_is_soon_in_the_last_tenth),
         cmocka_unit_test(only_the_authority_that_signed_is_believed),
         cmocka_unit_test(an_authority_needs_its_own_key_and_time),

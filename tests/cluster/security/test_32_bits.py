@@ -1,0 +1,41 @@
+"""The certificate code works where time_t has 32 bits, as on Debian 12 for armhf and i386."""
+
+import os
+import platform
+import shutil
+
+import pytest
+from documents import REPOSITORY
+
+from lib.cluster import run
+from lib.other_systems import bootstrap
+
+PACKAGES = ["libc6-dev", "libgcc-12-dev", "libssl-dev", "libcmocka-dev"]
+CAN_RUN = platform.machine() == "x86_64" and os.geteuid() == 0 and shutil.which("mmdebstrap")
+BASE = ["address", "check", "error", "escape", "file", "memory", "utf8"]
+CERTIFICATES = ["crl", "identity", "make", "pem", "read", "serial", "trust"]
+SOURCES = [
+    "tests/unit/tls/test_certificate_kinds.c",
+    *(f"src/base/{name}.c" for name in BASE),
+    *(f"src/tls/certificates/{name}.c" for name in CERTIFICATES),
+]
+
+
+@pytest.mark.long
+@pytest.mark.skipif(not CAN_RUN, reason="needs amd64, root and scripts/deps long")
+def test_the_unit_tests_of_certificates_pass_with_32_bits(directory):
+    root, program = directory / "i386", directory / "test"
+    bootstrap("bookworm", root, PACKAGES, "--variant=extract", "--architectures=i386")
+    libraries = [root / "lib/i386-linux-gnu", root / "usr/lib/i386-linux-gnu"]
+    size = directory / "size.c"
+    size.write_text('#include <time.h>\n_Static_assert(sizeof(time_t) == 4, "time_t has 32 bits");\n')
+    build = [
+        "gcc", "-m32", "-D_GNU_SOURCE", "-D_FILE_OFFSET_BITS=64", "-Wall", "-Werror", f"--sysroot={root}",
+        f"-B{root}/usr/lib/gcc/i686-linux-gnu/12", *(f"-B{place}" for place in libraries),
+        f"-isystem{root}/usr/include/i386-linux-gnu", f"-I{REPOSITORY}/src", "-ffunction-sections",
+        size, *(REPOSITORY / name for name in SOURCES), "-Wl,--gc-sections", "-lcrypto", "-lcmocka", "-o", program,
+    ]  # fmt: skip
+    loader = [libraries[0] / "ld-linux.so.2", "--library-path", ":".join(map(str, libraries))]
+    for command in build, [*loader, program]:
+        result = run(*command)
+        assert result.returncode == 0, result.stdout + result.stderr
