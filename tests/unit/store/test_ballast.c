@@ -17,6 +17,7 @@
 
 #include "base/memory.h"
 #include "store/fs/ballast.h"
+#include "store/fs/space.h"
 #include "store/fs/sync.h"
 #include "tests/support/store/system_calls.h"
 #include "tests/support/directories.h"
@@ -161,11 +162,50 @@ static void the_ballast_grows_in_small_steps(void **state) {
     assert_int_equal(largest_allocation, MIB);
 }
 
+static int lack;
+
+/* Each new name takes all free space. */
+static int refuse_names(const struct system_call *call) {
+    if (!call->path)
+        return fill_disk(call) == ENOSPC ? lack : SYSTEM_CALL_IS_MADE;
+    if (!system_call_needs_space(call))
+        return SYSTEM_CALL_IS_MADE;
+    if (free_space == 0)
+        return lack;
+    free_space = 0;
+    return SYSTEM_CALL_IS_MADE;
+}
+
+static void new_names_take_space_from_the_ballast_also_at_a_quota(void **state) {
+    static const int errors[] = {EDQUOT, ENOSPC};
+    const struct test *test = *state;
+
+    for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
+        _cleanup_free_ char *first = xasprintf("%s/first-%zu", test->directory, i);
+        _cleanup_free_ char *second = xasprintf("%s/second-%zu", test->directory, i);
+
+        system_call_hook = NULL;
+        assert_int_equal(ballast_build(test->ballast, 5 * MIB), 0);
+        lack = errors[i];
+        system_call_hook = refuse_names;
+        assert_int_equal(store_mkdir(first), 0);
+        assert_int_equal(store_rename(first, second), 0);
+        assert_int_equal(store_replace_file(test->directory, "small", "a=b\n"), 0);
+        assert_true(ballast_size(test->ballast) <= MIB);
+        ballast_keep(test->ballast, MIB);
+        assert_int_equal(store_mkdir(first), -ENOSPC);
+        assert_int_equal(store_space_error(store_replace_file(second, "small", "")), -ENOSPC);
+        assert_string_equal(store_strerror(-ENOSPC), strerror(lack));
+        ballast_keep(test->ballast, 0);
+    }
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         WITH(a_write_that_finds_no_space_takes_it_from_the_ballast),
+        WITH(new_names_take_space_from_the_ballast_also_at_a_quota),
         WITH(a_part_stays_for_the_next_start),
         WITH(what_can_do_without_takes_nothing),
         WITH(what_may_bring_space_takes_half_of_what_is_kept),
