@@ -93,7 +93,27 @@ def test_an_existing_pod_runs_with_only_its_image_changed(hosts, local):
     assert f"/etcd:{status['Status']['version']}-" in SHELL_SETTINGS
 
 
-def test_kubeadm_creates_joins_renews_and_resets(hosts):
+def save_and_restore(hosts):
+    first, text = hosts[0], section(GUIDE, "## Back up and restore")
+    set_stage(first, "saved")
+    saved = first.kubectl("get", "configmap/saved", "--output=json")
+    shell(first, blocks(text, "sh")[0])
+    set_stage(first, "lost")
+    lost = first.kubectl("get", "configmap/lost", "-ojsonpath={.metadata.resourceVersion}")
+    for host in hosts[1:]:
+        shutil.copytree(first.lib / "etcd-move", host.lib / "etcd-move", dirs_exist_ok=True)
+    follow(hosts, text)
+    assert first.kubectl("get", "configmap/saved", "--output=json") == saved
+    assert first.kubectl("get", "configmap/lost", "--ignore-not-found") == ""
+    set_stage(first, "restored")
+    restored = first.kubectl("get", "configmap/restored", "-ojsonpath={.metadata.resourceVersion}")
+    assert int(restored) > int(lost)
+    for host in hosts:
+        host.wait_for_probes("etcd")
+    assert first.members() == {"cp-1": True, "cp-2": True, "cp-3": True}
+
+
+def test_kubeadm_creates_joins_renews_restores_and_resets(hosts):
     first, second, third = hosts
     [block] = blocks(section(GUIDE, "## Create a kubeadm cluster"), "yaml")
     first.init(yaml.safe_load(block), *FIRST_PHASES)
@@ -119,6 +139,8 @@ def test_kubeadm_creates_joins_renews_and_resets(hosts):
         assert renewed != before
         wait_until(f"{name}.crt is in use", lambda: served_certificate(third, port) == renewed)
     assert "cp-2" in shell(third, status)
+
+    save_and_restore(hosts)
 
     second.init(yaml.safe_load(block), "kubeconfig kubelet")
     second.run("kubeadm", "reset", "phase", "remove-etcd-member")
