@@ -238,11 +238,14 @@ def run_system(run: Run, marks: str = "not long", selected: Sequence[str] = ()) 
     """The tests run in namespaces of their own where that is possible; otherwise they skip themselves."""
     sys.path.insert(0, str(REPOSITORY / "tests/system"))
     import isolation
+    import kubelet_host
     import roots
 
     reason = isolation.why_not()
     if not reason:
         roots.pristine_root()  # here, because the tests have no network
+        if marks == "long":
+            kubelet_host.fetch()
     wrapper = [] if reason else ["/usr/bin/python3", "tests/system/isolation.py"]
     run_pytest(run, "system", ["-m", marks, *([LONG_LIMIT] if marks == "long" else []), *selected], wrapper)
 
