@@ -63,11 +63,12 @@ static void maintain_files(const struct invocation *invocation) {
     const struct route *route = invocation->route;
 
     invocation->transport->progress = NULL;
+    invocation->transport->is_strict = false;
     save_members(route, invocation->transport);
     /* Root on a member has taken the new CA from the node's files. */
     if (!route->login.certify && !(route->is_local && geteuid() == 0))
         renewal_follow_rotation(invocation, invocation->transport);
-    renewal_run_if_due(route);
+    renewal_run_if_due(route, route->bus ? 0 : transport_tcp_round_trip(invocation->transport));
 }
 
 static bool knows_leader(const Raftkv__V1__StatusResponse *status) {
@@ -103,10 +104,12 @@ static int run_connected(struct invocation *invocation, struct arguments *argume
     if (arguments->full)
         invocation->output.line_width = 0;
     invocation->transport = route_connect(route, arguments->timeout_ms);
+    invocation->transport->is_strict = arguments->timeout_given;
     if (progress_is_enabled())
         invocation->transport->progress = progress_show_operation;
     if (progress_is_enabled() && !arguments->stale) {
         probe = route_connect(route, arguments->timeout_ms);
+        probe->is_strict = true;
         progress_set_probe(probe_leader, probe);
     }
     status = points_resolve(invocation, arguments);

@@ -41,6 +41,7 @@ static void leave_rest(struct raftkv_pending *call) {
     rest->reason = NULL;
     rest->fallback = NULL;
     rest->hooks = &no_hooks;
+    rest->own_late.connection = NULL;
     rest->client->calls++;
     rest->client->calls_bytes += rest->size;
     TAILQ_INSERT_HEAD(rest->list, rest, entry);
@@ -79,6 +80,7 @@ void call_move(struct raftkv_pending *call, struct call_list *list) {
 static void call_deinit(struct raftkv_pending *call) {
     if (call->list)
         leave_list(call);
+    late_forget(&call->own_late);
     call->client->calls--;
     call->client->calls_bytes -= call->size;
     if (call->hooks->freed)
@@ -151,6 +153,9 @@ void call_set_message(struct raftkv_pending *call, const Raftkv__V1__Request *me
     call->client->calls_bytes += call->size;
 }
 
+static void take_late(struct late_answer *late, struct connection *connection,
+                      Raftkv__V1__Response *response);
+
 struct raftkv_pending *client_call_new(struct raftkv_client *client,
                                        const Raftkv__V1__Request *message, uint32_t timeout_ms,
                                        struct receiver receiver) {
@@ -168,6 +173,8 @@ struct raftkv_pending *client_call_new(struct raftkv_client *client,
         .receiver = receiver,
         .needs_leader = request_needs_leader(message),
         .hooks = &no_hooks,
+        .late = &call->own_late,
+        .own_late.take = take_late,
         .deadline = timeout_ms == CALL_WITHOUT_TIMEOUT ? LOOP_NEVER : loop_now() + timeout_ms,
         .margin = answer_margin(timeout_ms),
     };
@@ -190,6 +197,19 @@ void call_set_policy(struct raftkv_pending *call, enum call_retry retry,
 
 void call_set_harmless(struct raftkv_pending *call) {
     call->is_harmless = true;
+}
+
+void call_set_patient(struct raftkv_pending *call) {
+    call->is_patient = true;
+}
+
+void call_allow_for(struct raftkv_pending *call, const struct line *line) {
+    uint64_t extension = 2 * line_allowance(line); /* the call may need a new connection first */
+
+    if (!call->is_patient || call->deadline == LOOP_NEVER || extension <= call->extension)
+        return;
+    call_set_deadline(call, call->deadline + extension - call->extension);
+    call->extension = extension;
 }
 
 void call_set_deadline(struct raftkv_pending *call, uint64_t deadline) {
@@ -237,6 +257,8 @@ static void finish(struct raftkv_pending *call, Raftkv__V1__Response *response,
     call->client->was_in_doubt = call->outcome_unknown;
     if (call->fallback && failure && !failure->outcome_unknown)
         call_undo_fallback(call);
+    if (call->kind == RAFTKV__V1__REQUEST__BODY_BACKUP)
+        call->client->backup_source = failure || response->backup->last ? NULL : call->connection;
     call_deinit(call);
     receiver_give(&receiver, &response, failure);
     free(call);
@@ -259,6 +281,7 @@ void client_call_fail(struct raftkv_pending *call, const struct failure *failure
         keep_doubt(call, reason);
     free(call->reason);
     call->reason = reason;
+    late_forget(&call->own_late);
     call_move(call, &call->client->ended);
     call->connection = NULL;
     if (!call->client->loop.turning)
@@ -468,6 +491,24 @@ bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) 
     return true;
 }
 
+/* Ends a call with the answer to an earlier try. An error counts only if it is the result of a
+ * read, such as NotFound: the current try of a write may yet succeed. */
+static void take_late(struct late_answer *late, struct connection *connection,
+                      Raftkv__V1__Response *response) {
+    struct raftkv_pending *call = container_of(late, struct raftkv_pending, own_late);
+    const Raftkv__V1__Error *error = response->error;
+
+    if (!fits(call, response) ||
+        (error && (call->writes || !error_ends_doubt((enum error_code)error->code)))) {
+        response_release(response);
+        return;
+    }
+    call_move(call, &connection->sent);
+    call->connection = connection;
+    call->sent_at = late->sent_at;
+    call_answered(call, response);
+}
+
 /* ---- time ---- */
 
 /* Returns a connection under test (trial.c) that still awaits an answer from its node, or NULL. */
@@ -490,6 +531,22 @@ static const struct endpoint *silent_lookup(const struct raftkv_client *client) 
     return NULL;
 }
 
+static void set_timed_out(struct failure *ret, const struct connection *connection) {
+    const struct line *line = &connection->line;
+
+    if (line_is_held_up(line, loop_now()))
+        failure_set(ret, ERROR_TIMEOUT,
+                    "%s did not answer in time: the line is slow, and is still carrying a large "
+                    "request or response.",
+                    connection->address);
+    else if (line_allowance(line) > 0)
+        failure_set(ret, ERROR_TIMEOUT,
+                    "%s did not answer in time: the line is slow, with a round trip of %u ms.",
+                    connection->address, (unsigned)line->round_trip);
+    else
+        failure_set(ret, ERROR_TIMEOUT, "%s did not answer in time.", connection->address);
+}
+
 /* Fails the call with a timeout, or with the error of its last try. */
 static void expire(struct raftkv_pending *call) {
     const struct raftkv_client *client = call->client;
@@ -498,15 +555,15 @@ static void expire(struct raftkv_pending *call) {
     struct failure failure = {0};
 
     if (call_is_sent(call)) {
-        failure_set(&failure, ERROR_TIMEOUT, "%s did not answer in time.",
-                    call->connection->address);
+        set_timed_out(&failure, call->connection);
+        late_expect(call);
         failure.outcome_unknown = call->writes;
         call->reached_node = true;
         call->connection->check_due |= call->connection->heard < call->sent_at;
     } else if (call->reason) {
         failure = *call->reason;
     } else if (trial) {
-        failure_set(&failure, ERROR_TIMEOUT, "%s did not answer in time.", trial->address);
+        set_timed_out(&failure, trial);
         call->reached_node = true;
     } else if (client->unreachable.code) {
         failure = client->unreachable;
@@ -518,6 +575,21 @@ static void expire(struct raftkv_pending *call) {
     client_call_fail(call, &failure);
 }
 
+/* Gives a patient call the time that its line needs. */
+static void extend(struct raftkv_pending *call) {
+    const struct connection *connection;
+
+    TAILQ_FOREACH (connection, &call->client->connections, entry) {
+        bool carries_it = connection == call->connection || connection == call->late->connection;
+        uint64_t until = carries_it ? line_transfers_until(&connection->line) : 0;
+
+        if (carries_it || !call->connection)
+            call_allow_for(call, &connection->line);
+        if (until > 0 && until + OVERDUE_MS > call->deadline)
+            call_set_deadline(call, until + OVERDUE_MS);
+    }
+}
+
 void calls_expire(struct call_list *list, uint64_t now) {
     struct raftkv_pending *call, *next;
 
@@ -525,6 +597,8 @@ void calls_expire(struct call_list *list, uint64_t now) {
         next = TAILQ_NEXT(call, entry);
         if (call->is_rest)
             continue;
+        if (call->deadline <= now && call->is_patient)
+            extend(call);
         if (call->deadline <= now)
             expire(call);
         else

@@ -11,7 +11,7 @@
 enum { UNTRIED_MAX = 1 << 30 };
 
 void candidate_stop_dials(struct candidate *candidate) {
-    for (size_t i = 0; i < ATTEMPTS_MAX; i++)
+    for (size_t i = 0; i < DIALS_MAX; i++)
         dial_stop(&candidate->dials[i]);
 }
 

@@ -10,6 +10,14 @@ enum { TIMEOUT_DEFAULT_MS = 20000 };
 
 /* ---- a turn of the loop ---- */
 
+static struct connection *connection_for(const struct raftkv_pending *call) {
+    const struct raftkv_client *client = call->client;
+
+    if (call->kind == RAFTKV__V1__REQUEST__BODY_BACKUP && client->backup_source)
+        return client->backup_source;
+    return client->current;
+}
+
 static void dispatch(struct raftkv_client *client) {
     struct raftkv_pending *call;
 
@@ -21,7 +29,7 @@ static void dispatch(struct raftkv_client *client) {
     if (client->current->needs_cluster_id)
         return;
     while ((call = login_next_call(client->current)) && probe_permits(client->current, call))
-        connection_send_call(client->current, call);
+        connection_send_call(connection_for(call), call);
 }
 
 static bool on_expected(struct loop *loop) {
@@ -45,7 +53,8 @@ static bool is_idle(const struct connection *connection) {
     const struct raftkv_pending *last = TAILQ_LAST(&connection->output, call_list);
 
     return (!last || last->is_rest) && TAILQ_EMPTY(&connection->sent) &&
-           TAILQ_EMPTY(&connection->watches);
+           TAILQ_EMPTY(&connection->watches) && list_empty(&connection->late_answers) &&
+           connection != connection->client->backup_source;
 }
 
 static void close_if_unused(struct connection *connection, uint64_t now) {
@@ -302,6 +311,8 @@ struct client_status client_status(const struct raftkv_client *client) {
     return (struct client_status){
         .is_connected = client->current && client->current->has_answered,
         .answered_at = client->answered_at,
+        .address = client->current ? client->current->address : NULL,
+        .round_trip_ms = client->current ? client->current->line.round_trip : 0,
         .unreachable = client->unreachable.message,
         .reached_node = client->reached_node,
         .was_in_doubt = client->was_in_doubt,

@@ -29,6 +29,7 @@
 #include "library/dial.h"
 #include "library/internal.h"
 #include "library/jitter.h"
+#include "library/line.h"
 #include "proto/versions.h"
 
 enum {
@@ -38,7 +39,9 @@ enum {
     FRAME_HEAD_MAX = 64,
     BUCKETS = 1024,
     CALLS_MAX = 100000,
-    ATTEMPTS_MAX = 8, /* the limit on simultaneous connection attempts to one address */
+    ATTEMPTS_MAX = 8,             /* the limit on simultaneous connection attempts to one address */
+    DIALS_MAX = ATTEMPTS_MAX + 1, /* an overdue dial does not count as an attempt */
+    LEADER_QUESTION_MS = 1000,    /* the time that a node has to confirm its leader */
     /* A connection attempt or name lookup is reported as timed out after this long, but goes on. */
     OVERDUE_MS = 2000,
 };
@@ -64,6 +67,16 @@ struct call_hooks {
     uint64_t (*revision)(const struct raftkv_pending *call);
     void (*cancelled)(struct raftkv_pending *call);
     void (*freed)(struct raftkv_pending *call);
+};
+
+/* A try whose answer may still arrive, although its call has moved on or timed out (late.c). */
+struct late_answer {
+    struct connection *connection; /* NULL: no answer is expected */
+    struct list link;              /* in connection->late_answers */
+    uint64_t id, sent_at;
+    /* Gets the final response, and consumes it. */
+    void (*take)(struct late_answer *late, struct connection *connection,
+                 Raftkv__V1__Response *response);
 };
 
 /* A call: one request, with all its tries. */
@@ -102,17 +115,21 @@ struct raftkv_pending {
     enum call_retry retry;
     enum call_give_up give_up;
     bool is_harmless;   /* never report an unknown outcome; see call_set_harmless() */
+    bool is_patient;    /* see call_set_patient() */
     bool send_on_close; /* raftkv_client_free() tries to send this call before closing */
     /* The call is a watch: it gets many responses, and a long pause between them is normal. */
     bool streams;
     struct receiver receiver;
     const struct call_hooks *hooks; /* never NULL */
     void *owner;                    /* private data of the hooks */
+    /* Expects the answer to an earlier try. By default it is `own_late`, which ends the call. */
+    struct late_answer *late, own_late;
 
     /* The following fields track the attempts to send the call. */
     uint64_t id; /* the request's id on its connection */
     uint64_t deadline, sent_at, not_before;
-    uint64_t margin; /* milliseconds reserved for the response to arrive */
+    uint64_t margin;    /* milliseconds reserved for the response to arrive */
+    uint64_t extension; /* milliseconds that a long round trip has added to a patient call */
     /* How many tries in a row have reached a node that is in no cluster. Unavailable errors count
      * too, if `give_up` says so. The call fails when the count equals the number of addresses. */
     size_t refusals;
@@ -167,7 +184,7 @@ struct candidate {
     struct list entry;
     struct endpoint *endpoint;
     union socket_address address;
-    struct dial dials[ATTEMPTS_MAX];
+    struct dial dials[DIALS_MAX];
     /* The position in the order of attempts: the candidate with the lowest value is tried next. */
     uint64_t tried;
     uint64_t retry_at;
@@ -213,15 +230,14 @@ struct connection {
     struct call_list sent;
     struct call_list watches; /* watches that have been sent */
     LIST_HEAD(, raftkv_pending) buckets[BUCKETS];
+    struct list late_answers; /* in the order of their ids; they keep the connection open */
     uint64_t next_id;
     uint32_t protocol; /* the protocol version that the node is known to support */
     bool probing;      /* the node is being asked for its exact version */
     struct buffer input;
     uint64_t heard;    /* when data last arrived, or the socket became writable again */
     uint64_t received; /* the total bytes received on this connection */
-    /* While a large request is being uploaded, the node sends receipts to show progress. This is
-     * when the last one arrived. It is reset to 0 when the request is answered. */
-    uint64_t receipt_at;
+    struct line line;
     uint64_t served_at;     /* when a call that needs a leader last succeeded */
     uint64_t checked_at;    /* when the last leader check ended */
     uint64_t check_started; /* when the running leader check started; 0: none is running */
@@ -296,6 +312,8 @@ struct raftkv_client {
     uint64_t answered_at; /* when a node last answered a call */
 
     struct connection *current; /* the connection for new requests; NULL: none yet */
+    /* The connection on which a backup is being read, or NULL. Only that node has the rest. */
+    struct connection *backup_source;
     TAILQ_HEAD(, connection) connections;
     TAILQ_HEAD(, connection) closed; /* connections to free when this event loop turn ends */
 
@@ -502,12 +520,13 @@ void client_abandon(struct connection *connection, const struct failure *failure
 /* Stops using the connection to a silent node. The node may only be busy, so the connection stays
  * open, and is tested again like a new one. The first connection that passes its test is used. */
 void client_suspect(struct connection *connection, const struct failure *failure);
-/* Moves lease renewals to a new connection, because a slow upload delays them on this one. */
-void client_divert_renewals(struct connection *connection, const struct failure *failure);
+/* Moves lease renewals to a new connection, because a slow transfer delays them on this one. */
+void client_divert_renewals(struct connection *connection);
 /* Call this before switching to a new node in search of a leader. It abandons the current
  * connection, if there is one (client_abandon()). Writes that cannot leave an abandoned connection
- * get at most 750 ms more, so that they do not block the program for their whole timeout. */
-void client_evacuate(struct raftkv_client *client);
+ * get 750 ms more, plus `allowance`, so that they do not block the program for their whole
+ * timeout. */
+void client_evacuate(struct raftkv_client *client, uint64_t allowance);
 /* Fails the watches after the client has moved to another cluster, because their revisions are
  * those of the old cluster. */
 void client_fail_watches(struct raftkv_client *client, const struct failure *failure);
@@ -522,6 +541,15 @@ void client_close(struct connection *connection);
 /* Detects a node that hangs or is cut off: if answers are late, this asks the node to confirm its
  * leader (a "leader check"). Call it in each loop iteration. */
 void connection_check(struct connection *connection, uint64_t now);
+
+/* ---- late.c ---- */
+
+/* Call this before a call leaves a connection that stays open. If the call has been sent, its
+ * answer will go to call->late, unless that still expects an even earlier answer. */
+void late_expect(struct raftkv_pending *call);
+void late_forget(struct late_answer *late);
+void late_forget_all(struct connection *connection);
+struct late_answer *late_find(struct connection *connection, uint64_t id);
 
 /* ---- login.c ---- */
 
@@ -581,7 +609,8 @@ void connection_free(struct connection *connection);
 /* Turns TCP keepalive and a 5 s TCP timeout on or off. They detect a machine that is gone. */
 void connection_probe_machine(const struct connection *connection, bool enabled);
 void connection_send_call(struct connection *connection, struct raftkv_pending *call);
-/* Sends a request that concerns this connection, and so is never repeated on another one. */
+/* Sends a request that concerns this connection, and so is never repeated on another one. A long
+ * round trip extends the timeout. */
 struct raftkv_pending *connection_ask(struct connection *connection,
                                       const Raftkv__V1__Request *request, uint32_t timeout_ms,
                                       struct receiver receiver);
@@ -608,6 +637,8 @@ void connection_prepare_close(struct connection *connection);
 void call_set_deadline(struct raftkv_pending *call, uint64_t deadline);
 /* Replaces the request of a call that is not being sent. */
 void call_set_message(struct raftkv_pending *call, const Raftkv__V1__Request *message);
+/* Extends the deadline of a patient call for the round trip of this line. */
+void call_allow_for(struct raftkv_pending *call, const struct line *line);
 /* Moves the call to the end of a list. */
 void call_move(struct raftkv_pending *call, struct call_list *list);
 /* A call_taker that ignores the result. */

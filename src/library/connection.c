@@ -3,6 +3,7 @@
 #include <netinet/tcp.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -14,7 +15,6 @@
 
 enum {
     PAUSE_MS = 100,
-    LEADER_QUESTION_MS = 1000,
     FRAMES_AT_ONCE = 64,
     READ_SIZE = 64 * 1024,
     INPUT_KEPT_MAX = 1024 * 1024, /* a larger buffer is freed when it is empty */
@@ -81,11 +81,13 @@ static uint8_t *put_field(uint8_t *end, unsigned field, uint64_t value) {
     return value > 0 ? put_varint(put_varint(end, value), field << 3) : end;
 }
 
-static uint64_t timeout_for_node(uint64_t deadline) {
-    uint64_t now = loop_now(), left = deadline > now ? deadline - now : 0;
+static uint64_t timeout_for_node(const struct raftkv_pending *call) {
+    uint64_t deadline = call->deadline, now = loop_now(),
+             left = deadline > now ? deadline - now : 0;
 
     if (deadline == LOOP_NEVER)
         return 0; /* the node's default */
+    left -= MIN(line_allowance(&call->connection->line), left / 2);
     left -= answer_margin(left);
     if (left > REQUEST_TIMEOUT_MAX_MS)
         return REQUEST_TIMEOUT_MAX_MS;
@@ -104,7 +106,7 @@ static void write_head(struct raftkv_pending *call) {
         at = put_field(at, 5, call->number);
         at = put_field(at, 4, call->session);
     }
-    at = put_field(at, 2, timeout_for_node(call->deadline));
+    at = put_field(at, 2, timeout_for_node(call));
     at = put_field(at, 1, call->id);
     if (call->size >= RECEIPT_REQUEST_MIN)
         at = memcpy(at - RECEIPT_MARK_SIZE, RECEIPT_MARK, RECEIPT_MARK_SIZE);
@@ -116,9 +118,10 @@ static void write_head(struct raftkv_pending *call) {
 }
 
 void connection_send_call(struct connection *connection, struct raftkv_pending *call) {
+    call->connection = connection;
     if (call->hooks->sending)
         call->hooks->sending(call);
-    call->connection = connection;
+    call_allow_for(call, &connection->line);
     call->id = connection->next_id++;
     call->sent_at = loop_now();
     write_head(call);
@@ -132,6 +135,8 @@ struct raftkv_pending *connection_ask(struct connection *connection,
         client_call_new(connection->client, request, timeout_ms, receiver);
 
     call->retry = RETRY_NEVER;
+    if (call->deadline != LOOP_NEVER)
+        call_set_deadline(call, call->deadline + line_allowance(&connection->line));
     connection_send_call(connection, call);
     return call;
 }
@@ -256,6 +261,25 @@ static void take_last_word(struct connection *connection, const Raftkv__V1__Resp
                     (failure.code == ERROR_UNAVAILABLE && !failure.outcome_unknown));
 }
 
+static void note_answer(struct connection *connection, const struct raftkv_pending *call) {
+    bool is_prompt = call->kind == RAFTKV__V1__REQUEST__BODY_MEMBERS && call->retry == RETRY_NEVER;
+
+    line_note_answer(&connection->line, call->sent_at, is_prompt, connection->heard);
+    if (call->size >= RECEIPT_REQUEST_MIN)
+        connection->line.upload = (struct line_transfer){0};
+}
+
+/* Returns whether the response was expected as a late answer, and has been consumed. */
+static bool take_late(struct connection *connection, Raftkv__V1__Response *response) {
+    struct late_answer *late = late_find(connection, response->id);
+
+    if (!late || response->body_case == RAFTKV__V1__RESPONSE__BODY_PROGRESS)
+        return false;
+    late_forget(late);
+    late->take(late, connection, response);
+    return true;
+}
+
 static void take_response(struct connection *connection, const uint8_t *data, size_t size) {
     const char *reason;
     Raftkv__V1__Response *response = response_unpack(data, size, &reason);
@@ -268,16 +292,16 @@ static void take_response(struct connection *connection, const uint8_t *data, si
     if (response->n_replaced_clusters > 0)
         replaced_learn(connection, response);
     call = find(connection, response->id);
-    if (call && call->size >= RECEIPT_REQUEST_MIN)
-        connection->receipt_at = 0;
-    if (call && call_answered(call, response))
+    if (call)
+        note_answer(connection, call);
+    if (call ? call_answered(call, response) : take_late(connection, response))
         return;
     if (call)
         refuse_answer(connection, "It does not match the request.");
     else if (response->id == 0)
         take_last_word(connection, response);
     else if (response->id == RECEIPT_ID)
-        connection->receipt_at = connection->heard;
+        line_note_receipt(&connection->line, connection->heard);
     /* Any other response is for a call that has already ended. */
     response_release(response);
 }
@@ -298,19 +322,25 @@ static void take_frames(struct connection *connection) {
             buffer_reserve(input, size);
             break;
         }
+        connection->line.download = (struct line_transfer){0};
         take_response(connection, input->data + taken + 4, size);
         taken += 4 + size;
     }
     buffer_consume(input, taken);
+    if (input->size > 0)
+        line_note_part(&connection->line, connection->heard);
     if (input->size == 0 && input->capacity > INPUT_KEPT_MAX)
         buffer_deinit(input);
 }
 
 bool connection_receive(struct connection *connection) {
+    bool was_in_handshake = connection_in_handshake(connection);
     ssize_t n = read_bytes(connection, &connection->input);
 
     if (n > 0) {
         connection->heard = loop_now();
+        if (was_in_handshake)
+            line_note_handshake(&connection->line, connection->received == 0, connection->heard);
         connection->received += (uint64_t)n;
         take_frames(connection);
     } else if (n == -EPROTO && connection->tls) {
@@ -389,13 +419,15 @@ struct connection *connection_new(struct raftkv_client *client, int fd, const ch
     TAILQ_INIT(&connection->output);
     TAILQ_INIT(&connection->sent);
     TAILQ_INIT(&connection->watches);
+    list_init(&connection->late_answers);
     connection->next_id = 1; /* id 0 is for errors about the connection itself */
-    connection->heard = connection->checked_at = loop_now();
+    connection->heard = connection->checked_at = connection->line.opened_at = loop_now();
     return connection;
 }
 
 void connection_free(struct connection *connection) {
     loop_close(&connection->client->loop, &connection->source);
+    late_forget_all(connection);
     buffer_deinit(&connection->input);
     tls_free(connection->tls);
     free(connection->address);

@@ -11,6 +11,8 @@
 /* The timeout of one dial. It can be short, because an unanswered SYN holds no place in the node's
  * queue, so a new dial is as good as a retransmission. */
 enum { DIAL_TIME_MS = 2000 };
+/* The end of a patient dial, and so the longest round trip over which a client can connect. */
+enum { PATIENT_TIME_MS = 5000 };
 
 void dial_stop(struct dial *dial) {
     if (!dial->done)
@@ -55,11 +57,23 @@ void dial_address(struct dial *dial, struct loop *loop, const union socket_addre
     dial->loop = loop;
     dial->done = done;
     dial->started = loop_now();
+    dial->is_overdue = false;
     dial->error = start_connecting(dial, address);
     loop_wake(loop, dial->error ? 0 : dial->started + DIAL_TIME_MS);
 }
 
+static void time_out(struct dial *dial) {
+    if (!dial->is_patient || dial->is_overdue) {
+        finish(dial, -ETIMEDOUT);
+        return;
+    }
+    dial->is_overdue = true;
+    loop_wake(dial->loop, dial->started + PATIENT_TIME_MS);
+    dial->done(dial, -ETIMEDOUT);
+}
+
 void dial_woken(struct dial *dial) {
+    uint64_t end = dial->started + (dial->is_overdue ? PATIENT_TIME_MS : DIAL_TIME_MS);
     struct pollfd entry = {.fd = dial->source.fd, .events = POLLOUT};
 
     if (!dial->done)
@@ -68,8 +82,8 @@ void dial_woken(struct dial *dial) {
         finish(dial, dial->error);
     else if (poll(&entry, 1, 0) > 0) /* check before timing out: the loop may not have run */
         on_ready(&dial->source, 0);
-    else if (dial->started + DIAL_TIME_MS <= loop_now())
-        finish(dial, -ETIMEDOUT);
+    else if (end <= loop_now())
+        time_out(dial);
     else
-        loop_wake(dial->loop, dial->started + DIAL_TIME_MS);
+        loop_wake(dial->loop, end);
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <netinet/in.h>
+#include <stdbool.h>
 #include <string.h>
 
 #include "library/loop.h"
@@ -32,7 +33,11 @@ struct dial {
     struct loop *loop;
     struct source source;
     uint64_t started;
-    int error; /* a negative errno that is still to be reported, or 0 */
+    /* Set by the owner: after its timeout, the dial goes on for a while, in case the line is slow.
+     * done() gets -ETIMEDOUT then, and is called again with the final result. */
+    bool is_patient;
+    bool is_overdue; /* it is going on after its timeout */
+    int error;       /* a negative errno that is still to be reported, or 0 */
 };
 
 /* Starts to connect. done() is called later, never from within this function. */

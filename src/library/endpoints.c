@@ -74,7 +74,7 @@ static void drop(struct raftkv_client *client, struct endpoint *endpoint) {
 
 static bool is_in_use(const struct endpoint *endpoint) {
     CANDIDATES_EACH (candidate, endpoint->client) {
-        for (size_t i = 0; i < ATTEMPTS_MAX; i++)
+        for (size_t i = 0; i < DIALS_MAX; i++)
             if (candidate->endpoint == endpoint && candidate->dials[i].done)
                 return true;
     }

@@ -134,8 +134,9 @@ static void note_failure(struct candidate *candidate, enum stage stage,
 void client_dial_failed(struct candidate *candidate, enum stage stage,
                         const struct failure *failure) {
     /* The candidate is not exhausted while a lookup may find other addresses for its name, or while
-     * another attempt may still succeed. */
-    candidate->is_exhausted = !candidate->endpoint->lookup && !candidate_attempt(candidate);
+     * another attempt may still succeed. A patient dial decides that when it ends. */
+    if (!candidate->dials[0].done)
+        candidate->is_exhausted = !candidate->endpoint->lookup && !candidate_attempt(candidate);
     note_failure(candidate, stage, failure, false);
 }
 
@@ -190,8 +191,10 @@ void client_abandon(struct connection *connection, const struct failure *failure
             bool untouched = !call_is_sent(call);
 
             next = TAILQ_NEXT(call, entry);
-            if (!call->is_rest && call_may_retry(call, call->may_move || untouched))
-                call_lost(call, failure, untouched);
+            if (call->is_rest || !call_may_retry(call, call->may_move || untouched))
+                continue;
+            late_expect(call);
+            call_lost(call, failure, untouched);
         }
     }
 }
@@ -209,8 +212,9 @@ void client_suspect(struct connection *connection, const struct failure *failure
     client_abandon(connection, failure);
 }
 
-void client_divert_renewals(struct connection *connection, const struct failure *failure) {
+void client_divert_renewals(struct connection *connection) {
     struct call_list *const lists[] = {&connection->sent, &connection->output};
+    struct failure failure = {0};
 
     for (size_t i = 0; i < 2; i++) {
         struct raftkv_pending *call, *next;
@@ -219,24 +223,28 @@ void client_divert_renewals(struct connection *connection, const struct failure 
             next = TAILQ_NEXT(call, entry);
             if (call->is_rest || call->kind != RAFTKV__V1__REQUEST__BODY_RENEW_LEASES)
                 continue;
+            failure_set(&failure, ERROR_TIMEOUT, "The line to %s is slow.", connection->address);
             client_release(connection);
-            call_lost(call, failure, true);
+            late_expect(call);
+            call_lost(call, &failure, true);
+            loop_wake(&connection->client->loop, 0); /* to start the search */
         }
     }
 }
 
 /* Shortens the deadlines of the writes in the list. A write without a session cannot move to
  * another node, and would block its program for the whole timeout. */
-static void limit_writes(struct call_list *list) {
+static void limit_writes(struct call_list *list, uint64_t limit) {
     struct raftkv_pending *call;
 
     TAILQ_FOREACH (call, list, entry) {
         if (fits_a_session(call->kind))
-            call_set_deadline(call, MIN(call->deadline, loop_now() + LAST_CHANCE_MS));
+            call_set_deadline(call, MIN(call->deadline, limit));
     }
 }
 
-void client_evacuate(struct raftkv_client *client) {
+void client_evacuate(struct raftkv_client *client, uint64_t allowance) {
+    uint64_t now = loop_now(), limit = now + LAST_CHANCE_MS + allowance;
     struct connection *connection;
     struct failure failure = {0};
 
@@ -245,10 +253,10 @@ void client_evacuate(struct raftkv_client *client) {
         client_abandon(client->current, &failure);
     }
     TAILQ_FOREACH (connection, &client->connections, entry) {
-        if (!connection->abandoned)
+        if (!connection->abandoned || line_transfers_until(&connection->line) > now)
             continue;
-        limit_writes(&connection->sent);
-        limit_writes(&connection->output);
+        limit_writes(&connection->sent, limit);
+        limit_writes(&connection->output, limit);
     }
 }
 
@@ -286,6 +294,9 @@ void client_lost(struct connection *connection, const struct failure *failure, b
     loop_close(&client->loop, &connection->source);
     TAILQ_REMOVE(&client->connections, connection, entry);
     TAILQ_INSERT_TAIL(&client->closed, connection, entry);
+    late_forget_all(connection);
+    if (client->backup_source == connection)
+        client->backup_source = NULL;
     while ((call = TAILQ_FIRST(&connection->sent)))
         call_lost(call, failure, untouched);
     while ((call = TAILQ_FIRST(&connection->watches)))

@@ -3,6 +3,7 @@
  * and accepts requests, but cannot confirm that it has a leader.
  *
  * The timeouts below are short enough for search.c to find another node within 3 s of the failure.
+ * A slow line extends them (line.h).
  */
 #include <linux/sockios.h>
 #include <sys/ioctl.h>
@@ -13,7 +14,6 @@
 enum {
     ANSWER_MS = 500,   /* a request triggers a leader check if unanswered for this long */
     SILENCE_MS = 1500, /* so does this much silence on a connection with only watches */
-    RECEIPT_MS = 2000, /* an upload counts as moving for this long after a receipt */
 };
 
 /* The bytes in the socket that are unread (SIOCINQ) or unacknowledged (SIOCOUTQ). */
@@ -44,8 +44,8 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     connection->checked_at = loop_now();
     if (connection->source.fd < 0)
         return;
-    if (!*response && connection->receipt_at + RECEIPT_MS > connection->checked_at) {
-        client_divert_renewals(connection, failure);
+    if (!*response && line_transfers_until(&connection->line) > connection->checked_at) {
+        client_divert_renewals(connection);
         return;
     }
     if (!*response && is_transferring(connection, was_silent))
@@ -71,19 +71,22 @@ static void ask(struct connection *connection, uint64_t now) {
 }
 
 void connection_check(struct connection *connection, uint64_t now) {
-    const struct raftkv_pending *oldest = TAILQ_FIRST(&connection->sent);
-    uint64_t due;
+    const struct raftkv_pending *oldest;
+    uint64_t due, allowance = line_allowance(&connection->line);
 
+    if (!LIST_EMPTY(&connection->client->sessions) && line_is_held_up(&connection->line, now))
+        client_divert_renewals(connection);
     if (connection->abandoned || connection->on_trial || connection->check_started)
         return;
+    oldest = TAILQ_FIRST(&connection->sent);
     if (!oldest && connection->blocked)
         oldest = TAILQ_FIRST(&connection->output);
     if (connection->check_due)
         due = now;
     else if (oldest)
-        due = MAX(oldest->sent_at, connection->checked_at) + ANSWER_MS;
+        due = MAX(oldest->sent_at, connection->checked_at) + ANSWER_MS + allowance;
     else if (!TAILQ_EMPTY(&connection->watches))
-        due = MAX(connection->heard, connection->checked_at) + SILENCE_MS;
+        due = MAX(connection->heard, connection->checked_at) + SILENCE_MS + allowance;
     else
         return;
     if (due <= now)

@@ -55,6 +55,9 @@ void call_set_policy(struct raftkv_pending *call, enum call_retry retry, enum ca
 /* Marks a write as harmless: if it fails, the error does not say that it may have taken effect. Use
  * this when requesting a lease for a later write, because an unused lease just expires. */
 void call_set_harmless(struct raftkv_pending *call);
+/* Makes the call's timeout count only the time that the node takes. It is extended for a long round
+ * trip, and for as long as a large request or response is moving. */
+void call_set_patient(struct raftkv_pending *call);
 /* Frees a call without running its callback. */
 void call_free(struct raftkv_pending *call);
 /* Returns how much shorter, in milliseconds, the node's timeout for a request is than the client's
@@ -76,6 +79,8 @@ struct raftkv_item item_of(const Raftkv__V1__KeyValue *message);
 struct client_status {
     bool is_connected;       /* the client is connected to a node that has answered */
     uint64_t answered_at;    /* when a node last answered a call */
+    const char *address;     /* of the node in use, or NULL */
+    uint64_t round_trip_ms;  /* to the node in use; 0: not known */
     const char *unreachable; /* why no endpoint can be reached */
     bool reached_node;       /* the last call that has ended reached a node */
     /* For the call that ended last: one of the attempts to send it may have taken effect, although
@@ -125,8 +130,8 @@ bool session_was_refused(const struct raftkv_session *session);
 void session_explain_unsent(const struct raftkv_session *session,
                             Raftkv__V1__Request__BodyCase kind, struct failure *failure);
 /* Makes the session renew its lease twice as often as usual: every sixth of the TTL. If a renewal
- * is not answered within that interval, the client leaves its connection at once and retries. That
- * disturbs other calls, so use this only if the client does nothing else. */
+ * is not answered within that interval, the client looks for another node at once. That disturbs
+ * other calls, so use this only if the client does nothing else. */
 void session_set_eager(struct raftkv_session *session);
 /* Makes the session end when the client finds that the cluster was restored or recovered. A restore
  * can bring back old keys that are attached to the session's lease. Use this function if such keys

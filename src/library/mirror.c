@@ -248,6 +248,7 @@ static void ask_for_page(struct raftkv_mirror *mirror, ProtobufCBinaryData conti
     mirror->list->body.list.continuation = continuation; /* the call has a copy */
     mirror->listing = client_call_new(mirror->client, &mirror->list->message, timeout_of(mirror),
                                       (struct receiver){.take = take_page, .data = mirror});
+    call_set_patient(mirror->listing);
     if (mirror->begun)
         mirror->listing->give_up = GIVE_UP_AT_DEADLINE;
     else if (mirror->options.limit_ms > 0)

@@ -49,8 +49,8 @@ static void add(struct unanswered *all, uint64_t since) {
 }
 
 static void add_dials(struct unanswered *all, const struct candidate *candidate) {
-    for (size_t i = 0; i < ATTEMPTS_MAX; i++)
-        if (candidate->dials[i].done)
+    for (size_t i = 0; i < DIALS_MAX; i++)
+        if (candidate->dials[i].done && !candidate->dials[i].is_overdue)
             add(all, candidate->dials[i].started);
 }
 

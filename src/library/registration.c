@@ -153,6 +153,7 @@ static void put_key(struct raftkv_registration *registration) {
     body.lease = raftkv_session_lease(registration->session);
     registration->call = client_call_new(client, REQUEST_OF(PUT, put, &body), client->timeout_ms,
                                          (struct receiver){.take = take_put, .data = registration});
+    call_set_patient(registration->call);
     session_take(registration->session, registration->call);
 }
 

@@ -5,6 +5,8 @@
  * candidates.c decides the order of the attempts, pace.c decides the time between them, and trial.c
  * picks the winner.
  */
+#include <errno.h>
+
 #include "library/client.h"
 
 enum {
@@ -83,8 +85,10 @@ static void on_dialled(struct dial *dial, int result) {
         connection = connection_new(endpoint->client, result, endpoint->address,
                                     find_demand(endpoint->client) == DEMAND_WATCHES, &failure);
     if (!connection) {
-        /* Stop the other dials, whose timeouts would count against later calls. */
-        candidate_stop_dials(candidate);
+        /* Stop the other dials, whose timeouts would count against later calls. The patient one
+         * outlasts a timeout. */
+        for (size_t i = result == -ETIMEDOUT ? 1 : 0; i < DIALS_MAX; i++)
+            dial_stop(&candidate->dials[i]);
         client_dial_failed(candidate, result < 0 ? STAGE_DIAL : STAGE_LOCAL, &failure);
         return;
     }
@@ -110,10 +114,11 @@ static struct connection *find_kept(const struct candidate *candidate, uint64_t 
 }
 
 static void start_dial(struct candidate *candidate) {
-    for (struct dial *dial = candidate->dials; dial < candidate->dials + ATTEMPTS_MAX; dial++) {
+    for (struct dial *dial = candidate->dials; dial < candidate->dials + DIALS_MAX; dial++) {
         if (dial->done)
             continue;
         dial->data = candidate;
+        dial->is_patient = dial == candidate->dials;
         dial_address(dial, &candidate->endpoint->client->loop, &candidate->address, on_dialled);
         return;
     }
@@ -211,7 +216,7 @@ void search_turn(struct raftkv_client *client, uint64_t now) {
 
 void search_woken(struct raftkv_client *client) {
     CANDIDATES_EACH (candidate, client) {
-        for (size_t i = 0; i < ATTEMPTS_MAX; i++)
+        for (size_t i = 0; i < DIALS_MAX; i++)
             dial_woken(&candidate->dials[i]);
     }
 }

@@ -37,7 +37,11 @@ struct raftkv_session {
     bool needs_spare;
     struct raftkv_pending *spare_call;
     uint64_t renew_at, spare_at;
+    /* How long the last grant or renewal took, or had run when its node gave up. The slow line may
+     * lie between that node and the leader, where the connection cannot measure it. */
+    uint64_t needed_ms;
     struct raftkv_pending *call;     /* the grant or renewal in flight */
+    struct late_answer late;         /* the answer to an earlier renewal */
     struct failure failure;          /* why it has ended */
     struct raftkv_failure explained; /* `failure`, converted to the public type */
     raftkv_session_callback callback;
@@ -179,6 +183,7 @@ static void end(struct raftkv_session *session, const struct failure *failure) {
     struct raftkv_pending *call;
 
     session->call = raftkv_pending_cancel(session->call);
+    late_forget(&session->late);
     leave_spare(session);
     set_state(session, RAFTKV_SESSION_ENDED);
     session->failure = *failure;
@@ -204,6 +209,7 @@ static void note_renewed(struct raftkv_session *session, uint64_t sent_at) {
     /* The session may have become UNSURE just because time has passed. Record that state first,
      * because a lock may already have reported it. */
     set_state(session, (enum raftkv_session_state)raftkv_session_get_state(session));
+    session->needed_ms = loop_now() - sent_at;
     if (sent_at > session->confirmed_at)
         session->confirmed_at = sent_at;
     session->renew_at = session->confirmed_at + renewal_interval(session);
@@ -230,12 +236,14 @@ static void take_renewal(struct raftkv_session *session, const Raftkv__V1__Respo
 }
 
 static uint32_t renewal_timeout(const struct raftkv_session *session) {
-    uint64_t share = renewal_interval(session);
+    uint64_t share =
+        MAX(renewal_interval(session), MIN(2 * session->needed_ms, session->ttl_ms / 2));
 
     return share < session->client->timeout_ms ? (uint32_t)share : session->client->timeout_ms;
 }
 
-static void reconnect_at_once(const struct raftkv_session *session, const struct failure *failure) {
+static void reconnect_at_once(const struct raftkv_session *session, bool was_answered,
+                              const struct failure *failure) {
     struct raftkv_client *client = session->client;
     /* Whether the renewal was sent on the current connection. It was not if that connection began
      * its login later. */
@@ -245,7 +253,7 @@ static void reconnect_at_once(const struct raftkv_session *session, const struct
         candidates_forget_failures(client);
     else if (!was_asked || loop_now() - client->sent_at < renewal_timeout(session) / 2)
         return;
-    else if (client->current->heard <= client->sent_at)
+    else if (!was_answered)
         client_suspect(client->current, failure);
     else
         client_abandon(client->current, failure);
@@ -260,11 +268,23 @@ static void take_renewed(void *data, Raftkv__V1__Response **response,
         session->renew_at = loop_now() + RENEW_AGAIN_MS;
         check_at(session, session->renew_at);
         if (session->eager && loop_now() < certain_until(session))
-            reconnect_at_once(session, failure);
+            reconnect_at_once(session, *response != NULL, failure);
+        if (*response && failure->code == ERROR_TIMEOUT)
+            session->needed_ms = loop_now() - session->client->sent_at;
         return;
     }
     leave_spare(session);
+    late_forget(&session->late);
     take_renewal(session, *response, session->client->sent_at);
+}
+
+/* A renewal counts from when it was sent, however late its answer is. */
+static void take_late_renewed(struct late_answer *late, struct connection *connection,
+                              Raftkv__V1__Response *response) {
+    (void)connection;
+    if (!response->error && response_fits(RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, false, response))
+        take_renewal(container_of(late, struct raftkv_session, late), response, late->sent_at);
+    response_release(response);
 }
 
 static void take_spare_renewed(void *data, Raftkv__V1__Response **response,
@@ -320,7 +340,8 @@ static void take_granted(void *data, Raftkv__V1__Response **response,
  * grow. */
 static void on_renewal_sending(struct raftkv_pending *call) {
     if (call->tries <= 1)
-        call_set_deadline(call, loop_now() + renewal_timeout(call->receiver.data));
+        call_set_deadline(call, loop_now() + renewal_timeout(call->receiver.data) +
+                                    line_allowance(&call->connection->line));
 }
 
 static struct raftkv_pending *renew(struct raftkv_session *session, struct raftkv_client *through,
@@ -335,6 +356,8 @@ static struct raftkv_pending *renew(struct raftkv_session *session, struct raftk
         client_call_new(through, REQUEST_OF(RENEW_LEASES, renew_leases, &body),
                         renewal_timeout(session), (struct receiver){.take = take, .data = session});
     call->hooks = &hooks;
+    if (through == session->client)
+        call->late = &session->late;
     return call;
 }
 
@@ -490,6 +513,7 @@ static struct raftkv_session *start(struct raftkv_client *client,
 
     session->client = client;
     session->ttl_ms = grant->ttl_ms;
+    session->late.take = take_late_renewed;
     raftkv__v1__pending_grant__init(&session->pending);
     TAILQ_INIT(&session->waiting);
     LIST_INSERT_HEAD(&client->sessions, session, entry);

@@ -72,7 +72,7 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
     if (connection->trial.lacks_leader && connection->client->current)
         return;
     connection->abandoned = false;
-    client_evacuate(connection->client);
+    client_evacuate(connection->client, line_allowance(&connection->line));
     adopt(connection, leader_is_confirmed(failure));
 }
 
@@ -84,6 +84,9 @@ static void ask_for_leader(struct connection *connection) {
     if (connection->trial.leader)
         return;
     connection->trial.leader = connection_ask_for_leader(connection, take_leader);
+    /* The time for the answer runs once the node has answered at all; see take_members(). */
+    if (!connection->trial.is_accepted)
+        call_set_deadline(connection->trial.leader, LOOP_NEVER);
     connection->trial.ask_at = loop_now() + QUESTION_INTERVAL_MS;
 }
 
@@ -148,6 +151,8 @@ static void take_members(void *data, Raftkv__V1__Response **response,
     if (connection->abandoned)
         connection->client->recovered_at = loop_now();
     connection->trial.is_accepted = true;
+    if (connection->trial.leader)
+        call_set_deadline(connection->trial.leader, loop_now() + LEADER_QUESTION_MS);
     if (needs_leader(connection->client))
         ask_for_leader(connection);
     else

@@ -49,6 +49,7 @@ void watch_set_limit(struct raftkv_pending *call, uint32_t milliseconds) {
     struct watch *watch = call->owner;
 
     watch->limit_ms = milliseconds;
+    call_set_patient(call);
 }
 
 void watch_extend_limit(struct raftkv_pending *call, uint64_t milliseconds) {
@@ -140,6 +141,7 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
     call->tries = call->logins = 0;
     call->give_up = GIVE_UP_AT_DEADLINE;
     call->deadline = LOOP_NEVER; /* the timeout applied only to the first response */
+    call->extension = 0;
     watch->missed = 0;
     watch->compacted.code = ERROR_OK;
     if (known > 0) /* otherwise `events` may be NULL */
@@ -192,7 +194,9 @@ void watches_turn(struct raftkv_client *client, uint64_t now) {
  * Any other node that refuses it is behind without knowing it. */
 static bool is_node_behind(const struct raftkv_pending *call, const Raftkv__V1__Error *error) {
     return (int)error->code == ERROR_INVALID_ARGUMENT && call->give_up == GIVE_UP_AT_DEADLINE &&
-           (!*error->leader_name || loop_now() - call->sent_at >= REFUSED_AT_ONCE_MS);
+           (!*error->leader_name ||
+            loop_now() - call->sent_at >=
+                REFUSED_AT_ONCE_MS + line_allowance(&call->connection->line));
 }
 
 /* Retries the watch on a new connection. The node has joined a cluster since the client asked for

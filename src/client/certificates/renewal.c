@@ -21,6 +21,7 @@
 #include "client/output/notice.h"
 #include "client/settings/settings.h"
 #include "config/local_nodes.h"
+#include "library/internal.h"
 #include "tls/certificates/signer.h"
 #include "tls/certificates/spare.h"
 #include "tls/user.h"
@@ -51,42 +52,70 @@ static int ask(struct transport *transport, X509 *certificate, Response **ret,
                struct failure *failure) {
     Raftkv__V1__RenewCertificateRequest body;
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
-    int r;
 
     certificate_to_pem(certificate, &text);
     buffer_append(&text, "", 1);
     raftkv__v1__renew_certificate_request__init(&body);
     body.certificate = (char *)text.data;
-    r = transport_call_checked(transport, REQUEST_OF(RENEW_CERTIFICATE, renew_certificate, &body),
-                               ret, failure);
+    return transport_call_checked(
+        transport, REQUEST_OF(RENEW_CERTIFICATE, renew_certificate, &body), ret, failure);
+}
+
+static int ask_over_bus(struct transport *transport, X509 *certificate, Response **ret,
+                        struct failure *failure) {
+    int r = ask(transport, certificate, ret, failure);
+
     transport_free(transport);
+    return r;
+}
+
+/* Returns the list without one address (malloc'd), or NULL if that leaves nothing. */
+static char *endpoints_without(const char *list, const char *omitted) {
+    char address[ADDRESS_MAX + 1], *others = NULL;
+
+    while (address_list_next(&list, address))
+        if (strcmp(address, omitted) != 0)
+            endpoint_list_add(&others, address);
+    return others;
+}
+
+/* Some nodes may lack the CA's key. Such a node is left out of the next try, because it would
+ * answer first again if the others are far away. */
+static int ask_over_tcp(const struct route *route, uint64_t deadline, X509 *certificate,
+                        Response **ret, struct failure *failure) {
+    char *list = xstrdup(route->endpoints);
+    int r = ERROR_UNSUPPORTED;
+
+    while (list) {
+        struct transport *transport = transport_tcp_new_with(list, route->login.tls, deadline);
+        _cleanup_free_ char *tried = TAKE(list);
+        struct raftkv_client *client;
+
+        r = transport_tcp_client(transport, &client, failure);
+        if (r == 0) {
+            r = ask(transport, certificate, ret, failure);
+            if (r == ERROR_UNSUPPORTED && client_status(client).address)
+                list = endpoints_without(tried, client_status(client).address);
+        }
+        transport_free(transport);
+    }
     return r;
 }
 
 static int ask_cluster(const struct route *route, uint64_t deadline, X509 *certificate,
                        Response **ret, struct failure *failure) {
     _cleanup_free_ struct local_node *nodes = NULL;
-    char first[ADDRESS_MAX + 1];
-    int r = ERROR_UNSUPPORTED;
 
     if (route->bus)
-        return ask(transport_bus_new(route->bus, route->node, deadline), certificate, ret, failure);
+        return ask_over_bus(transport_bus_new(route->bus, route->node, deadline), certificate, ret,
+                            failure);
     /* An expired certificate is refused over TCP. Root on a node's machine can use D-Bus instead,
      * which needs no certificate. */
     if (certificate_seconds(X509_get0_notAfter(certificate)) <= time(NULL) && geteuid() == 0 &&
         local_nodes_list(&nodes) == 1)
-        return ask(transport_bus_new("system", nodes->name, deadline), certificate, ret, failure);
-    /* Try each endpoint in turn, because some nodes may lack the CA's key. */
-    for (const char *rest = route->endpoints;
-         r == ERROR_UNSUPPORTED && address_list_next(&rest, first);) {
-        _cleanup_free_ char *list = xstrdup(first);
-
-        endpoint_list_merge(&list, rest);
-        endpoint_list_merge(&list, route->endpoints);
-        r = ask(transport_tcp_new_with(list, route->login.tls, deadline), certificate, ret,
-                failure);
-    }
-    return r;
+        return ask_over_bus(transport_bus_new("system", nodes->name, deadline), certificate, ret,
+                            failure);
+    return ask_over_tcp(route, deadline, certificate, ret, failure);
 }
 
 /* Gets a renewed certificate from the cluster, saves it, and then replaces *certificate. The key
@@ -123,7 +152,9 @@ static int renew(const struct route *route, const char *directory, uint32_t time
     return crls_add(directory, CERTIFICATE_USER, crls, failure);
 }
 
-void renewal_run_if_due(const struct route *route) {
+void renewal_run_if_due(const struct route *route, uint32_t round_trip_ms) {
+    /* The request needs a new connection: TCP, TLS and the trial come before it. */
+    uint32_t timeout_ms = INCIDENTAL_TIMEOUT_MS + 4 * round_trip_ms;
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
     _cleanup_free_ char *directory = tls_directory_of_user(&route->login.tls);
     _cleanup_(certificate_free) X509 *certificate = NULL;
@@ -134,7 +165,7 @@ void renewal_run_if_due(const struct route *route) {
     if (route->bus || !directory || stat(directory, &status) < 0 || status.st_uid != geteuid() ||
         access(directory, W_OK) < 0 || load_renewable(directory, &certificate, &failure) != 0 ||
         certificate_renewal_due(certificate, now) > now ||
-        renew(route, directory, INCIDENTAL_TIMEOUT_MS, &certificate, &failure) == 0)
+        renew(route, directory, timeout_ms, &certificate, &failure) == 0)
         return;
     certificate_summarize(certificate, &summary);
     if (certificate_ends_soon(&summary, now))

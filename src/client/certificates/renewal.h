@@ -16,8 +16,9 @@ bool renewal_needs_node(const struct arguments *arguments, const char *directory
 int renewal_run(struct invocation *invocation, const char *directory);
 
 /* Renews the user's certificate as a side effect of an ordinary command, after that command has
- * run. Does nothing unless renewal is due and the user owns the certificate's directory. */
-void renewal_run_if_due(const struct route *route);
+ * run. Does nothing unless renewal is due and the user owns the certificate's directory.
+ * `round_trip_ms` is what the command has measured. */
+void renewal_run_if_due(const struct route *route, uint32_t round_trip_ms);
 
 /* If the connected node reports that the CA is being replaced, updates the user's TLS files for the
  * new CA. */

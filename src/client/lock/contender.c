@@ -1,5 +1,6 @@
 #include "client/lock/contender.h"
 
+#include <inttypes.h>
 #include <sys/param.h>
 #include <unistd.h>
 
@@ -7,6 +8,7 @@
 #include "library/internal.h"
 
 enum { REJOIN_MS = 500, GRANT_MIN_MS = 5000 };
+enum { SLOW_LINE_MS = 10000 }; /* a line that is too slow for this long has not just had a gap */
 
 char *contender_describe(const char *what) {
     char host[256] = "";
@@ -78,6 +80,35 @@ static bool may_rejoin(const struct contender *contender, int code) {
     }
 }
 
+/* Whether the line is too slow to keep the lock. A renewal counts from when it was sent, and the
+ * next one follows its answer, so two round trips must fit into the time until LEASE_STOP. */
+static bool is_line_too_slow(const struct contender *contender) {
+    return 2 * client_status(contender->client).round_trip_ms >=
+           contender->invocation->arguments->ttl_ms * LEASE_STOP / LEASE_END;
+}
+
+/* Keeps a contender from waiting silently for a lock that it cannot use. Returns an exit status. */
+static int check_line(struct contender *contender) {
+    struct failure failure = {0};
+
+    contender->slow_since = is_line_too_slow(contender) ? contender->slow_since ?: loop_now() : 0;
+    if (!contender->slow_since || loop_now() < contender->slow_since + SLOW_LINE_MS)
+        return 0;
+    failure_set(&failure, ERROR_TIMEOUT,
+                "The line is too slow for the lock's TTL: a round trip takes %" PRIu64
+                " ms, and --ttl= must be more than three times that.",
+                client_status(contender->client).round_trip_ms);
+    if (!contender->retries)
+        return fail_call(contender->invocation, ERROR_TIMEOUT, NULL, &failure);
+    if (!contender->has_warned_of_line)
+        warning("still waiting for lock %s: %s", contender->claim.name, failure.message);
+    contender->has_warned_of_line = true;
+    contender->obstacle = failure;
+    contender->slow_since = 0;
+    contender_leave(contender); /* to let the others in */
+    return 0;
+}
+
 int contender_stay_in_queue(struct contender *contender) {
     const struct raftkv_failure *lost;
     struct failure failure = {0};
@@ -93,7 +124,7 @@ int contender_stay_in_queue(struct contender *contender) {
     if (!lost) {
         if (raftkv_session_lease(contender->lease) > 0)
             contender->obstacle = (struct failure){0};
-        return 0;
+        return check_line(contender);
     }
     r = transport_tcp_result(contender->client, lost, &failure);
     if (!may_rejoin(contender, lost->code))
@@ -141,7 +172,9 @@ const char *contender_find_loss(const struct contender *contender) {
 
     if (lost)
         return lost->message;
-    if (loop_now() >= contender_time(contender, LEASE_STOP))
-        return "Its lease could not be renewed in time.";
-    return NULL;
+    if (loop_now() < contender_time(contender, LEASE_STOP))
+        return NULL;
+    if (is_line_too_slow(contender))
+        return "Its lease could not be renewed in time. The line is too slow for its TTL.";
+    return "Its lease could not be renewed in time.";
 }

@@ -43,6 +43,8 @@ struct contender {
     struct raftkv_lock *lock;
     bool had_lease;
     uint64_t rejoin_at;
+    uint64_t slow_since; /* since when the line has been too slow for the TTL; 0: it is not */
+    bool has_warned_of_line;
     /* Why the contender has lost its place in the queue. A new lease clears it. */
     struct failure obstacle;
 };

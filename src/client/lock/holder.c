@@ -107,6 +107,7 @@ static void request_queue(struct queue_display *display) {
     display->call =
         client_call_new(display->client, REQUEST_OF(LIST, list, &list), 3 * DISPLAY_INTERVAL_MS,
                         (struct receiver){.take = take_queue, .data = display});
+    call_set_patient(display->call);
 }
 
 /* Refreshes the display if that is due, without blocking. Call this regularly. `lease` is the ID of
@@ -164,7 +165,7 @@ static bool outage_is_too_long(struct holder *holder, uint64_t now) {
  * not ask for the holder, because that would only delay the exit. */
 static int give_up(struct holder *holder, struct queue_display *display, const char *why) {
     const struct contender *contender = &holder->contender;
-    uint64_t until = loop_now() + HOLDER_ANSWER_MS;
+    uint64_t until = loop_now() + HOLDER_ANSWER_MS + client_status(contender->client).round_trip_ms;
 
     if (client_status(contender->client).is_connected && contender->lease) {
         display->lease = raftkv_session_lease(contender->lease);

@@ -142,6 +142,8 @@ int contact_call(const struct new_node *node, const struct authority *spare,
         reason = identify(&stream, credentials, contact, deadline);
     else if (contact->key_id.text[0])
         reason = "this machine's TLS files are gone";
+    if (!reason) /* on a slow line, connecting has used up most of the time */
+        deadline = transport_now() + CALL_MS;
     r = reason ? unreachable(contact, reason, failure)
                : direct_call(&stream, contact->address, request, deadline, ret, failure);
     contact->is_running |= r >= 0;

@@ -62,6 +62,12 @@ char *transport_tcp_endpoints(struct transport *base) {
     return list;
 }
 
+uint32_t transport_tcp_round_trip(struct transport *base) {
+    const struct tcp_transport *t = container_of(base, struct tcp_transport, base);
+
+    return t->client ? (uint32_t)client_status(t->client).round_trip_ms : 0;
+}
+
 void transport_tcp_leave(struct transport *base) {
     const struct tcp_transport *t = container_of(base, struct tcp_transport, base);
 
@@ -93,6 +99,8 @@ static int tcp_call(struct transport *base, Request *request, Response **ret,
     call_set_policy(call, base->repeats ? RETRY_ALWAYS : RETRY_IF_SAFE, GIVE_UP_IF_UNAVAILABLE);
     if (base->repeats && request->body_case == RAFTKV__V1__REQUEST__BODY_GRANT_LEASE)
         call_set_harmless(call);
+    if (!base->is_strict)
+        call_set_patient(call);
     if (base->session)
         session_take(base->session, call);
     r = client_wait_until(t->client, is_done, &waiter, -1);

@@ -33,6 +33,8 @@ struct transport {
     struct raftkv_session *session; /* over TCP: the call in flight is a write of this session */
     bool repeats; /* of the call under way: a write may be sent again, and is then, as a read */
     bool was_repeated; /* see transport_call_again() */
+    /* Over TCP, a slow line extends the deadline (call_set_patient()), unless this is set. */
+    bool is_strict;
 };
 
 /*
@@ -50,6 +52,8 @@ char *transport_tcp_endpoints(struct transport *transport);
 /* The libraftkv client of a TCP transport, which keeps owning it. Returns 0 or a negative errno. */
 int transport_tcp_client(struct transport *transport, struct raftkv_client **ret,
                          struct failure *failure);
+/* The round trip to the node that a TCP transport uses, in milliseconds; 0: not known. */
+uint32_t transport_tcp_round_trip(struct transport *transport);
 /* Makes a TCP transport send its next call to the next endpoint. */
 void transport_tcp_leave(struct transport *transport);
 /* Converts a failure that this client has just reported to the result of transport_call(). */

@@ -12,6 +12,7 @@ from lib.certificates import Authority, client_context
 from lib.client import Client, Refused
 from lib.cluster import BUILD, RAFTKVCTL, RAFTKVD, assert_no_complaint, environment, run
 from lib.faults import needs_preload
+from lib.lines import SATELLITE, Line
 from lib.processes import start_process
 from lib.secured import ask, reload, says, serial_number
 from lib.waiting import LIMIT, SANITIZED, wait_until
@@ -235,6 +236,16 @@ def test_revoking_a_name_reaches_what_other_nodes_have_renewed(secured):
     revoke("node", second.name)
     distribute()
     says(first, "the certificate of the other side has been revoked")
+
+
+@pytest.mark.long
+def test_an_ordinary_command_renews_over_a_slow_line(secured):
+    (node,) = start(secured, 1)
+    bob = add_user(secured, "bob", start=-2 * DAY)
+    before = certificate_of(bob)
+    with Line(SATELLITE).leading_out(node.client_port) as line:
+        result = run(RAFTKVCTL, f"--endpoints={line.address}", "whoami", variables={"RAFTKV_TLS": str(bob)})
+    assert result.returncode == 0 and certificate_of(bob) != before, result.stderr
 
 
 def test_a_removed_node_renews_no_certificate_of_a_user(secured):

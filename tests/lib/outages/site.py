@@ -235,7 +235,8 @@ class Site(ExitStack):
         if not awake:
             raise ConnectionRefusedError("no node runs")
         node = node or awake[-1]
-        client = self.clients.pop(node.process.pid, None) or self.enter_context(node.client(limit=self.call_seconds + 1.5))
+        limit = self.call_seconds + 1.5
+        client = self.clients.pop(node.process.pid, None) or self.enter_context(node.client(limit=limit))
         try:
             response = client.call(kind, timeout_ms=int(1000 * self.call_seconds), **fields)
         except BaseException:
