@@ -190,7 +190,7 @@ def check_journal(page, ids, catalog):
 
 # Who may say something that has no id: nothing there is about elections, the membership, states or peers.
 PLAIN = ("src/base/", "src/api/dbus/", "src/daemon/", "src/service/", "src/node/storage/space.c", "src/node/storage/storage.c",
-         "src/net/backpressure.c", "src/etcd_command/")  # fmt: skip
+         "src/net/backpressure.c", "src/etcd_command/", "src/api/etcd/admin/snapshot.c")  # fmt: skip
 
 
 def check_ids_of_messages(repository):
