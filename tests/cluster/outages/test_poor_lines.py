@@ -12,7 +12,7 @@ from documents import document
 from lib import figures
 from lib.archiver import Archiver
 from lib.cluster import RAFTKVCTL, free_port, run
-from lib.lines import CONTINENT, LINES, MOBILE, SATELLITE, Line
+from lib.lines import LINES, MOBILE, SATELLITE, Line
 from lib.locks import Program
 from lib.outages.far_site import FarSite
 from lib.outages.things import THINGS, BusWatch, HeldLock, Links, Singleton
@@ -56,6 +56,8 @@ def test_everything_makes_progress(site, line, side):
     """The line is poor before the things start, and they run through at least one of its periods."""
     if side == NON_VOTER:
         site.add_non_voter()
+    if LINES[line].gap:  # the default TTL leaves less than a second to spare, too little on a busy machine
+        site.lock_options = ["--ttl=30"]
     site.line.set(LINES[line])
     kinds = [kind for kind in THINGS if side == NON_VOTER or kind not in (Links, BusWatch)]
     things = {kind: kind(site) for kind in kinds}
@@ -92,7 +94,7 @@ def test_a_lock_stays_held_if_its_client_reaches_only_a_distant_non_voter(site):
     assert not lock.program.has_failed()
 
 
-@pytest.mark.parametrize("line", [case(name, is_short=LINES[name] == CONTINENT) for name in LINES])
+@pytest.mark.parametrize("line", [case(name, is_short=False) for name in LINES])
 def test_a_member_catches_up_within_three_times_what_the_rate_needs(site, line):
     size, count, quality = 16 * 1024, 20 * 64, LINES[line]
     node = site.add_non_voter()

@@ -119,6 +119,7 @@ class Program:
 
 class Site(ExitStack):
     call_seconds = 0.5  # the timeout of the test's own requests
+    lock_options = ()  # for the held lock and the singleton
 
     def __init__(self, directory, clock_of=None):
         """`clock_of` is the machine that `self.clock` applies to: "client", or the clients' node as a "signer"

@@ -156,7 +156,8 @@ class HeldLock(Thing):
 
     def __init__(self, site):
         super().__init__(site)
-        self.program = site.start("holder", RAFTKVCTL, "lock", "held", "--", "sleep", "infinity")
+        words = [RAFTKVCTL, "lock", "held", *site.lock_options, "--", "sleep", "infinity"]
+        self.program = site.start("holder", *words)
         self.lease = self.remaining_ms = None
 
     def is_ready(self, events):
@@ -270,7 +271,7 @@ class Singleton(Thing):
         wait_until("the service manager is ready", lambda: "ready" in self.manager.said().split())
         words, notify = [RAFTKVCTL, "singleton", "job"], "/run/systemd/notify"
         site.start("guard", *words, "--guard", unit="raftkv-guard", NOTIFY_SOCKET=notify)
-        site.start("singleton", *words, unit="raftkv-singleton", NOTIFY_SOCKET=notify)
+        site.start("singleton", *words, *site.lock_options, unit="raftkv-singleton", NOTIFY_SOCKET=notify)
 
     def works(self, events):
         """The unit runs, with the token of the lock's current holder."""
