@@ -15,7 +15,8 @@ from lib.waiting import SANITIZED
 
 def files_of(node):
     """A replaced file differs even if its content is the same."""
-    return {file: (file.stat().st_ino, file.stat().st_mtime_ns) for file in [node.data, *node.data.rglob("*")]}
+    files = [node.data, *node.data.rglob("*")]
+    return {file: (file.stat().st_ino, file.stat().st_mtime_ns) for file in files}
 
 
 def assert_refused(node, reason):
@@ -83,7 +84,7 @@ def test_a_second_start_names_the_directory_and_not_the_port(node, make_node, di
     assert "is in use by another process" in second.fails_to_start()[1]
 
 
-@pytest.mark.skipif(AS_UNITS or SANITIZED or os.getuid() != 0, reason="needs root, and only the node's own threads")
+@pytest.mark.skipif(AS_UNITS or SANITIZED or os.getuid() != 0, reason="needs root, and no other threads")
 def test_a_limit_on_threads_is_named(make_node, directory):
     user = 1_000_000 + os.getpid()  # the limit counts all threads of a user
     node = make_node(bootstrap=True, place=directory / "own")

@@ -1,11 +1,12 @@
-"""The ballast at a quota and on other file systems (programs/other_file_system.c), and where it cannot help."""
+"""The ballast at a quota and on other file systems (other_file_system.c), and where it cannot help."""
 
 import os
+import re
 import subprocess
 
 import pytest
 
-from documents import blocks, commands, section
+from documents import section
 from lib.faults import needs_preload
 from lib.scraping import metrics_of
 from lib.small_disks import needs_mounts, own_disk
@@ -20,8 +21,12 @@ def imitating(kind, node):
     return {"LD_PRELOAD": library, "FILE_SYSTEM": kind, "FILE_SYSTEM_AT": node.data}
 
 
+def reported_ballast(node):
+    return metrics_of(node)["disk_ballast_bytes"]
+
+
 def wait_for_ballast(node):
-    wait_until("space is set aside", lambda: metrics_of(node)["disk_ballast_bytes"] == 32 * MIB)
+    wait_until("space is set aside", lambda: reported_ballast(node) == 32 * MIB)
 
 
 @needs_preload
@@ -57,10 +62,8 @@ def test_a_ballast_that_holds_no_space_is_not_reported(make_node):
     with own_disk(node) as disk:
         node.start(**imitating("zfs", node))
         ballast = disk.path / "ballast"
-        wait_until("it has tried", lambda: "Cannot reserve space" in node.said() or ballast.stat().st_size)
-        wait_until("it has given up", lambda: metrics_of(node)["disk_ballast_bytes"] or not ballast.stat().st_size)
-        assert metrics_of(node)["disk_ballast_bytes"] == 0
-        wait_until("it says so", lambda: "Cannot reserve space" in node.said())
+        wait_until("it has tried", lambda: "Cannot reserve space" in node.said() or reported_ballast(node))
+        assert reported_ballast(node) == ballast.stat().st_size == 0
         node.stop()
 
 
@@ -72,12 +75,12 @@ def test_the_recipe_for_ext4_keeps_the_ballast_from_roots_reserve(make_node):
         for size in "1M", "4K", "4K":
             shell(f'dd if=/dev/zero bs={size} >> "$0/filler"; sync -f "$0"')
 
-    [(_, recipe, _)] = commands(blocks(section("docs/guide/planning.md", "## Disks"), "console")[0])
+    [recipe] = re.findall("`(tune2fs .*?)`", section("docs/guide/planning.md", "## Disks"))
     node = make_node(bootstrap=True, settings=["ReserveBytes=32M"])
     with own_disk(node) as disk:
         # As on a large disk, root's reserve is larger than the ballast.
-        script = 'cd "$0" && truncate -s 250M image && mkfs.ext4 -q -b 4096 -m 25 image && mount -o loop image "$0"'
-        if shell(script).returncode:
+        make = "truncate -s 250M image && mkfs.ext4 -q -b 4096 -m 25 image"
+        if shell(f'cd "$0" && {make} && mount -o loop image "$0"').returncode:
             pytest.skip("needs ext4 and a loop device")
         os.chown(disk.path, 65534, 65534)
         node.start()
@@ -86,7 +89,7 @@ def test_the_recipe_for_ext4_keeps_the_ballast_from_roots_reserve(make_node):
         fill_as_root()
         assert "No space left" in node.fails_to_start()[1]
 
-        recipe = recipe.replace("/dev/sdb1", "image")
+        recipe = recipe.replace("DEVICE", "image")
         result = shell(f'umount "$0" && cd "$0" && {recipe} && mount -o loop image "$0"')
         assert result.returncode == 0, result.stderr
         disk.empty()
