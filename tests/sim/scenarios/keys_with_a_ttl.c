@@ -98,9 +98,10 @@ static void note_command(uint64_t index, const Raftkv__V1__Command *command) {
 
 static void check_answer(void *data, const Raftkv__V1__Response *response) {
     const Raftkv__V1__Error *error = response->error;
+    const struct machine *asked = data;
 
-    (void)data;
-    if (story.ttls_ms[response->id] == 0)
+    /* No client receives what a crashed node sends while it is freed. */
+    if (asked->ghost || story.ttls_ms[response->id] == 0)
         return;
     if (!error)
         must(model_operation(response->id) == response->put->revision,
@@ -111,9 +112,15 @@ static void check_answer(void *data, const Raftkv__V1__Response *response) {
 }
 
 static void ask(struct machine *machine, Raftkv__V1__Request *request) {
-    if (machine)
-        scenario_ask(machine, request, check_answer);
-    requests_free(request);
+    const struct service_caller caller = {
+        .door = "", .asker.machine = true, .reply = check_answer, .data = machine};
+
+    if (!machine) {
+        requests_free(request);
+        return;
+    }
+    service_handle_for(node_service(machine->node), request, &caller);
+    machine_turn(machine);
 }
 
 static uint64_t next_operation(void) {
