@@ -13,6 +13,7 @@
 #include "library/replaced_files.h"
 #include "library/response.h"
 #include "library/secure.h"
+#include "library/ttl_fallback.h"
 #include "proto/requests.h"
 
 /* ---- calls ---- */

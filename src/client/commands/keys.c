@@ -11,7 +11,7 @@
 #include "client/core/hints.h"
 #include "client/output/text.h"
 #include "client/write/writes.h"
-#include "library/ttl_fallback.h"
+#include "library/internal.h"
 
 /* The condition of a put or delete. Returns `compare` filled in, or NULL when there is none. */
 static Raftkv__V1__Compare *condition_of(const struct arguments *arguments,

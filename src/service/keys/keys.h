@@ -1,6 +1,6 @@
 /*
  * service/keys: put, get, delete, list and transactions. It never changes the state itself: it
- * proposes commands, which the state machine applies. May use the core and auth.
+ * proposes commands, which the state machine applies. May use the core, auth, history and lease.
  */
 #pragma once
 

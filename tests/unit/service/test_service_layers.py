@@ -1,18 +1,19 @@
 #!/usr/bin/python3
 """The service's core includes no header of a feature. Features include each other's headers only for
-authorization and for the start of the history. Invitations may also include cluster/cluster.h."""
+authorization and for the start of the history. PAIRS has the exceptions for single features."""
 
 import re
 import sys
 from pathlib import Path
 
 SHARED = {"auth/rights.h", "auth/user_record.h", "auth/audit.h", "auth/callers.h", "history/history.h"}
+PAIRS = {("invite", "cluster/cluster.h"), ("keys", "lease/key_leases.h")}
 
 
 def is_allowed(folder, header):
     if header in ("service.h", "condition.h") or header.startswith(("core/", f"{folder}/")):
         return True
-    return (folder != "core" and header in SHARED) or (folder, header) == ("invite", "cluster/cluster.h")
+    return (folder != "core" and header in SHARED) or (folder, header) in PAIRS
 
 
 def main():
