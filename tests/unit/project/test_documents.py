@@ -32,7 +32,7 @@ def anchors(page):
 
 
 def check_links(page):
-    for link in re.findall(r"\]\(([^)]+)\)", page.read_text()):
+    for link in re.findall(r"\]\(([^)]+)\)", without_blocks(page.read_text())):
         if "://" in link:
             continue
         path, _, anchor = link.partition("#")
