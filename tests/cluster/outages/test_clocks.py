@@ -14,6 +14,7 @@ from lib.cluster import environment
 from lib.faults import needs_preload
 from lib.machines import add_user, form_cluster, refusal, set_up, stop
 from lib.processes import start_process
+from lib.releases import build_release
 from lib.small_disks import needs_mounts
 from lib.waiting import wait_until
 
@@ -109,7 +110,8 @@ def test_a_new_ca_is_dated_back_but_not_yet_near_its_end(network, directory):
 def test_a_node_that_started_with_its_clock_behind_keeps_its_renewed_certificate(network, can_sign, error):
     """The right time is 400 days after init here, when the node's first certificate has expired."""
     [member] = form_cluster(network, 1)
-    member.ok("certificate", "user", "admin", "--days=3000", f"--directory={member.directory}/lasting")
+    lasting = f"{member.directory}/lasting"
+    member.ok("certificate", "user", "admin", "--days=3000", f"--directory={lasting}")
     clock = give_clock(member, error=400 * DAY)
     restart(member)
     renewed = member.data / member.name / "tls.crt"
@@ -122,7 +124,7 @@ def test_a_node_that_started_with_its_clock_behind_keeps_its_renewed_certificate
         wait_until("health names the clock", lambda: "the clock of db-1 shows 1970" in problems(member))
     clock.set(400 * DAY)
     words = "--endpoints=192.0.2.11:4711", "put", "key", "value"
-    wait_until("it serves", lambda: member.ctl(*words, RAFTKV_TLS=f"{member.directory}/lasting").returncode == 0)
+    wait_until("it serves", lambda: member.ctl(*words, RAFTKV_TLS=lasting).returncode == 0)
     assert renewed.read_text() == before
 
 
@@ -224,3 +226,15 @@ def test_the_last_backups_are_kept_whatever_their_dates(network, error):
         revisions.append(member.ok(*route, "backup", "--keep=3", place, wrapper=clock.wrapper)["index"])
         kept = [json.loads(member.ctl("check", file).stdout)["index"] for file in place.iterdir()]
         assert sorted(kept) == revisions[-3:]
+
+
+@LONG
+def test_the_last_release_uses_and_replaces_a_ca_that_is_dated_back(network):
+    [member] = form_cluster(network, 1)
+    member.use_programs(build_release("c808d954") / "src")
+    restart(member)
+    wait_until("it is healthy", lambda: is_healthy(member))
+    member.ok("invite", "--user=shop", "--role=app")
+    steps = " ".join(member.ok("certificate", "rotate", "--yes")["steps"])
+    assert "admin" in steps and "shop" not in steps  # an extended CA would lock out shop too
+    wait_until("it is healthy with the new CA", lambda: is_healthy(member))

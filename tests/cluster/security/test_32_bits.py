@@ -33,7 +33,8 @@ def test_the_unit_tests_of_certificates_pass_with_32_bits(directory):
         "gcc", "-m32", "-D_GNU_SOURCE", "-D_FILE_OFFSET_BITS=64", "-Wall", "-Werror", f"--sysroot={root}",
         f"-B{root}/usr/lib/gcc/i686-linux-gnu/12", *(f"-B{place}" for place in libraries),
         f"-isystem{root}/usr/include/i386-linux-gnu", f"-I{REPOSITORY}/src", "-ffunction-sections",
-        size, *(REPOSITORY / name for name in SOURCES), "-Wl,--gc-sections", "-lcrypto", "-lcmocka", "-o", program,
+        size, *(REPOSITORY / name for name in SOURCES),
+        "-Wl,--gc-sections", "-lcrypto", "-lcmocka", "-o", program,
     ]  # fmt: skip
     loader = [libraries[0] / "ld-linux.so.2", "--library-path", ":".join(map(str, libraries))]
     for command in build, [*loader, program]:

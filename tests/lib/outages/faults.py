@@ -12,7 +12,11 @@ from lib.processes import processes_of
 from lib.waiting import wait_until
 
 FAULTS = {}
-CLOCK_ERRORS = {"in 1970": back_to_1970, "a year ahead": lambda: YEAR, "twenty years ahead": lambda: 20 * YEAR}
+CLOCK_ERRORS = {
+    "in 1970": back_to_1970,
+    "a year ahead": lambda: YEAR,
+    "twenty years ahead": lambda: 20 * YEAR,
+}
 # These programs keep their limit of descriptors. The singleton's guard needs descriptors to stop the unit,
 # and service-manager stands in for systemd.
 KEEP_DESCRIPTORS = ("guard", "service-manager")

@@ -122,8 +122,8 @@ class Site(ExitStack):
     lock_options = ()  # for the held lock and the singleton
 
     def __init__(self, directory, clock_of=None):
-        """`clock_of` is the machine that `self.clock` applies to: "client", or the clients' node as a "signer"
-        or as a "follower", which lacks the CA's key."""
+        """`clock_of` is the machine that `self.clock` applies to: "client", or the clients' node as a
+        "signer" or as a "follower", which lacks the CA's key."""
         super().__init__()
         self.directory, self.clock_of = directory, clock_of
         self.clock = clock_of and Clock(directory / "clock")

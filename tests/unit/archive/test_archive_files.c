@@ -156,6 +156,19 @@ static void assert_one_span(struct fixture *f, uint64_t last) {
     assert_int_equal(spans[0].last.revision, last);
 }
 
+static void files_from_a_clock_that_was_ahead_do_not_wait_for_their_date(void **state) {
+    struct fixture *f = *state;
+
+    write_base(f, AT(1, 0));
+    write_files(f, 2, 129);
+    assert_int_equal(combine(f, 0), 0);
+    assert_int_equal(archive_combine(&f->archive, 60, &f->failure), 0); /* the clock is in 1970 */
+    assert_int_equal(count_files(f), 1 + 128 + 2);
+    assert_int_equal(combine(f, -(uint64_t)(2 * ARCHIVE_COPY_SEC)), 0);
+    assert_int_equal(count_files(f), 1 + 2 + 11);
+    assert_one_span(f, 129);
+}
+
 static void past_minutes_hours_and_days_become_one_file_each(void **state) {
     struct fixture *f = *state;
 
@@ -246,6 +259,7 @@ int main(void) {
         WITH_ARCHIVE(the_writer_stores_nothing_that_the_reader_refuses),
         WITH_ARCHIVE(a_write_that_fails_at_any_byte_leaves_nothing_and_can_be_repeated),
         WITH_ARCHIVE(past_minutes_hours_and_days_become_one_file_each),
+        WITH_ARCHIVE(files_from_a_clock_that_was_ahead_do_not_wait_for_their_date),
         WITH_ARCHIVE(a_damaged_file_is_neither_combined_nor_trusted_to_replace_others),
     };
 
