@@ -491,6 +491,21 @@ def test_a_node_with_a_host_name_and_an_old_one_explain_why_they_do_not_link(mak
     wait_until("the old node logs the reason", lambda: reason in old.said())
 
 
+def test_the_latest_release_restores_a_snapshot_in_etcds_format(make_cluster, directory):
+    snapshot, port = directory / "etcd.db", f"127.0.0.1:{free_port()}"
+    cluster = make_cluster(1, [f"ListenEtcd={port}", "EtcdSnapshotFormat=etcd"])
+    new = cluster.leader()
+    with new.client() as client:
+        client.put(b"key", b"value", lease=client.call("grant_lease", ttl_ms=900500).lease)
+    run("etcdctl", f"--endpoints={port}", "--dial-timeout=3m", "snapshot", "save", snapshot, check=True)
+    assert not snapshot.read_bytes().startswith(b"RAFTKVBK")
+    cluster.program, cluster.settings = daemon_of(LATEST), []
+    old = cluster.make_node("old")
+    run(*old.command(), f"--restore={snapshot}", check=True)
+    old.start()
+    assert old.contents() == new.contents() != {}
+
+
 def test_a_release_without_bcrypt_is_kept_from_the_passwords_of_etcd(make_cluster, directory):
     snapshot, backup = directory / "etcd.db", directory / "backup"
     with RealEtcd(directory, "--heartbeat-interval=10", "--election-timeout=100", "--bcrypt-cost=4") as etcd:
