@@ -18,9 +18,9 @@
 
 /* How a message about a damaged data directory ends. */
 #define DAMAGE_ADVICE                                                                            \
-    "To rejoin: run `raftkvctl member remove NAME` on another node; move the data directory "    \
-    "away; start this one; run `raftkvctl member add NAME ADDRESS`. If no other member has the " \
-    "data, save it with `" SALVAGE_COMMAND "`."
+    "To rejoin: unless NAME was replaced, run `raftkvctl member remove NAME` on another node; "  \
+    "move the data directory away; start this one; run `raftkvctl member add NAME ADDRESS`. If " \
+    "it is the last copy, save it with `" SALVAGE_COMMAND "`."
 
 /* How a message about the data of a newer release ends. */
 #define NEWER_ADVICE "It was written by a newer version of raftkvd. Install that version again."
