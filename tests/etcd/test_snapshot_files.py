@@ -165,5 +165,6 @@ def test_a_pipe_is_checked_and_imported(old, cluster, etcd):
     assert run(RAFTKVCTL, "check", "-", input=data, text=False).stdout.startswith(b"snapshot of etcd, rev")
     endpoints = f"--endpoints={cluster.nodes[0].client_address}"
     result = run(RAFTKVCTL, endpoints, "import", "--prefix=lar", "-", input=data, text=False)
-    assert (result.stdout, result.stderr) == (b"imported 1 key\n", b"")
+    origin = b"raftkvctl: The data is that of an unknown cluster at an unknown time.\n"
+    assert (result.stdout, result.stderr) == (b"imported 1 key\n", origin)
     assert etcd.call("Range", key=b"large").kvs[0].value == old.items[-1].value

@@ -98,7 +98,8 @@ def test_large_data_shows_progress_on_a_terminal_and_nothing_in_a_pipe(make_clus
         if show is on_a_terminal:
             assert re.search(r"\r\d+ %", said) and "\r\033[Kraftkvd: No majority" in said
         else:
-            assert said.returncode == 0 and re.fullmatch(r"raftkvd: No majority .*=none\.\n", said.stderr)
+            lines = r"raftkvd: The data is .* ago\.\nraftkvd: No majority .*=none\.\n"
+            assert said.returncode == 0 and re.fullmatch(lines, said.stderr)
             assert re.search(r"cluster \w{16}\.\nThat is the state of \d{4}-\d\d-\d\d", said.stdout)
     file.unlink()
 
