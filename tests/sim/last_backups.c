@@ -1,6 +1,7 @@
 #include "last_backups.h"
 
 #include "machine.h"
+#include "model_times.h"
 #include "oracle.h"
 #include "proto/requests.h"
 #include "service/core/call.h"
@@ -24,6 +25,16 @@ static bool lacks_it(const struct machine *machine) {
     return lacks;
 }
 
+static void check_last_write(const struct machine *machine) {
+    Raftkv__V1__MemberStatus *status = service_local_status(node_service(machine->node));
+
+    if (status->role == RAFTKV__V1__ROLE__ROLE_VOTER && status->leader[0] &&
+        status->applied_index > 0 && status->applied_index == status->last_index)
+        must(status->last_write == model_times_of(status->applied_index),
+             "%s reports a wrong time of its last write", machine->name);
+    raftkv__v1__member_status__free_unpacked(status, NULL);
+}
+
 void last_backups_check(void) {
     Raftkv__V1__RecordBackupRequest body = RAFTKV__V1__RECORD_BACKUP_REQUEST__INIT;
     uint64_t limit = world_now() + LIMIT_S * (uint64_t)SECOND;
@@ -32,6 +43,9 @@ void last_backups_check(void) {
 
     if (!leader)
         return;
+    for (unsigned i = 1; i <= machine_count; i++)
+        if (machine_up(&machines[i]) && !machines[i].second_cluster)
+            check_last_write(&machines[i]);
     body.taken = TAKEN;
     service_submit_as_node(node_service(leader->node), DOOR_NODE,
                            REQUEST_OF(RECORD_BACKUP, record_backup, &body), recorded, &is_recorded);

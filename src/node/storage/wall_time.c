@@ -29,9 +29,8 @@ static void inherit_time(struct wall_time *wall, uint64_t time) {
         wall->start_offset - recorded <= TRUSTED_OUTAGE_MS ? wall->start_offset : recorded;
 }
 
-static void note_write(struct wall_time *wall, struct kv_moment moment) {
-    if (moment.revision >= wall->last_write.revision)
-        wall->last_write = moment;
+uint64_t wall_time_last_write(const struct wall_time *wall, uint64_t applied) {
+    return applied < wall->logged.revision ? wall->logged.time : wall->applied_time;
 }
 
 void wall_time_read_log(struct node *node, uint64_t applied, uint64_t last_index) {
@@ -44,7 +43,7 @@ void wall_time_read_log(struct node *node, uint64_t applied, uint64_t last_index
             return;
         time = kv_last_time_in(entry, count);
         if (time > 0) {
-            note_write(&node->storage->wall_time, (struct kv_moment){index, time});
+            node->storage->wall_time.logged = (struct kv_moment){index, time};
             return;
         }
     }
@@ -60,7 +59,7 @@ void wall_time_start(struct node *node, uint64_t applied, uint64_t time) {
     wall->started = (int64_t)host->now(host);
     wall->start_offset = (int64_t)host->wall_clock(host) - wall->started;
     inherit_time(wall, time);
-    note_write(wall, (struct kv_moment){applied, time});
+    wall->applied_time = time;
 }
 
 void wall_time_stamp(void *data, struct proposal *proposal) {
@@ -88,7 +87,7 @@ static void check_agreement(struct node *node, uint64_t recorded) {
 void wall_time_applied(struct node *node, struct kv_moment moment) {
     struct wall_time *wall = &node->storage->wall_time;
 
-    note_write(wall, moment);
+    wall->applied_time = moment.time;
     if (moment.revision <= wall->inherited) {
         inherit_time(wall, moment.time);
         return;

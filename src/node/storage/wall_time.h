@@ -12,12 +12,13 @@
 struct node;
 
 struct wall_time {
-    uint64_t inherited;   /* the last revision from before this start, or of an installed state */
-    int64_t offset;       /* recorded time minus host time, in ms; never overestimated */
-    int64_t started;      /* the host time of this start or install */
-    int64_t start_offset; /* the wall clock minus the host time, at `started` */
-    struct kv_moment last_write; /* the newest time in the state, or in the log at the start */
-    bool disagrees;              /* the recorded time is far ahead of the wall clock */
+    uint64_t inherited;    /* the last revision from before this start, or of an installed state */
+    int64_t offset;        /* recorded time minus host time, in ms; never overestimated */
+    int64_t started;       /* the host time of this start or install */
+    int64_t start_offset;  /* the wall clock minus the host time, at `started` */
+    uint64_t applied_time; /* the recorded time of the state */
+    struct kv_moment logged; /* the last time that only the log had at the start */
+    bool disagrees;          /* the recorded time is far ahead of the wall clock */
 };
 
 /* Starts from the applied index and the time of a state that was just opened or installed. */
@@ -26,6 +27,8 @@ void wall_time_start(struct node *node, uint64_t applied, uint64_t time);
  * without a leader does not apply them, but a recovery would. Blocks, so call it only at a start.
  */
 void wall_time_read_log(struct node *node, uint64_t applied, uint64_t last_index);
+/* Returns the time of the last write that has reached this node, or 0 if it is unknown. */
+uint64_t wall_time_last_write(const struct wall_time *wall, uint64_t applied);
 /* Implements member_effects.submitting. Adds the time to the first command of each second. */
 void wall_time_stamp(void *data, struct proposal *proposal);
 /* Updates the offset after an applied revision has changed the recorded time. */
