@@ -40,7 +40,7 @@ VM_PROGRAMS = ["src/daemon/raftkvd", "src/client/raftkvctl", "bench/raftkv-bench
 # tests.
 SYSTEM_GUIDES = [
     f"tests/system/test_{name}.py"
-    for name in ("dependents", "emergencies", "front_page", "install", "month", "recipes", "rollouts")
+    for name in "dependents drill emergencies front_page install month recipes rollouts".split()
 ]
 # A wrapper that applies a test's niceness to its autogroup. meson starts each test in a new session, which
 # would otherwise get a full share of the processors; see sched(7).
