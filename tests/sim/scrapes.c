@@ -1,9 +1,12 @@
 #include "scrapes.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "machine.h"
+#include "model_times.h"
+#include "proto/health.h"
 #include "service/cluster/shared_settings.h"
 #include "service/monitor/probes.h"
 
@@ -31,11 +34,32 @@ static void scraped(struct scrape *scrape, const char *text) {
     scrape->done = NULL;
 }
 
+/* Judges the statuses of two machines as if they had arrived at the same instant. */
+static void check_clocks(const struct machine *a, const struct machine *b) {
+    enum { NEAR_MS = 50 * 1000, FAR_MS = 70 * 1000 };
+    int64_t apart = llabs(a->host.wall_clock_error - b->host.wall_clock_error);
+    Raftkv__V1__MemberStatus *members[] = {service_local_status(node_service(a->node)),
+                                           service_local_status(node_service(b->node))};
+    Raftkv__V1__StatusResponse status = {.self = members[0], .members = members, .n_members = 2};
+    Raftkv__V1__Health *health = health_judge(&status, 0);
+    bool is_named = false;
+
+    for (size_t i = 0; i < health->n_problems; i++)
+        is_named |= strstr(health->problems[i], "the clock of") != NULL;
+    must(is_named || apart < FAR_MS, "the health does not name a wrong clock");
+    must(!is_named || apart > NEAR_MS, "the health names a clock that is right");
+    raftkv__v1__health__free_unpacked(health, NULL);
+    raftkv__v1__member_status__free_unpacked(members[0], NULL);
+    raftkv__v1__member_status__free_unpacked(members[1], NULL);
+}
+
 void scrapes_begin(struct machine *machine) {
     struct scrape *scrape = &scrapes[machine->number].scrape;
 
     if (!machine_up(machine) || scrape->done)
         return;
+    if (model_times_enabled() && machine_up(&machines[1]))
+        check_clocks(machine, &machines[1]);
     scrape->done = scraped;
     scrapes[machine->number].due = machine_clock(machine) + SCRAPE_WAIT_MS;
     service_set_slow_threshold(node_service(machine->node), SLOW_REQUEST_MS);
