@@ -16,10 +16,10 @@ from pathlib import Path
 REPOSITORY = Path(sys.argv.pop())
 TOOLS = "awk bash cat chmod dirname flock grep rm sed sort xargs".split()
 LIBRARIES = "case $2 in raft) echo 0.22.1 ;; *) echo 999 ;; esac"
-OLD_LIBRARIES = "case $2 in raft) echo 0.11.3 ;; libsystemd) echo 249 ;; libuv) exit 1 ;; *) echo 9 ;; esac"
+OLD_LIBRARIES = "case $2 in raft) echo 0.11.3 ;; libsystemd) echo 249 ;; libuv) exit 1 ;; *) echo 99 ;; esac"
 OLD_PACKAGES = r"""[ $# != 1 ] || echo "release o=Ubuntu,c=$COMPONENT"
 shift; for name; do
-    case $name in libsystemd-dev) version=249.11-0ubuntu3 ;; libuv1-dev) continue ;; *) version=1:9-1 ;; esac
+    case $name in libsystemd-dev) version=249.11-0ubuntu3 ;; libuv1-dev) continue ;; *) version=1:99-1 ;; esac
     printf '%s:\n  Installed: (none)\n  Candidate: %s\n' $name $version
 done"""
 BUSY_APT = """case $* in
