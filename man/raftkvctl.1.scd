@@ -1457,8 +1457,9 @@ is an error. An option that would have no effect causes a warning, or an error i
 
 *--timeout*=_SECONDS_
 	Time limit, from 0.001 to 3600. Default: 20. Units from *systemd.time*(7) are accepted: _500ms_, _5s_, _1min 30s_.
-	For *list*, the default applies to each page, and a given limit to the whole list. A slow line extends the default. Over D-Bus, a write that the leader has
-	not confirmed after 20 s fails with an unknown outcome even if the limit is longer, because it cannot be sent again.
+	For *list*, the default applies to each page, and a given limit to the whole list. A slow line extends the default.
+	Over D-Bus, a write that the leader has not confirmed after 20 s fails with an unknown outcome even if the limit is longer,
+	because it cannot be sent again.
 
 *--user*=_NAME_
 	Log in as this user, with a password. Default: $RAFTKV_USER. Over D-Bus, your Unix user ID identifies you instead.

@@ -660,14 +660,17 @@ bool call_missed(struct raftkv_pending *call);
 void call_lost(struct raftkv_pending *call, const struct failure *failure, bool untouched);
 /* Runs the callbacks of the calls in `ended`. */
 void calls_deliver(struct raftkv_client *client);
+void failure_of(struct failure *ret, const Raftkv__V1__Error *error);
+void receiver_give(const struct receiver *receiver, Raftkv__V1__Response **response,
+                   const struct failure *failure);
+
+/* ---- timeouts.c ---- */
+
 /* Handles the calls' timers: queues the retries that are due, and fails the calls that have timed
  * out. Returns true if the earliest deadline has passed. The caller must then run calls_expire() on
  * the lists that this function does not see, such as the writes that wait for a session. */
 bool calls_woken(struct raftkv_client *client, uint64_t now);
 void calls_expire(struct call_list *list, uint64_t now);
-void failure_of(struct failure *ret, const Raftkv__V1__Error *error);
-void receiver_give(const struct receiver *receiver, Raftkv__V1__Response **response,
-                   const struct failure *failure);
 
 /* ---- answers.c ---- */
 

@@ -37,6 +37,7 @@ lib_library = static_library(
     'secure.c',
     'session.c',
     'spare.c',
+    'timeouts.c',
     'trial.c',
     'ttl_fallback.c',
     'wait.c',
