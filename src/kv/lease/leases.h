@@ -6,9 +6,10 @@
 
 #include "kv/mvcc/list.h"
 
-/* The last 2^32 IDs below 2^53 are for key leases: those that the leader grants for puts with a
- * TTL. The state machine treats them like all other leases. */
-#define KEY_LEASE_FIRST ((UINT64_C(1) << 53) - (UINT64_C(1) << 32))
+/* 2^32 IDs are for key leases: those that the leader grants for puts with a TTL. The state machine
+ * treats them like all other leases. The range has no round number that a program might choose. It
+ * is above 2^52, because older clients retry forever if they cannot get certain IDs below that. */
+#define KEY_LEASE_FIRST UINT64_C(8927643575517184)
 
 static inline bool is_key_lease_id(uint64_t id) {
     return id - KEY_LEASE_FIRST <= UINT32_MAX;

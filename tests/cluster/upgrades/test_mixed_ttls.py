@@ -149,6 +149,30 @@ def test_a_cluster_goes_back_after_such_puts(make_cluster, released, directory):
     over_tcp(cluster.nodes[0])("verify")
 
 
+def test_round_ids_stay_available_and_their_leases_need_no_keys(make_cluster, released):
+    def grant_all():
+        with cluster.leader().client() as client:
+            for lease in ids:
+                client.call("grant_lease", lease=lease, ttl_ms=HOUR * 1000)
+
+    rounds = {2**bits for bits in range(32, 63)} | {digit * 10**15 for digit in range(1, 10)}
+    ids = {number + offset for number in rounds for offset in (-1000, -1, 0)}
+    cluster = make_cluster(0)
+    cluster.program = released / "daemon/raftkvd"
+    cluster.start(1)
+    grant_all()
+    restart_as(cluster.nodes[0], RAFTKVD)
+    with cluster.leader().client() as client:
+        client.put(b"key", b"", ttl_ms=HOUR * 1000)
+        unused = lease_of(cluster, "key").id
+        client.delete(b"key")
+        wait_until("unused key leases have ended", lambda: unused not in leases_of(cluster))
+        assert leases_of(cluster) == ids
+        for lease in ids:
+            client.call("revoke_lease", lease=lease)
+    grant_all()
+
+
 def test_python_puts_and_updates_on_a_node_that_chooses_all_ids_itself(make_cluster, monkeypatch):
     monkeypatch.setenv("RAFTKV_TLS", "no")
     cluster = make_cluster(0)
