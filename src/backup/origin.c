@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <time.h>
@@ -10,6 +11,8 @@
 
 #include "base/address.h"
 #include "base/cleanup.h"
+
+#define SHOWN_VARIABLE "_RAFTKV_SHOWN_ORIGIN"
 
 enum { SKEW_S = 60 }; /* tolerated between the clocks of two machines */
 
@@ -118,4 +121,20 @@ char *origin_describe(struct origin origin) {
                      moment_format_utc((int64_t)then).text,
                      age_format(is_ahead ? then - now : now - MIN(now, then)).text,
                      is_ahead ? "ahead of this machine's clock" : "ago");
+}
+
+static char *format_mark(struct origin origin) {
+    return xasprintf("%016" PRIx64 " %" PRIu64, origin.cluster_id, origin.time);
+}
+
+void origin_mark_shown(struct origin origin) {
+    _cleanup_free_ char *mark = format_mark(origin);
+
+    (void)setenv(SHOWN_VARIABLE, mark, true);
+}
+
+bool origin_was_shown(struct origin origin) {
+    _cleanup_free_ char *mark = format_mark(origin);
+
+    return strcmp(getenv(SHOWN_VARIABLE) ?: "", mark) == 0;
 }

@@ -40,6 +40,9 @@ struct origin origin_of_source(const struct backup_source *source);
  * that takes data from a copy prints it first, so that the user can notice a wrong or an old one.
  */
 char *origin_describe(struct origin origin);
+/* raftkvctl shows an origin and then runs raftkvd, which must show it only if it finds another. */
+void origin_mark_shown(struct origin origin);
+bool origin_was_shown(struct origin origin);
 
 struct age_text {
     char text[32];

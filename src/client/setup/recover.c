@@ -101,10 +101,11 @@ static void examine(struct recovery *recovery) {
 }
 
 static void show_origin(const struct survivors *survivors) {
-    _cleanup_free_ char *sentence = origin_describe(
-        (struct origin){survivors->cluster_id, survivors->last_write, ORIGIN_LAST_WRITE});
+    const struct origin origin = {survivors->cluster_id, survivors->last_write, ORIGIN_LAST_WRITE};
+    _cleanup_free_ char *sentence = origin_describe(origin);
 
     notice("%s", sentence);
+    origin_mark_shown(origin);
 }
 
 static void describe(const struct recovery *recovery) {

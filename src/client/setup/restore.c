@@ -113,7 +113,8 @@ static int check_source(struct restore *restore, char **ret_contents) {
         .until = task->arguments->restore_until,
     };
     _cleanup_(backup_source_close) struct backup_source source = {0};
-    _cleanup_free_ char *daemon = NULL, *origin = NULL;
+    _cleanup_free_ char *daemon = NULL, *sentence = NULL;
+    struct origin origin;
     const struct backup_summary *summary = &restore->summary;
     struct stat status;
     int r = program_find_daemon(task, &daemon);
@@ -130,8 +131,10 @@ static int check_source(struct restore *restore, char **ret_contents) {
             ?: restored_access_read(&restore->access, &source, &task->failure);
     if (r != 0)
         return in_file(restore->label, r, &task->failure);
-    origin = origin_describe(origin_of_source(&source));
-    notice("%s", origin);
+    origin = origin_of_source(&source);
+    sentence = origin_describe(origin);
+    notice("%s", sentence);
+    origin_mark_shown(origin);
     /* A pipe can be read only once. So the verified copy of its data, an unnamed file, becomes the
      * standard input that raftkvd inherits. */
     if (restore->is_stream &&
@@ -250,13 +253,16 @@ static bool confirms(const struct backup_settings *settings, const char *directo
     return is_recorded(settings, authority) || is_linked_by_rotation(settings, directory);
 }
 
-/* The restored point has the header of its base, but a later base may show a rotation. */
+/* The restored point has the header of its base, but a later base may show a rotation. A repeated
+ * command has not read the archive, so the cluster is taken from the marker. */
 static bool archive_confirms(const struct restore *restore, const char *directory,
                              const X509 *authority) {
     _cleanup_(backup_header_deinit) struct backup_header newest = {0};
+    const struct new_node *node = restore->node;
+    uint64_t cluster_id;
 
-    return archive_read_newest_header(restore->node->task->arguments->restore,
-                                      restore->summary.header.cluster_id, &newest) &&
+    return store_text_get_number(node->marker.notes ?: "", "cluster", &cluster_id) == 0 &&
+           archive_read_newest_header(node->task->arguments->restore, cluster_id, &newest) &&
            confirms(&newest.settings, directory, authority);
 }
 
@@ -265,7 +271,7 @@ static enum evidence compare_authority(const struct restore *restore, const char
     const struct backup_header *header = &restore->summary.header;
     int64_t created = authority_created_at(authority);
 
-    if (restore->is_archive && archive_confirms(restore, directory, authority))
+    if (!restore->is_stream && archive_confirms(restore, directory, authority))
         return EVIDENCE_FOR;
     if (!header->settings.is_known)
         return EVIDENCE_MISSING;

@@ -85,7 +85,8 @@ static void show_origin(struct origin origin) {
     _cleanup_free_ char *sentence = origin_describe(origin);
 
     fflush(stdout);
-    fprintf(stderr, "raftkvd: %s\n", sentence);
+    if (!origin_was_shown(origin))
+        fprintf(stderr, "raftkvd: %s\n", sentence);
 }
 
 static uint64_t random_id(void) {
@@ -289,8 +290,8 @@ static int recover_opened(const struct tool_options *options, struct offline *of
     struct failure failure = {0};
     int r;
 
-    show_origin((struct origin){offline->directory.cluster_id, offline->last_write,
- ORIGIN_LAST_WRITE});
+    show_origin(
+        (struct origin){offline->directory.cluster_id, offline->last_write, ORIGIN_LAST_WRITE});
     say_what_recovery_does(offline);
     if (!options->yes && !isatty(STDIN_FILENO)) {
         fputs("raftkvd: Nothing was changed: --recover requires --yes when standard input is not a "

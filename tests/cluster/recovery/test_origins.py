@@ -27,6 +27,7 @@ def later(directory):
 
 def assert_origin(text, cluster_id, meaning=" at", age="9 days ago"):
     assert re.search(rf"The data is that of cluster {cluster_id}{meaning} {DATE}, {age}\.", text), text
+    assert text.count("The data is that of") == 1, text
 
 
 def id_of(node):

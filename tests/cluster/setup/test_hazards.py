@@ -166,10 +166,14 @@ def test_a_restore_from_an_archive_warns_only_of_a_ca_that_its_newest_base_lacks
 
     def restore(ca, *words):
         purge(first)
+        return repeat(ca, *words)
+
+    def repeat(ca, *words):
         result = first.ctl("init", f"--restore={archiver.place}", f"--authority={directory / ca}", *words)
+        assert result.stderr.count("The data is that of") <= 1
         return result.returncode, "-ca]" in result.stderr, "stolen" in result.stderr
 
-    assert restore("new") == restore("new", f"--until={early}") == (0, False, False)
+    assert restore("new") == repeat("new") == restore("new", f"--until={early}") == (0, False, False)
     assert restore("old", f"--until={early}", "--force") == (0, True, True)
     assert restore("old") == (ALREADY_EXISTS, True, False)
 
