@@ -10,12 +10,14 @@ from lib.ctl import over_tcp
 FILES = {
     "settings.json": json.dumps({"db": {"port": 5432, "hosts": ["a", "b c"]}, "debug": False}),
     "settings.yaml": "mail:\n  from: shop@example.org\n  text: |\n    two\n    lines\n",
-    ".env": "# A comment\n\nPLAIN=a=b\nexport DOUBLE=\"two words\"\nSINGLE='$HOME'\nEMPTY=\n",
+    ".env": "# A comment\n\nPLAIN=a=b\nexport DOUBLE=\"two words\"\nSINGLE='$HOME'\nEMPTY=\n"
+    '  INDENTED=1\nSPACED = 2 \nlog.level=info\nWINDOWS="line end"\r\n#OFF=1\n',
 }
 LOADED = {
     "db/port": "5432", "db/hosts/0": "a", "db/hosts/1": "b c", "debug": "false",
     "mail/from": "shop@example.org", "mail/text": "two\nlines\n",
     "PLAIN": "a=b", "DOUBLE": "two words", "SINGLE": "$HOME", "EMPTY": "",
+    "INDENTED": "1", "SPACED": "2", "log.level": "info", "WINDOWS": "line end",
 }  # fmt: skip
 
 
