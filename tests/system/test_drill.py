@@ -15,7 +15,7 @@ from singletons import UNITS, each, follow_text, guide_section, on_disk, overvie
 SINGLETON = "raftkv-singleton@report.service"
 PROGRAM = """#!/bin/sh
 systemd-notify --ready
-[ ! -e /run/broken ] || exit 1
+[ ! -e /run/broken ] || { sleep "$(cat /run/broken)"; exit 1; }
 exec sleep infinity
 """
 RESTORE = "docs/guide/restore.md"
@@ -161,8 +161,10 @@ def test_all_members_are_lost_and_the_site_comes_back_at_other_addresses(boot):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("interval", [3600, 0])
-def test_a_singleton_with_pulled_files_outlasts_many_pushes_and_moves_if_it_keeps_crashing(boot, interval):
+@pytest.mark.parametrize("interval, uptime", [(3600, 0), (0, 0), (0, 6)])
+def test_a_singleton_with_pulled_files_outlasts_many_pushes_and_moves_if_it_keeps_crashing(
+    boot, interval, uptime
+):
     hosts = boot(228, 229)
     type_command(hosts[0], "raftkvctl init")
     hosts[1].run("raftkvctl", "join", "-", input=hosts[0].run("raftkvctl", "invite", hosts[1].name))
@@ -173,7 +175,7 @@ def test_a_singleton_with_pulled_files_outlasts_many_pushes_and_moves_if_it_keep
     for number in range(6 if interval else 0):  # more than StartLimitBurst=
         push(hosts[0], number)
     assert wait_for_singleton(hosts[0], hosts) is active
-    active.run("sh", "-c", "touch /run/broken && systemctl kill --signal=KILL report")
+    active.run("sh", "-c", f"echo {uptime} > /run/broken && systemctl kill --signal=KILL report")
     [standby] = set(hosts) - {active}
     wait_until("the standby takes over", lambda: standby.show("report", "ActiveState") == "active")
     assert ("has kept crashing" in active.journal(f"--unit={SINGLETON}")) == (interval == 0)

@@ -4,8 +4,10 @@
 #include "library/internal.h"
 
 enum {
-    STABLE_MS = 3000,    /* how long a unit must stay up after a crash to count as stable */
-    CRASHING_MS = 30000, /* how long a unit without a start limit may keep crashing */
+    STABLE_MS = 3000, /* how long a unit must stay up after a crash to count as stable */
+    /* How long a unit without a start limit may keep crashing. The crashes count as one series
+     * until the unit has been stable for as long. */
+    CRASHING_MS = 30000,
     /* If a oneshot unit leaves a process running for longer than this, that process counts as the
      * unit's daemon. */
     DAEMON_MS = 5000,
@@ -58,7 +60,7 @@ static enum activity_state judge(struct activity *activity, const struct manager
         unit_is(unit, "activating") || unit_is(unit, "inactive") || unit_is(unit, "failed");
     uint64_t now = loop_now();
 
-    if (activity->state != ACTIVITY_RESTARTING)
+    if (activity->stable_at == 0 || now >= activity->stable_at + CRASHING_MS)
         activity->crashed_at = now;
     if (unit->restarts > activity->restarts && now >= activity->crashed_at + CRASHING_MS)
         activity->keeps_crashing = !unit_has_start_limit(unit);

@@ -22,7 +22,7 @@ struct activity {
     enum activity_state state;
     uint64_t started_at, active_at;
 
-    uint64_t crashed_at; /* when the state last became ACTIVITY_RESTARTING */
+    uint64_t crashed_at; /* when the current series of crashes began */
     bool keeps_crashing; /* and systemd will never give up, because the unit has no start limit */
     uint32_t restarts;
     uint64_t stable_at;
