@@ -50,8 +50,8 @@ int etcd_file_convert(const struct etcd_file *file, int output,
                       const struct backup_context *context, struct etcd_contents *ret,
                       struct failure *failure);
 
-/* The status of a snapshot, as etcdutl reports it in the etcd version that wrote the file. For a
- * file with an appendix, `keys` counts only the keys. */
+/* The status of a snapshot, as etcdutl reports it in the etcd version that wrote the file. A file
+ * with an appendix has the status of a backup: the hash and number of its keys, and its size. */
 struct etcd_status {
     uint32_t hash;
     uint64_t revision, keys, size;

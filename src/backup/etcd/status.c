@@ -1,11 +1,10 @@
-/* The hash is the CRC-32C of the names, keys and values of all buckets. */
+/* etcdutl's hash is the CRC-32C of the names, keys and values of all buckets. */
 #include "backup/etcd/schema.h"
 #include "base/crc32c.h"
 
 struct tally {
     const struct bolt *bolt;
     bool in_changes;
-    uint64_t puts;
     struct etcd_status status;
 };
 
@@ -19,7 +18,6 @@ static int add_item(void *data, const struct bolt_item *item, struct failure *fa
     status->keys++;
     if (!tally->in_changes)
         return 0;
-    tally->puts += item->value.size > 0;
     return schema_read_revision(item->key, item->offset, &status->revision, &deletes, failure);
 }
 
@@ -31,10 +29,13 @@ static int add_bucket(void *data, const struct bolt_item *bucket, struct failure
     return bolt_walk_bucket(tally->bolt, bucket, add_item, tally, failure);
 }
 
-static int count_key(void *count, const Etcd__KeyValue *item, struct failure *failure) {
-    (void)item;
+static int add_key(void *data, const Etcd__KeyValue *item, struct failure *failure) {
+    struct etcd_status *status = data;
+
     (void)failure;
-    ++*(uint64_t *)count;
+    status->hash = crc32c(status->hash, item->key.data, item->key.len);
+    status->hash = crc32c(status->hash, item->value.data, item->value.len);
+    status->keys++;
     return 0;
 }
 
@@ -43,17 +44,17 @@ int etcd_file_status(const struct etcd_file *file, const struct backup_context *
     _cleanup_(etcd_keys_deinit) struct etcd_keys keys = {0};
     struct tally tally = {.bolt = &file->bolt,
                           .status.size = file->bolt.pages * file->bolt.page_size};
+    struct etcd_status of_keys = {.size = file->size};
     int r = bolt_walk_buckets(&file->bolt, add_bucket, &tally, failure);
 
-    if (file->appendix) /* such a file has one change for each key */
-        tally.status.keys = tally.puts;
     /* etcd 3.6 counts the keys that exist, and earlier versions the items of all buckets. */
-    if (r == 0 && file->version[0]) {
-        tally.status.keys = 0;
+    if (r == 0 && (file->version[0] || file->appendix)) {
         r = etcd_keys_sort(&keys, file, context, failure)
-                ?: etcd_keys_walk(&keys, count_key, &tally.status.keys, failure);
+                ?: etcd_keys_walk(&keys, add_key, &of_keys, failure);
+        of_keys.revision = tally.status.revision;
+        tally.status.keys = of_keys.keys;
     }
     if (r == 0)
-        *ret = tally.status;
+        *ret = file->appendix ? of_keys : tally.status;
     return r;
 }
