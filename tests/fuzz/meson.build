@@ -32,7 +32,7 @@ fuzz_targets = {
   'configuration': [[], fuzz_raft, fuzz_raft_dependencies, 50000, 2048],
   'dbus': [['bus_values.c'], [lib_dbus_mapping, node_libraries], [dep_proto, node_dependencies, libsystemd], 5000, 1024],
   'etcd_settings': [[], [lib_etcd_settings], [libyaml], 5000, 1024],
-  'etcd_snapshot': [[], [lib_etcd_sample, lib_etcd_snapshot] + fuzz_store, fuzz_store_dependencies, 5000, 8192],
+  'etcd_snapshot': [[], [lib_etcd_sample, lib_etcd_snapshot] + fuzz_store, fuzz_store_dependencies + [dep_etcd_proto], 5000, 8192],
   'formation': [[], node_libraries, fuzz_store_dependencies + [libraft, openssl], 10000, 256],
   'grpc_client': [[], client_libraries, [dep_etcd_proto, client_dependencies], 5000, 1024],
   'http': [['../support/net/without_clients.c'], [lib_rpc, lib_proto, lib_base], [dep_etcd_proto, libuv], 15000, 2048],
