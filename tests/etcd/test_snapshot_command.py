@@ -11,7 +11,7 @@ import pytest
 
 from admin_client import etcdctl
 from advice import check_advice
-from documents import blocks, commands, section
+from documents import blocks, section
 from etcd_client import Grpc, fill
 from lib.cluster import RAFTKVCTL, run
 from lib.documented import raftkvd
@@ -161,15 +161,17 @@ def test_the_guides_move_prints_no_advice(old, directory):
 def test_etcd_starts_only_after_the_move_is_undone(old, members, connect, directory):
     member = members[0]
     member.settings["data-dir"] = top = directory / "etcd"
-    shutil.copytree(old.database.parents[2], directory / "etcd.old")
     run(ETCDUTL, "snapshot", "restore", old.file, "--data-dir", top, check=True)
     member.start()
     member.stop()
     etcd = RealEtcd(directory, "--heartbeat-interval=10", "--election-timeout=100")
+    [block] = blocks(section("docs/guide/back-to-etcd.md", "## Return to etcd's old data"), "sh")
+    undo = ["sh", "-c", block.replace("/var/lib", str(directory))]
+    # If the old data is elsewhere, the steps must not leave a directory in which etcd starts empty.
+    assert run(*undo).returncode != 0 and sorted(os.listdir(top)) == ["proxy", "raftkv"]
     assert run(*etcd.command, variables={"ETCD_UNSUPPORTED_ARCH": "arm64"}).returncode != 0
-    [block] = blocks(section("docs/guide/back-to-etcd.md", "## Return to etcd's old data"), "console")
-    for _, command, _ in commands(block):
-        run(*command.replace("/var/lib", str(directory)).split(), check=True)
+    shutil.copytree(old.database.parents[2], directory / "etcd.old")
+    run(*undo, check=True)
     with etcd:
         assert items(connect(etcd)) == old.items
 
