@@ -19,6 +19,7 @@ import lint
 import sets
 import unrun
 from builds import BUILD_ROOT, PROFILES, REPOSITORY, build, build_for_tests, build_libraft, cores
+from lib import newer_etcdutl
 from lib.rights import refusal_of
 
 LONG_FOLDERS = ["cluster", "etcd", "clients", "vm", "system", "fresh"]
@@ -183,6 +184,11 @@ def run_short_files(run: Run, folder: str) -> None:
 def run_folder(run: Run, folder: str) -> None:
     done = sets.SHORT_FILES[folder] if sets.short_has_run() else []
     run_daemon_tests(run, build("build-test"), folder, [f"--ignore={path}" for path in done])
+
+
+def run_etcd(run: Run) -> None:
+    newer_etcdutl.fetch()  # here, because the tests have no network
+    run_folder(run, "etcd")
 
 
 def run_sanitized_daemon(run: Run) -> None:
@@ -368,7 +374,7 @@ SUITES: dict[str, Callable[[Run], object]] = {
     "sim": run_simulator,
     "faults": run_faults,
     "cluster": lambda run: run_folder(run, "cluster"),
-    "etcd": lambda run: run_folder(run, "etcd"),
+    "etcd": run_etcd,
     "clients": run_clients,
     "sanitize": run_sanitized,
     "sanitize-daemon": run_sanitized_daemon,

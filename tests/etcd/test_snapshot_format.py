@@ -13,8 +13,9 @@ from lib.backup_file import make_backup
 from lib.cluster import RAFTKVCTL, WITHOUT_LEAKS, run
 from lib.documented import raftkvd
 from lib.etcd_command import RAFTKV_ETCD, Member, initial_cluster
+from lib.newer_etcdutl import find_etcdutl
 from lib.protocol import command, raftkv, snapshot
-from lib.real_etcd import ETCDUTL, RealEtcd, can_bump, restore_member
+from lib.real_etcd import ETCDUTL, RealEtcd, restore_member
 from lib.small_disks import needs_mounts, own_disk
 from lib.values import MIB
 from lib.waiting import wait_until
@@ -97,12 +98,12 @@ def test_etcds_tools_back_up_and_restore_three_members(members, connect, directo
     assert revision <= status["revision"] == checked(file)["index"]
 
     # The second restore is of a restored cluster, whose revisions follow the clock.
-    for options in [], ["--bump-revision=1000000000", "--mark-compacted"] if can_bump() else []:
+    for options in [], ["--bump-revision=1000000000", "--mark-compacted"] if find_etcdutl() else []:
         for member in members:
             member.stop()
         for member in members:
             member.remove_data()
-            restore_member(member, file, members, *options)
+            restore_member(member, file, members, *options, tool=find_etcdutl() or ETCDUTL)
         start_all(members)
         for member in members:
             assert items(connect(member)) == before and "system clock" not in member.said()
@@ -139,6 +140,7 @@ def test_the_survivor_of_a_lost_majority_gives_a_stale_snapshot(members, connect
 
 def test_raftkvs_commands_treat_it_as_a_backup(member, connect, directory):
     fill(connect(member), b"key/", 51, b"value")
+    fill(connect(member), b"key/", 5, b"again")  # etcd's format has the keys in the order of their revisions
     file, backup = save(member), directory / "raftkv.backup"
     ctl = [RAFTKVCTL, f"--endpoints={member.client_address}"]
     output(*ctl, "backup", backup)
@@ -150,8 +152,8 @@ def test_raftkvs_commands_treat_it_as_a_backup(member, connect, directory):
     assert {name for name in ours if ours[name] != theirs[name]} <= {"size", "taken", "index"}
     assert json.loads(output("sh", "-c", 'cat "$1" | "$0" -ojson check -', RAFTKVCTL, file)) == theirs
     status = json.loads(output(RAFTKV_ETCD, "snapshot", "status", file, "-w", "json", **nowhere))
-    of_etcdutl = json.loads(output(ETCDUTL, "snapshot", "status", file, "-w", "json"))
-    assert status == of_etcdutl | {"totalKey": 51}
+    of_backup = json.loads(output(RAFTKV_ETCD, "snapshot", "status", backup, "-w", "json"))
+    assert status == of_backup | {"revision": theirs["index"], "totalKey": 51, "totalSize": theirs["size"]}
     assert "51 keys" in output(RAFTKV_ETCD, "snapshot", "export", file, directory / "exported.db")
     restored = run(RAFTKV_ETCD, "snapshot", "restore", file, "--data-dir", directory / "restored")
     assert "Restored 51 keys" in restored.stdout and f"cluster {ours['cluster_id']} at 2" in restored.stderr

@@ -14,7 +14,8 @@ from admin_client import etcdctl
 from etcd_client import Grpc, fill
 from lib.cluster import run
 from lib.etcd_command import Member, initial_cluster
-from lib.real_etcd import ETCDUTL, RealEtcd, can_bump, restore_member
+from lib.newer_etcdutl import find_etcdutl
+from lib.real_etcd import ETCDUTL, RealEtcd, restore_member
 from lib.waiting import wait_until
 
 FAST = {"heartbeat-interval": 20, "election-timeout": 200}
@@ -109,16 +110,16 @@ def test_members_with_another_token_do_not_form_a_cluster(old, members):
     assert not members[0].is_ready()
 
 
-@pytest.mark.skipif(not can_bump(), reason="needs etcdutl 3.5")
+@pytest.mark.skipif(not find_etcdutl(), reason="needs etcdutl, which scripts/test etcd fetches")
 def test_the_revision_is_bumped(old, members, connect):
     member = members[0]
-    restore_member(member, old.file, [member], f"--bump-revision={2**51}", "--mark-compacted")
+    options = f"--bump-revision={2**51}", "--mark-compacted"
+    restore_member(member, old.file, [member], *options, tool=find_etcdutl())
     member.start()
     assert items(connect(member)) == old.items and "system clock" not in member.said()
     assert 0 < connect(member).call("Put", key=b"new").header.revision - old.revision - 2**51 < 100
 
 
-@pytest.mark.skipif(ETCDUTL.name != "etcdutl", reason="needs etcdutl 3.5")
 def test_the_log_may_be_in_a_directory_of_its_own(old, members, connect, directory):
     member = members[0]
     member.settings["wal-dir"] = directory / "wal"

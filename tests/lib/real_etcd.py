@@ -15,15 +15,11 @@ PROGRAM = os.environ.get("RAFTKV_ETCD", "/usr/bin/etcd")
 ETCDUTL = Path(PROGRAM).with_name("etcdutl" if Path(PROGRAM).with_name("etcdutl").exists() else "etcdctl")
 
 
-def can_bump():
-    return ETCDUTL.exists() and "--bump-revision" in run(ETCDUTL, "snapshot", "restore", "--help").stdout
-
-
-def restore_member(member, file, members, *options):
+def restore_member(member, file, members, *options, tool=ETCDUTL):
     """Restores a snapshot with etcd's own tool, for a member of raftkv-etcd."""
     flags = ["--name", member.name, "--data-dir", member.data, "--initial-cluster", initial_cluster(members)]
     flags += ["--initial-advertise-peer-urls", member.peer_url]
-    result = run(ETCDUTL, "snapshot", "restore", file, *flags, *options)
+    result = run(tool, "snapshot", "restore", file, *flags, *options)
     assert result.returncode == 0, result.stderr
 
 
