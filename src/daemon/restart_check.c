@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/address.h"
 #include "base/cleanup.h"
@@ -249,6 +250,11 @@ static int check_same_directory(const struct survey *survey, const char *directo
     if (r < 0 || !node_has_open(survey, status.st_dev, status.st_ino))
         return failure_set(failure, ERROR_CONFIGURATION_CONFLICT,
                            "%s is not the data directory that the running node uses.", directory);
+    /* The running node keeps the mounts of its start, so its sandbox may have been another. */
+    if (access(lock, W_OK) < 0 && errno == EROFS)
+        return failure_set(
+            failure, ERROR_UNAVAILABLE,
+            "The data directory %s is read-only. A unit needs ReadWritePaths= for it.", directory);
     return 0;
 }
 

@@ -65,6 +65,24 @@ def test_the_check_runs_in_the_sandbox_of_the_next_start(host):
     assert not restarts(host)
 
 
+def test_a_data_directory_that_has_become_read_only_fails_the_check(host):
+    change_unit(host, "ReadOnlyPaths=/var/lib/raftkv/db")
+    assert not restarts(host)
+    assert "/var/lib/raftkv/db is read-only" in host.journal("--identifier=raftkv")
+
+
+@pytest.mark.parametrize("program", ["raftkvd", "/sbin/raftkvd"])
+def test_the_check_counts_for_another_path_of_the_program(host, program):
+    change_unit(host, "ExecStart=", f"ExecStart={program} %i")
+    host.write(SETTINGS, INVALID)
+    assert not restarts(host)
+
+
+def test_the_check_does_not_count_for_other_arguments(host):
+    change_unit(host, "ExecStart=", "ExecStart=raftkvd --config /etc/raftkv/raftkvd db")
+    assert "is not checked" in host.complete("/usr/libexec/raftkv-try-restart", "--ask", UNIT).stderr
+
+
 def test_a_node_with_credentials_is_checked_without_them(host):
     host.run("mv", "/etc/raftkv/db/tls.key", "/root/db.key")
     change_unit(host, "LoadCredential=tls.key:/root/db.key")
