@@ -2,6 +2,7 @@
  * its id tells its place in a table. */
 #include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/memory.h"
@@ -19,6 +20,7 @@ enum { PLACE_BITS = 20, PLACE_MASK = (1 << PLACE_BITS) - 1, NO_PLACE = PLACE_MAS
 /* How long a response that may have been lost is still awaited. Most changes of a link lose nothing,
  * and an operation may only be slow. */
 enum { DOUBT_MS = 750, OPERATION_DOUBT_MS = 10 * 1000 };
+enum { ROUND_TRIP_MAX_MS = 5000 };
 
 static_assert(REQUESTS_WAITING_MAX + (2 * CLUSTER_STATUS_MAX + VERIFICATIONS_MAX) * MEMBERS_MAX <
                   NO_PLACE,
@@ -96,6 +98,7 @@ uint64_t forward_send(struct call *call, Raftkv__V1__Request *request, uint64_t 
     Raftkv__V1__Asker asker;
 
     forward->member = member;
+    forward->sent_at = call->service->host->now(call->service->host);
     forward->link_epoch = call->service->host->link_epoch(call->service->host, member);
     forward->call = call;
     forward->seat = seat;
@@ -177,12 +180,25 @@ static uint64_t sent_to(const struct call *call) {
     return find(&call->service->forwards, call->forwarding.sent_id)->member;
 }
 
+/* Timed requests do not overlap, so that one stall of the leader delays only one of them. */
+static void time_answer(struct forwards *forwards, uint64_t sent_at, uint64_t now) {
+    if (sent_at < forwards->timed_at)
+        return;
+    forwards->answer_ms[1] = forwards->answer_ms[0];
+    forwards->answer_ms[0] = MIN(now - sent_at, ROUND_TRIP_MAX_MS);
+    forwards->timed_at = now;
+}
+
 static void doubt(struct forward *forward) {
     const struct call *call = forward->call;
+    const struct forwards *forwards = &call->service->forwards;
     struct host *host = call->service->host;
+    uint64_t round_trip = MIN(forwards->answer_ms[0], forwards->answer_ms[1]);
+    /* On a slow line, the response cannot arrive sooner than a round trip after the request. */
+    uint64_t due = MAX(host->now(host), forward->sent_at + round_trip);
 
     if (forward->lost_at == 0)
-        forward->lost_at = host->now(host) + (call->operation ? OPERATION_DOUBT_MS : DOUBT_MS);
+        forward->lost_at = due + (call->operation ? OPERATION_DOUBT_MS : DOUBT_MS);
 }
 
 void service_member_reconnects(struct service *service, uint64_t member) {
@@ -407,6 +423,7 @@ void service_forward_response(struct service *service, uint64_t from,
         return;
     }
     if (call->phase == &phase_forwarded) {
+        time_answer(&service->forwards, forward->sent_at, service->host->now(service->host));
         forwarded_call_answered(call, from, message->response);
         return;
     }

@@ -10,6 +10,7 @@ struct forward {
     uint64_t id; /* 0: this slot is free */
     uint64_t member;
     struct call *call;
+    uint64_t sent_at;
     uint64_t link_epoch; /* the link epoch in which the request was sent */
     uint64_t lost_at;    /* if its response may have been lost: when to stop waiting; otherwise 0 */
     size_t seat;         /* for a request to all members: this member's position */
@@ -28,6 +29,8 @@ struct forwards {
     struct list writes; /* calls that must not be sent again */
     uint64_t leaving[MEMBERS_MAX]; /* members that are stopping; 0: a free slot */
     size_t next_leaving;           /* the slot to use next */
+    uint64_t answer_ms[2];         /* how long the last two timed requests to a leader took */
+    uint64_t timed_at;             /* when the later one was answered */
 };
 
 void forward_call(struct call *call, uint64_t leader);

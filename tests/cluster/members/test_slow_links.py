@@ -6,12 +6,13 @@ import queue
 import socket
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 
 import pytest
 
 from lib.damage import FINISHED, lose_keys, lose_log, wait_until_flushed
-from lib.lines import SATELLITE, Line
+from lib.lines import SATELLITE, Line, Quality
 from lib.proxy import Proxy
 from lib.values import MIB
 from lib.waiting import PATIENT, wait_until
@@ -148,3 +149,28 @@ def test_a_member_behind_a_satellite_joins_is_repaired_and_learns_of_its_removal
         near.start()
         far.launch()
         far.wait_until_it_has_left()
+
+
+def test_a_distant_member_awaits_the_answer_of_a_leader_that_has_handed_over(make_cluster):
+    cluster, line = make_cluster(2), Line()
+    far = cluster.make_node()
+
+    def put():
+        with far.client() as client:
+            client.put(b"key", b"value")
+
+    with line.leading_in(far.peer_port) as to_far, ThreadPoolExecutor(8) as pool:
+        far.settings = (f"AdvertisePeers={to_far.address}",)
+        far.write_configuration()
+        far.start()
+        cluster.change("add_nonvoter", name=far.name, peer_address=to_far.address)
+        wait_until("it serves", lambda: put() is None)
+        line.set(Quality(2 * SATELLITE.round_trip))  # only the messages to the far member cross the line
+        put()
+        put()
+        lead(cluster, cluster.followers()[0])
+        puts = []
+        for _ in range(8):  # spread over the time that the news of the new leader is on its way
+            puts.append(pool.submit(put))
+            time.sleep(SATELLITE.round_trip / 8)
+        assert [each.exception() for each in puts] == 8 * [None]
