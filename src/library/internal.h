@@ -141,6 +141,8 @@ void session_end_at_restore(struct raftkv_session *session);
 /* Returns when the last successful grant or renewal of the session's lease was sent, on the clock
  * of loop_now(). The lease lasts for at least its TTL from that time. */
 uint64_t session_confirmed_at(const struct raftkv_session *session);
+/* Returns how long the last grant or renewal needed to reach the leader and come back. */
+uint64_t session_round_trip(const struct raftkv_session *session);
 /* Makes a newly created write part of the session, so that it takes effect only once however often
  * it is retried. The write is not sent until the session has its lease. */
 void session_take(struct raftkv_session *session, struct raftkv_pending *call);

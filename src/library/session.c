@@ -577,6 +577,10 @@ uint64_t session_confirmed_at(const struct raftkv_session *session) {
     return session->confirmed_at;
 }
 
+uint64_t session_round_trip(const struct raftkv_session *session) {
+    return session->needed_ms;
+}
+
 bool session_was_refused(const struct raftkv_session *session) {
     return session->refused;
 }

@@ -29,6 +29,7 @@
 #include "library/internal.h"
 
 enum { OTHER_MEMBERS_PROBE_MS = 3000 };
+enum { PROBE_ROUND_TRIPS = 4 }; /* TCP, TLS, the test of the node, and the request */
 
 struct attempt {
     struct pull *pull;
@@ -126,9 +127,12 @@ static char *list_endpoints(const struct pull *pull) {
 
 static int probe(struct pull *pull, const char *endpoints, uint32_t timeout_ms,
                  struct failure *failure) {
+    const struct raftkv_session *session = pull->reporter.session;
     struct raftkv_client *fresh;
     int r = login_new_client(&pull->invocation->route->login, endpoints, &fresh, failure);
 
+    if (session)
+        timeout_ms += PROBE_ROUND_TRIPS * (uint32_t)session_round_trip(session);
     return r != 0 ? r : turn_probe(&pull->turn, fresh, timeout_ms, failure);
 }
 

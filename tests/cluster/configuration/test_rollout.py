@@ -15,6 +15,7 @@ import pytest
 
 from lib.cluster import RAFTKVCTL, environment, run
 from lib.ctl import Ctl
+from lib.lines import SATELLITE, Line
 from lib.processes import start_child
 from lib.protocol import raftkv
 from lib.proxy import Proxy
@@ -382,6 +383,25 @@ def test_a_machine_that_its_new_files_cut_off_puts_the_old_ones_back(make_cluste
         proxy.allow()
         fleet.wait_for_states(a="failed", b="stopped")
         assert not other.starts()
+
+
+@pytest.mark.long
+def test_a_member_behind_a_slow_line_notices_that_it_is_cut_off_from_the_others(make_cluster, directory):
+    line = Line()
+    with line.leading_out(None) as own, line.leading_out(None) as others:
+        cluster = make_cluster(1, settings=["[Node]", f"AdvertiseClients={own.address}"])
+        own.target = others.target = cluster.nodes[0].client_port
+        elsewhere = others.address.replace("127.0.0.1", "0.0.0.0")  # counts as another machine
+        with Fleet(cluster, directory) as fleet:
+            (machine,) = fleet.start("a", IN_TURN, where=[f"--endpoints={own.address},{elsewhere}"])
+            line.set(SATELLITE)
+            machine.restart()
+            fleet.deploy("slow")
+            first_taker(fleet, "slow")
+            others.swallows = math.inf
+            fleet.release("slow")
+            wait_until("it has judged", lambda: fleet.states()["a"] in ("current", "failed"))
+            assert machine.starts()[-2:] == ["slow", "first"]
 
 
 def test_a_new_machine_that_fails_does_not_freeze_the_backends_of_the_others(fleet):
