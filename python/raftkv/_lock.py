@@ -28,8 +28,9 @@ from ._values import TTL_MAX, Data, c_string, encode, milliseconds, wait_limit
 REJOIN_SECONDS = 0.5
 POLL_SECONDS = 0.005
 CONFIRM_SECONDS = 1  # after a timeout, how long the cluster has to confirm another holder
+SLOW_CONFIRM_SECONDS = 5  # the same on a slow line
 STOP_SECONDS = 1  # how long an interrupted block has to end before the loss is logged
-NOT_RENEWED = "Its lease could not be renewed in time."
+NOT_RENEWED = "Its lease could not be renewed in time. Check the cluster, and the line to it."
 
 logger = logging.getLogger("raftkv")
 
@@ -205,14 +206,21 @@ class LockHandle(Handle):
         """Joins the queue, and returns True once the lock is held. If the wait ends without the lock, raises
         LockTaken if there is another holder, or returns False if the cluster does not answer."""
         last_end = time.monotonic() + CONFIRM_SECONDS  # a short timeout can end before the first answer
+        lease_due = time.monotonic() + CONFIRM_SECONDS / 2  # a later lease is the sign of a slow line
         self.launch()
+        is_slow = False
+        if end is not None and end > lease_due:
+            if await self.wait_to_enter(on_loss, lease_due, queues):
+                return True
+            is_slow = not self.driver.query(self.has_key)
         if await self.wait_to_enter(on_loss, end, queues):
             return True
         # Confirm the key with the cluster, because the library's view may date from before an outage.
         if self.driver.query(self.has_key):
-            last_end = time.monotonic() + CONFIRM_SECONDS
+            seconds = SLOW_CONFIRM_SECONDS if is_slow else CONFIRM_SECONDS
+            last_end = time.monotonic() + seconds
             try:
-                if not await self.confirm_key(CONFIRM_SECONDS):
+                if not await self.confirm_key(seconds):
                     return False
             except NotFound:
                 pass  # the put of the key is still in flight
@@ -302,7 +310,10 @@ class BaseLock:
                 break
             await self._driver.sleep(REJOIN_SECONDS)
             self._handle = LockHandle(self._driver, self._claim)
-        raise Timeout(f"{self._claim} could not be acquired within {limit:g} s. The cluster does not answer.")
+        raise Timeout(
+            f"{self._claim} could not be acquired within {limit:g} s. "
+            "The cluster does not answer, or the line is too slow for that timeout."
+        )
 
     async def _acquire_with_reaction(self) -> None:
         if self._on_lost is not END_PROCESS:

@@ -169,6 +169,7 @@ bool contender_has_acquired(const struct contender *contender) {
 
 const char *contender_find_loss(const struct contender *contender) {
     const struct raftkv_failure *lost = raftkv_lock_failure(contender->lock);
+    struct client_status status = client_status(contender->client);
 
     if (lost)
         return lost->message;
@@ -176,5 +177,8 @@ const char *contender_find_loss(const struct contender *contender) {
         return NULL;
     if (is_line_too_slow(contender))
         return "Its lease could not be renewed in time. The line is too slow for its TTL.";
+    if (!status.is_connected && status.answered_at < contender_time(contender, LEASE_LATE))
+        return "Its lease could not be renewed in time. The nodes are down, or the line has gaps "
+               "that are too long for its TTL.";
     return "Its lease could not be renewed in time.";
 }

@@ -144,3 +144,22 @@ def test_a_renewal_does_not_wait_behind_a_slow_download(cluster, directory):
         with Program(directory, "program", sys.executable, "-Pc", script % address, **VARIABLES) as program:
             waits_for(cluster, "locks/job/", 1)
             wait_for_renewals(cluster, program, 4)  # longer than the TTL
+
+
+def test_a_lock_that_is_lost_in_a_gap_names_the_line(cluster, directory):
+    with line_to(cluster, GOOD) as (line, address):
+        words = f"--endpoints={address}", "lock", "job", "--", "sh", "-c", "echo; exec sleep 600"
+        with Program(directory, "lock", RAFTKVCTL, *words) as holder:
+            holder.lines(1)
+            line.set(Quality(gap=14), first_gap=0.001)
+            assert holder.wait() == 4 and "the line has gaps" in holder.said()
+
+
+@pytest.mark.long
+@pytest.mark.skipif(SANITIZED, reason="python3 lacks the sanitizer's runtime")
+def test_a_waiter_behind_a_slow_line_learns_that_there_is_another_holder(cluster):
+    cluster.put(cluster.nodes[0], b"locks/job/other", b"")
+    script = 'import raftkv\nwith raftkv.Client("%s").lock("job", timeout=12, on_lost=print): pass'
+    with line_to(cluster, SATELLITE) as (_, address):
+        result = run(sys.executable, "-Pc", script % address, variables=VARIABLES)
+    assert "it has another holder" in result.stderr
