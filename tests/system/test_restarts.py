@@ -95,6 +95,14 @@ def test_a_node_with_credentials_is_checked_without_them(host):
         host.run("mv", "/root/db.key", "/etc/raftkv/db/tls.key")
 
 
+def test_an_upgrade_does_not_wait_for_a_node_that_is_starting(host):
+    change_unit(host, "ExecStartPost=sleep infinity")
+    host.run("systemctl", "restart", "--no-block", UNIT)
+    wait_until("it is starting", lambda: host.show(UNIT, "SubState") == "start-post")
+    assert "is still starting" in host.complete("dpkg-reconfigure", "raftkv").stderr
+    host.run("systemctl", "stop", UNIT)
+
+
 def test_needrestart_checks_only_a_node_that_it_would_restart(host):
     def reloads():
         host.run("journalctl", "--sync")
