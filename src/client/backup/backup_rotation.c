@@ -99,30 +99,16 @@ char *backup_rotation_new_path(struct backup_rotation *rotation, uint64_t cluste
     return xasprintf("%s/%s", rotation->directory, rotation->name);
 }
 
-/* Returns the revision of a backup, or UINT64_MAX if its header cannot be read. */
-static uint64_t read_revision(const struct backup_rotation *rotation, const char *name) {
+/* Returns the revision of a backup, or `otherwise` if its header cannot be read. */
+static uint64_t read_revision(const struct backup_rotation *rotation, const char *name,
+                              uint64_t otherwise) {
     _cleanup_close_ int fd = openat(rotation->fd, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     _cleanup_(backup_file_deinit) struct backup_file file = {.fd = fd};
     _cleanup_(backup_header_deinit) struct backup_header header = {0};
     struct failure ignored;
 
     return fd >= 0 && backup_file_begin(&file, &header, &ignored) == 0 ? header.snapshot.index
-                                                                       : UINT64_MAX;
-}
-
-/* Sets the revisions of all files, or of none. They do not tell the order of the files if one is
- * unknown, or if the cluster has been rolled back. */
-static void read_revisions(const struct backup_rotation *rotation, struct file *files,
-                           size_t count) {
-    uint64_t newest = read_revision(rotation, rotation->name);
-    bool are_usable = newest != UINT64_MAX;
-
-    for (size_t i = 0; are_usable && i < count; i++) {
-        files[i].revision = read_revision(rotation, files[i].name);
-        are_usable = files[i].revision <= newest;
-    }
-    for (size_t i = 0; !are_usable && i < count; i++)
-        files[i].revision = 0;
+                                                                       : otherwise;
 }
 
 /* The dates in the names come last, because a clock may have been wrong. */
@@ -134,6 +120,20 @@ static int oldest_first(const void *first, const void *second) {
     return b->is_in_future - a->is_in_future ?: strcmp(a->name, b->name);
 }
 
+/* Sorts the files, oldest first. One that cannot be read stays behind the file with the previous
+ * date. Only the dates count if the cluster has been rolled back. */
+static void sort_by_age(const struct backup_rotation *rotation, struct file *files, size_t count) {
+    uint64_t newest = read_revision(rotation, rotation->name, 0), previous = 0;
+
+    qsort(files, count, sizeof *files, oldest_first);
+    for (size_t i = 0; i < count; i++) {
+        previous = files[i].revision = read_revision(rotation, files[i].name, previous);
+        if (previous > newest)
+            return;
+    }
+    qsort(files, count, sizeof *files, oldest_first);
+}
+
 int backup_rotation_prune(const struct backup_rotation *rotation, uint64_t keep) {
     _cleanup_free_ char *pattern = xasprintf("%s%s", TIME_PATTERN, strchr(rotation->name, '-'));
     _cleanup_(buffer_deinit) struct buffer list = BUFFER_NULL;
@@ -143,8 +143,7 @@ int backup_rotation_prune(const struct backup_rotation *rotation, uint64_t keep)
 
     if (r != 0 || count < keep)
         return r;
-    read_revisions(rotation, files, count);
-    qsort(files, count, sizeof *files, oldest_first);
+    sort_by_age(rotation, files, count);
     return remove_files(rotation, files, count - (size_t)(keep - 1));
 }
 

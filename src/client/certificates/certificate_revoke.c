@@ -341,19 +341,6 @@ static int revoke_in_cluster(struct revocation *revocation) {
 
 /* ---- the command ---- */
 
-/* If init ran with a clock that was ahead, the first node's and root's certificates have a time of
- * issue in the future, which their renewals keep. Other machines have no record of that time, but
- * it is close to the CA's creation. */
-static void cover_early_certificates(struct revocation *revocation) {
-    enum { INIT_TAKES_S = 3600 };
-    const X509 *authority = revocation->issuer.authority.certificate;
-    int64_t created = authority ? certificate_start(authority) : 0;
-
-    if (created > time(NULL))
-        revocation->record.last_issued =
-            MAX(revocation->record.last_issued, created + INIT_TAKES_S);
-}
-
 static bool is_for_cluster(const struct revocation *revocation) {
     if (revocation->invitation > 0)
         return true;
@@ -455,6 +442,5 @@ int certificate_revoke(struct certificate_task *task) {
         return carry_out(&revocation, false);
     if (r != 0)
         return r;
-    cover_early_certificates(&revocation);
     return select_certificates(&revocation) ?: carry_out(&revocation, true);
 }

@@ -131,11 +131,14 @@ const char *local_admin_find_defect(const char *directory) {
 }
 
 /* The new certificate has the same key, lifetime and time of first issue, so it escapes no
- * revocation. A failure is left to the warning about the defect. */
+ * revocation. A failure is left to the warning about the defect. An existing spare is never
+ * replaced: the clock may be behind now, and the spare the only certificate with the right dates.
+ */
 void local_admin_renew_early(const char *directory) {
     const struct subject identity = {CERTIFICATE_USER, .name = without_const(ADMINISTRATOR)};
     _cleanup_(authority_deinit) struct authority authority = {0};
-    _cleanup_(certificate_free) X509 *own = NULL, *renewed = NULL;
+    _cleanup_(certificate_free) X509 *own = NULL, *spare = NULL, *renewed = NULL;
+    _cleanup_free_ char *path = NULL;
     struct failure ignored;
     struct wall_span valid;
     struct terms terms;
@@ -144,6 +147,10 @@ void local_admin_renew_early(const char *directory) {
         certificate_load(directory, &own, &ignored) != 0 ||
         authority_load(CONFIG_AUTHORITY_DIRECTORY, &authority, &ignored) != 0 ||
         !certificate_is_signed_by(own, authority.certificate))
+        return;
+    path = certificate_path(directory, FILE_CERTIFICATE);
+    spare = spare_load(path, own);
+    if (spare)
         return;
     valid = certificate_validity(own);
     terms = certificate_terms(own, valid.until - valid.from);

@@ -19,8 +19,8 @@ bool local_admin_is_available(void);
  */
 const char *local_admin_find_defect(const char *directory);
 
-/* If root's admin certificate in `directory` is not valid yet, tries to replace it with one that is
- * valid now. This applies in the same cases as local_admin_find_defect(). */
+/* If root's admin certificate in `directory` is not valid yet and has no spare, tries to replace it
+ * with one that is valid now. This applies in the same cases as local_admin_find_defect(). */
 void local_admin_renew_early(const char *directory);
 
 /* Sets up `login` to connect as the user admin, with a temporary certificate, provided that this

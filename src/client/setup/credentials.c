@@ -99,9 +99,13 @@ int credentials_issue(struct task *task, const char *directory, const struct sub
                       EVP_PKEY *key, int64_t lifetime) {
     _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
     _cleanup_(certificate_free) X509 *certificate = NULL;
-    const struct terms terms = {.lifetime = lifetime, .renewable = true};
+    struct terms terms = {.lifetime = lifetime, .renewable = true};
     int r = issuer_open(&issuer, authority_directory(task->arguments), &task->failure);
 
+    /* No other machine has a record of these certificates. With the earliest time of issue, each
+     * revocation by name covers them, even if the clock is ahead now. */
+    if (task->founds_cluster && !issuer_crl(&issuer))
+        terms.first_issued = WALL_CLOCK_EARLIEST;
     if (r == 0)
         r = issuer_sign(&issuer, identity, key, &terms, &certificate, &task->failure);
     return r != 0 ? r : save(task, directory, identity->kind, key, certificate, &issuer.trust);

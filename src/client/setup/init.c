@@ -127,6 +127,8 @@ static int write_files(struct new_node *node, const char *own_directory,
     bool rehearses = node->plan.steps & STEP_REHEARSE;
     int r = marker_create(task, &node->marker, CERTIFICATE_NODE);
 
+    task->founds_cluster = !task->arguments->restore && !node->survey.has_other_node &&
+                           (node->survey.data == DATA_NONE || node->survey.data_is_new);
     if (r == 0 && task->arguments->restore)
         r = restore_prepare_files(node);
     if (r == 0)

@@ -2,6 +2,7 @@
 everything that keeps running."""
 
 import json
+import re
 import shutil
 import time
 
@@ -16,7 +17,7 @@ from lib.machines import add_user, form_cluster, refusal, set_up, stop
 from lib.processes import start_process
 from lib.releases import build_release
 from lib.small_disks import needs_mounts
-from lib.waiting import wait_until
+from lib.waiting import LIMIT, wait_until
 
 pytestmark = [needs_mounts, needs_preload]
 LONG = pytest.mark.long
@@ -60,6 +61,13 @@ def admits(member, user):
         return False
 
 
+def ask_with_files(user, *words):
+    """Names the user's TLS files, so that the command uses no others, and renews nothing."""
+    names = dict(cacert="ca.crt", cert="tls.crt", key="tls.key")
+    options = [f"--{option}={files_of(user)}/{name}" for option, name in names.items()]
+    return user.ok("--endpoints=192.0.2.11:4711", *options, *words)
+
+
 def is_healthy(member):
     return json.loads(member.ctl("health").stdout)["state"] == "healthy"
 
@@ -69,8 +77,15 @@ def problems(member):
     return " ".join(json.loads(result.stdout)["health"]["problems"])
 
 
-@pytest.mark.parametrize("error", [pytest.param(10 * HOUR, marks=LONG), 72 * YEAR])
-def test_a_cluster_from_a_clock_that_was_ahead_serves_and_revokes(network, error):
+@pytest.mark.parametrize(
+    "error, then",
+    [
+        pytest.param(10 * HOUR, "", marks=LONG),
+        (72 * YEAR, "without the CA's key"),
+        pytest.param(72 * YEAR, "with a new CA", marks=LONG),
+    ],
+)
+def test_a_cluster_from_a_clock_that_was_ahead_serves_and_revokes(network, error, then):
     first, second = network.add(), network.add()
     clock = give_clock(first, error=error)
     set_up(first, "init")
@@ -80,8 +95,22 @@ def test_a_cluster_from_a_clock_that_was_ahead_serves_and_revokes(network, error
     assert admits(first, first)
     wait_until("it is healthy", lambda: is_healthy(first))
     set_up(second, "join", first.ok("invite", second.name)["token"])
-    second.ok("certificate", "revoke", "user", "admin")
+    if then == "with a new CA":
+        first.ok("certificate", "rotate", "--yes", f"--timeout={LIMIT:.0f}")
+    elif then:
+        (second.etc / "authority/ca.key").unlink()
+    assert admits(first, first)
+    said = refusal(second.ctl("certificate", "revoke", "user", "admin"), 0)
     wait_until("the renewed certificate is revoked", lambda: not admits(first, first))
+    # A later date would also revoke the certificates that are signed until then.
+    assert re.search(r"at or before (\S+)Z", said)[1] <= time.strftime("%FT%T", time.gmtime())
+
+
+def test_a_clock_that_is_behind_twice_leaves_root_a_valid_certificate(network):
+    [member] = form_cluster(network, 1)
+    for days in 400, 600:
+        member.ctl("whoami", wrapper=Clock(member.directory / "clock", -days * DAY).wrapper)
+    assert ask_with_files(member, "whoami")["user"] == "admin"
 
 
 def test_init_in_1970_creates_no_ca_and_can_be_repeated(network):
@@ -150,9 +179,7 @@ def test_an_application_that_renewed_with_the_clocks_ahead_works_and_renews_agai
     clock.set(0)
     wait_until("the node has a current certificate", lambda: member.ctl("whoami").returncode == 0)
     assert not admits(member, shop)
-    named = [f"--{option}={files_of(shop)}/{name}" for option, name in
-             [("cacert", "ca.crt"), ("cert", "tls.crt"), ("key", "tls.key")]]  # fmt: skip
-    shop.ok("--endpoints=192.0.2.11:4711", *named, "put", "app/key", "value")  # this renews nothing
+    ask_with_files(shop, "put", "app/key", "value")
     command, log = [shop.raftkvctl, "certificate", "renew", "--follow"], shop.directory / "renewal.log"
     renewal = start_process(command, log, environment(**shop.variables), shop.enter)
     try:
@@ -226,6 +253,19 @@ def test_the_last_backups_are_kept_whatever_their_dates(network, error):
         revisions.append(member.ok(*route, "backup", "--keep=3", place, wrapper=clock.wrapper)["index"])
         kept = [json.loads(member.ctl("check", file).stdout)["index"] for file in place.iterdir()]
         assert sorted(kept) == revisions[-3:]
+
+
+def test_a_damaged_backup_does_not_make_the_dates_decide(network):
+    [member] = form_cluster(network, 1)
+    clock, place, files = Clock(member.directory / "clock"), member.directory / "backups", []
+    for hours in 0, 24, 48, 72, 60, 84:
+        clock.set(hours * HOUR)
+        member.ok("put", "key", "value")
+        member.ok("--bus=system", f"--node={member.name}", "backup", "--keep=4", place, wrapper=clock.wrapper)
+        files += set(place.iterdir()) - set(files)
+        if len(files) == 2:
+            files[1].write_bytes(b"damaged")
+        assert set(place.iterdir()) == set(files[-4:])
 
 
 @LONG
