@@ -311,7 +311,8 @@
         @options: after (a{sv}): the result "through" of the previous call, without which only the current position is returned;
             archived_time (t): the time through which the caller's archive can be restored, for this node's metrics
         @results: changes (ay): an encoded Changes message of snapshot.proto; more (b): further changes were left out;
-            through (a{sv}): with cluster_id (t), revision (t), time (t), last_change (t), partial_revision (t), partial_changes (u)
+            through (a{sv}): with cluster_id (t), revision (t), time (t), last_change (t), partial_revision (t), partial_changes (u);
+            authority (ay): the SHA-256 of the answering node's CA
 
         Reads a page of the changes of keys, leases, users and roles, for an archive. It is linearizable. Compacted means that
         the history lacks some of the changes, and CompareFailed that the position is not part of this cluster's history.

@@ -1,6 +1,5 @@
 #include "backup/origin.h"
 
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -57,19 +56,6 @@ static bool read_header(int fd, struct backup_header *ret) {
 
     lseek(fd, offset, SEEK_SET);
     return is_read;
-}
-
-bool archive_read_newest_header(const char *path, uint64_t cluster_id, struct backup_header *ret) {
-    _cleanup_(archive_deinit) struct archive archive = ARCHIVE_NULL;
-    _cleanup_close_ int fd = -1;
-    struct failure ignored;
-
-    if (archive_open(&archive, path, &ignored) != 0)
-        return false;
-    for (size_t i = archive.count; i-- > 0 && fd < 0;)
-        if (archive.files[i].kind == ARCHIVE_BASE && archive.files[i].cluster_id == cluster_id)
-            fd = openat(archive.fd, archive_name_of(&archive.files[i]).text, O_RDONLY | O_CLOEXEC);
-    return fd >= 0 && read_header(fd, ret);
 }
 
 struct origin origin_of_header(const struct backup_header *header) {

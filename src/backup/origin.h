@@ -18,10 +18,6 @@ size_t backup_members(const struct backup_header *header,
 struct cluster_ids backup_clusters(const struct backup_source *source,
                                    const struct backup_header *header);
 
-/* Reads the header of the newest base that the archive at `path` has of this cluster. Returns false
- * if it cannot. Free *ret with backup_header_deinit(). */
-bool archive_read_newest_header(const char *path, uint64_t cluster_id, struct backup_header *ret);
-
 struct origin {
     uint64_t cluster_id; /* 0: unknown */
     uint64_t time;       /* seconds since 1970; 0: unknown */

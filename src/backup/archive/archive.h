@@ -62,7 +62,7 @@ struct archive_name archive_name_of(const struct archive_file *file);
 bool archive_name_parse(const char *name, struct archive_file *ret);
 
 /*
- * The one file that changes. It names an empty file of changes that has not been written yet,
+ * This file changes in place. It names an empty file of changes that has not been written yet,
  * because a synced file for each idle second would wear out the disk. It is overwritten without a
  * sync, so it may be old or torn, and counts only if it is intact and continues its timeline.
  */

@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "backup/archive/authority.h"
 #include "backup/archive/read.h"
 #include "backup/archive/skew.h"
 #include "backup/archive/write.h"
@@ -66,6 +67,7 @@ struct archiver {
     uint64_t clock_time, clock_read_at;
     struct archive_skew skew; /* the clock difference that was last recorded in the archive */
     uint64_t compare_due;
+    struct archive_authority authority; /* as last recorded in the archive */
 
     int error; /* the result of the last step(); 0: success */
     uint64_t failing_since, log_again_at;
@@ -371,6 +373,15 @@ static void note_members(struct archiver *archiver) {
     archiver->route.endpoints = transport_tcp_endpoints(archiver->transport);
 }
 
+static void note_authority(struct archiver *archiver, const Raftkv__V1__ChangesResponse *page) {
+    struct archive_authority seen = {.time = page->through->time};
+
+    if (page->authority.len != sizeof seen.fingerprint)
+        return;
+    memcpy(seen.fingerprint, page->authority.data, sizeof seen.fingerprint);
+    archive_note_authority(&archiver->archive, &seen, &archiver->authority);
+}
+
 static int poll_changes(struct archiver *archiver, uint64_t deadline, struct failure *failure) {
     _cleanup_(response_free) Response *response = NULL;
     struct failure refusal = {0};
@@ -383,6 +394,7 @@ static int poll_changes(struct archiver *archiver, uint64_t deadline, struct fai
     archiver->pause_ms = IDLE_PAUSE_MS;
     if (r == 0) {
         note_members(archiver);
+        note_authority(archiver, response->changes);
         archiver->upkeep.answered_at = transport_now();
         return take_page(archiver, response->changes, requested_at, failure);
     }

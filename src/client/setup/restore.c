@@ -3,6 +3,7 @@
 #include <glob.h>
 #include <inttypes.h>
 
+#include "backup/archive/authority.h"
 #include "backup/origin.h"
 #include "base/address.h"
 #include "base/saved_endpoints.h"
@@ -253,25 +254,16 @@ static bool confirms(const struct backup_settings *settings, const char *directo
     return is_recorded(settings, authority) || is_linked_by_rotation(settings, directory);
 }
 
-/* The restored point has the header of its base, but a later base may show a rotation. A repeated
- * command has not read the archive, so the cluster is taken from the marker. */
-static bool archive_confirms(const struct restore *restore, const char *directory,
-                             const X509 *authority) {
-    _cleanup_(backup_header_deinit) struct backup_header newest = {0};
-    const struct new_node *node = restore->node;
-    uint64_t cluster_id;
-
-    return store_text_get_number(node->marker.notes ?: "", "cluster", &cluster_id) == 0 &&
-           archive_read_newest_header(node->task->arguments->restore, cluster_id, &newest) &&
-           confirms(&newest.settings, directory, authority);
-}
-
 static enum evidence compare_authority(const struct restore *restore, const char *directory,
                                        const X509 *authority) {
     const struct backup_header *header = &restore->summary.header;
     int64_t created = authority_created_at(authority);
+    struct backup_settings latest = {0};
 
-    if (!restore->is_stream && archive_confirms(restore, directory, authority))
+    /* An archive's header is that of a base, which may be older than a rotation. */
+    if (!restore->is_stream &&
+        archive_find_authority(restore->node->task->arguments->restore, latest.authority) &&
+        confirms(&latest, directory, authority))
         return EVIDENCE_FOR;
     if (!header->settings.is_known)
         return EVIDENCE_MISSING;

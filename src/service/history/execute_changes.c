@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "base/cluster/signer.h"
 #include "base/released_phrases.h"
 #include "kv/mvcc/change_page.h"
 #include "metrics/statistics.h"
@@ -94,6 +95,8 @@ static void answer_page(struct call *call, struct kv_change_page *page, bool is_
     body.changes = bytes_field(page->changes.data, page->changes.size);
     body.through = &page->through;
     body.more = page->more;
+    if (call->service->signer)
+        body.authority = bytes_field(call->service->signer->fingerprint, SIGNER_HASH_SIZE);
     call_answer(call, RESPONSE_OF(CHANGES, changes, &body));
 }
 

@@ -149,19 +149,18 @@ def test_a_backup_knows_its_ca_its_ports_and_the_lifetime(network, directory):
     assert (first.etc / "db-1.conf").read_text() == settings.replace("[TLS]\nCert", f"{copied}[TLS]\nCert")
 
 
-def test_a_restore_from_an_archive_warns_only_of_a_ca_that_its_newest_base_lacks(network, directory):
+def test_a_restore_from_an_archive_warns_only_of_a_ca_that_the_cluster_lacked_at_its_end(network, directory):
     [first] = form_cluster(network, 1)
     with Archiver(directory) as archiver:
-        archiver.start("--base-interval=1s", wrapper=first.enter, **first.variables)
+        archiver.start(wrapper=first.enter, **first.variables)
         archiver.wait_until_it_says("Saved a base")
         early = first.ok("put", "key", "early")["revision"]
         archiver.wait_until_it_has(early)
-        archiver.stop()
         shutil.copytree(first.etc / "authority", directory / "old")
         first.ok("certificate", "rotate", "--yes", "--stolen")
         shutil.copytree(first.etc / "authority", directory / "new")
-        archiver.start("--base-interval=1s", wrapper=first.enter, **first.variables)
-        archiver.wait_until_it_says("Saved a base")
+        archiver.wait_until_it_has(first.ok("put", "key", "late")["revision"])
+        assert len(archiver.files("base")) == 1
     stop(first)
 
     def restore(ca, *words):
@@ -174,8 +173,11 @@ def test_a_restore_from_an_archive_warns_only_of_a_ca_that_its_newest_base_lacks
         return result.returncode, "-ca]" in result.stderr, "stolen" in result.stderr
 
     assert restore("new") == repeat("new") == restore("new", f"--until={early}") == (0, False, False)
-    assert restore("old", f"--until={early}", "--force") == (0, True, True)
-    assert restore("old") == (ALREADY_EXISTS, True, False)
+    assert restore("old") == repeat("old") == restore("old", f"--until={early}") == (0, True, True)
+    # An earlier release has continued the archive, and has left the record as it was.
+    record = archiver.place / "latest.ca"
+    record.write_bytes((archiver.last_time() - 600).to_bytes(8, "little") + record.read_bytes()[8:])
+    assert restore("new", "--force")[1]
 
 
 def test_a_restore_warns_of_what_a_backup_does_not_record(network, directory):
