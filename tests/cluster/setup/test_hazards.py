@@ -160,7 +160,11 @@ def test_a_restore_from_an_archive_warns_only_of_a_ca_that_the_cluster_lacked_at
         first.ok("certificate", "rotate", "--yes", "--stolen")
         shutil.copytree(first.etc / "authority", directory / "new")
         archiver.wait_until_it_has(first.ok("put", "key", "late")["revision"])
-        assert len(archiver.files("base")) == 1
+        archiver.stop()
+        [_] = archiver.files("base")
+        shutil.copytree(archiver.place, directory / "first")
+        archiver.start("--base-interval=1s", wrapper=first.enter, **first.variables)
+        archiver.wait_until_it_says("Saved a base")
     stop(first)
 
     def restore(ca, *words):
@@ -172,6 +176,8 @@ def test_a_restore_from_an_archive_warns_only_of_a_ca_that_the_cluster_lacked_at
         assert result.stderr.count("The data is that of") <= 1
         return result.returncode, "-ca]" in result.stderr, "stolen" in result.stderr
 
+    assert restore("old") == (ALREADY_EXISTS, True, False)
+    archiver.place = directory / "first"  # its only base is older than the rotation
     assert restore("new") == repeat("new") == restore("new", f"--until={early}") == (0, False, False)
     assert restore("old") == repeat("old") == restore("old", f"--until={early}") == (0, True, True)
     # An earlier release has continued the archive, and has left the record as it was.
