@@ -39,7 +39,7 @@ def test_each_release_restores_the_backups_of_the_other(network, directory):
     for source, has_settings in ("released", False), ("archive", True):
         new = network.add()
         result = new.ctl(*INIT, f"--restore={directory / source}", authority)
-        assert result.returncode == 0 and "[unverified-ca]" in result.stderr
+        assert result.returncode == 0 and ("[unverified-ca]" in result.stderr) != has_settings
         assert ("--etcd-port=" in result.stderr) != has_settings
         assert ("=30d" in (new.etc / f"{new.name}.conf").read_text()) == has_settings
 
