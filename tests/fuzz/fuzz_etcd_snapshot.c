@@ -17,6 +17,7 @@
 #include "backup/format/backup_keys.h"
 #include "base/crc32c.h"
 #include "fuzz.h"
+#include "proto/bytes.h"
 
 static void check_warning(void *data, const char *sentence) {
     (void)data;
@@ -67,7 +68,7 @@ static void read_log(struct input input) {
 
         record.type = take_byte(&input);
         part = take_part(&input, take_byte(&input));
-        record.data = (ProtobufCBinaryData){part.size, (uint8_t *)part.data};
+        record.data = bytes_field(part.data, part.size);
         record.crc = crc32c(record.crc, part.data, part.size);
         if (record.type == 0)
             buffer_append(&log, part.data, part.size);
