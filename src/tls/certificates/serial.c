@@ -22,9 +22,12 @@ enum serial_kind {
 };
 
 ASN1_INTEGER *serial_from_bytes(const uint8_t bytes[static CERTIFICATE_SERIAL_SIZE]) {
-    ASN1_INTEGER *serial = ASN1_INTEGER_new();
+    /* The conversion drops leading zeros, which would make a CRL unreadable. */
+    BIGNUM *number = BN_bin2bn(bytes, SERIAL_SIZE, NULL);
+    ASN1_INTEGER *serial = number ? BN_to_ASN1_INTEGER(number, NULL) : NULL;
 
-    check(serial && ASN1_STRING_set(serial, bytes, SERIAL_SIZE));
+    BN_free(number);
+    check(serial);
     return serial;
 }
 

@@ -324,6 +324,17 @@ def test_a_revocation_beyond_the_limit_fails_with_remedies_that_spare_the_other_
     kept.ok("put", "app/x", "1")
 
 
+def test_no_recorded_serial_number_damages_the_crl(network):
+    [member] = form_cluster(network, 1)
+    stolen = files_of(add_user(network, member, "shop"))
+    with member.client(client_context(files_of(member))) as client:
+        for serial in bytes(20), bytes(19) + b"\1", b"\xff" * 20:
+            client.call("update_certificates", user="shop", certificate={"serial": serial, "revoked": 2})
+    assert RECORDED in revoke(member, "user", "shop")
+    restart(member)
+    assert_revoked(stolen, member)
+
+
 def test_the_removal_of_a_revoked_user_says_how_to_keep_it_out(network):
     first, second = form_cluster(network, 2)
     stolen = files_of(add_user(network, first, "alice"))
