@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "base/text_join.h"
+#include "base/user_name.h"
 #include "client/core/invocation.h"
 #include "client/dbus/bus.h"
 #include "client/settings/local_admin.h"
@@ -159,12 +160,14 @@ struct holder_record local_cluster_look_up(struct local_cluster *cluster,
     for (size_t i = 0; i < cluster->invitations->invitations->n_invitations; i++) {
         const Raftkv__V1__Invitation *invitation =
             cluster->invitations->invitations->invitations[i];
+        bool for_node = invitation->kind == RAFTKV__V1__INVITATION_KIND__INVITATION_KIND_NODE;
+        bool is_own = is_node == for_node && is_named(holder, invitation->name);
 
-        if (is_node != (invitation->kind == RAFTKV__V1__INVITATION_KIND__INVITATION_KIND_NODE) ||
-            !is_named(holder, invitation->name))
-            continue;
-        record.state = HOLDER_KNOWN;
-        record.last_issued = MAX(record.last_issued, (int64_t)invitation->used);
+        if (is_own)
+            record.state = HOLDER_KNOWN;
+        /* When a node joins, root may get a certificate with the same time of issue. */
+        if (is_own || (for_node && !is_node && strcmp(holder->name, ADMINISTRATOR) == 0))
+            record.last_issued = MAX(record.last_issued, (int64_t)invitation->used);
     }
     return record;
 }

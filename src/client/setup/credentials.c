@@ -1,6 +1,7 @@
 #include "client/setup/credentials.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 #include "base/address.h"
 #include "base/utf8.h"
@@ -11,6 +12,7 @@
 #include "client/setup/old_certificate.h"
 #include "client/setup/units.h"
 #include "client/transport/invitation.h"
+#include "tls/certificates/crl.h"
 
 bool credentials_exist(const char *directory) {
     return certificate_file_refuse(directory, FILE_CERTIFICATE, NULL) != 0 ||
@@ -99,13 +101,13 @@ int credentials_issue(struct task *task, const char *directory, const struct sub
                       EVP_PKEY *key, int64_t lifetime) {
     _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
     _cleanup_(certificate_free) X509 *certificate = NULL;
-    struct terms terms = {.lifetime = lifetime, .renewable = true};
+    struct terms terms = {
+        .lifetime = lifetime, .renewable = true, .first_issued = task->first_issued};
     int r = issuer_open(&issuer, authority_directory(task->arguments), &task->failure);
 
-    /* No other machine has a record of these certificates. With the earliest time of issue, each
-     * revocation by name covers them, even if the clock is ahead now. */
-    if (task->founds_cluster && !issuer_crl(&issuer))
-        terms.first_issued = WALL_CLOCK_EARLIEST;
+    if (terms.first_issued > 0 && issuer_crl(&issuer))
+        terms.first_issued =
+            MAX(terms.first_issued, crl_name_revoked_at(issuer_crl(&issuer), identity) + 1);
     if (r == 0)
         r = issuer_sign(&issuer, identity, key, &terms, &certificate, &task->failure);
     return r != 0 ? r : save(task, directory, identity->kind, key, certificate, &issuer.trust);

@@ -127,8 +127,10 @@ static int write_files(struct new_node *node, const char *own_directory,
     bool rehearses = node->plan.steps & STEP_REHEARSE;
     int r = marker_create(task, &node->marker, CERTIFICATE_NODE);
 
-    task->founds_cluster = !task->arguments->restore && !node->survey.has_other_node &&
-                           (node->survey.data == DATA_NONE || node->survey.data_is_new);
+    /* A cluster that starts empty has revoked nothing, so the earliest time will do. */
+    if (!task->arguments->restore && !node->survey.has_other_node &&
+        (node->survey.data == DATA_NONE || node->survey.data_is_new))
+        task->first_issued = WALL_CLOCK_EARLIEST;
     if (r == 0 && task->arguments->restore)
         r = restore_prepare_files(node);
     if (r == 0)

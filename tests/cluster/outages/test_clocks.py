@@ -4,6 +4,7 @@ everything that keeps running."""
 import json
 import re
 import shutil
+import signal
 import time
 
 import pytest
@@ -104,6 +105,23 @@ def test_a_cluster_from_a_clock_that_was_ahead_serves_and_revokes(network, error
     wait_until("the renewed certificate is revoked", lambda: not admits(first, first))
     # A later date would also revoke the certificates that are signed until then.
     assert re.search(r"at or before (\S+)Z", said)[1] <= time.strftime("%FT%T", time.gmtime())
+
+
+@pytest.mark.parametrize("leader_too", [False, True])
+def test_another_member_revokes_what_root_got_in_a_join_with_the_clock_ahead(network, leader_too):
+    first, second = network.add(), network.add(with_bus=False)
+    clock = give_clock(second, *[first] * leader_too)
+    set_up(first, "init")
+    first.ok("certificate", "revoke", "user", "admin")
+    first.nodes[first.name].send_signal(signal.SIGHUP)
+    journal = first.directory / f"{first.name}.journal"
+    wait_until("it has the CRL for new members", lambda: "was read again" in journal.read_text())
+    clock.set(10 * HOUR)
+    set_up(second, "join", first.ok("invite", second.name)["token"])
+    clock.set(0)
+    wait_until("root works", lambda: second.ctl("whoami").returncode == 0 and admits(first, second))
+    first.ok("certificate", "revoke", "user", "admin")
+    wait_until("it is revoked", lambda: not admits(first, second))
 
 
 def test_a_clock_that_is_behind_twice_leaves_root_a_valid_certificate(network):
