@@ -176,6 +176,8 @@ static void report_wait(struct node *node, const struct witness *awaited) {
         witnesses->blocker[0] = '\0';
     if (view.leader != 0)
         return;
+    if (node->peers->rollback.is_refused && awaited->standing.accepted && !awaited->is_damaged)
+        return; /* the others have a leader, so they need no recovery */
     if (majority_lacks_writes(node, !knows_fault))
         strcpy(witnesses->blocker, awaited->name);
     else if (!knows_fault)

@@ -1,9 +1,11 @@
 """Links that a proxy keeps open although nothing gets through."""
 
 import shutil
+import time
 
 import pytest
 
+from lib.client import Refused
 from lib.cluster import free_port
 from lib.proxied import Proxied
 from lib.waiting import wait_until
@@ -106,3 +108,35 @@ def test_a_clone_that_takes_the_address_of_a_running_member_exits(proxied, make_
         wait_until("it has recorded the copy", lambda node=node: "copy=" in (node.data / "runs").read_text())
     proxy.target = original.peer_port
     proxied.wait_until_it_works()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("role", ["follower", "leader"])
+def test_an_original_that_a_clone_has_replaced_advises_no_recovery(proxied, make_node, directory, role):
+    cluster = proxied.cluster
+    original = cluster.leader() if role == "leader" else cluster.followers()[0]
+    proxy = proxied.proxy_of(original)
+    clone = make_node(original.name, directory / "image")
+    clone.settings = (f"AdvertisePeers={proxy.address}",)
+    clone.write_configuration()
+    cluster.put(original, b"key", b"old")
+    original.pause()
+    shutil.copytree(original.data, clone.data, ignore=shutil.ignore_patterns("ballast"))
+    proxy.target = clone.peer_port
+    clone.start()
+    with clone.client() as client:
+        wait_until("the clone takes a write", lambda: client.put(b"key", b"new"))
+    original.resume()
+    wait_until("it is refused", lambda: "outdated copy" in original.said())
+
+    with original.client() as client:
+        with pytest.raises(Refused):
+            client.put(b"key", b"lost", timeout_ms=1000)
+        with pytest.raises(Refused):
+            client.get(b"key", timeout_ms=1000)
+    time.sleep(14)  # a member reports its wait for newer writes after 10 s
+    assert "raftkvctl recover" not in original.said()
+
+    clone.stop()
+    proxy.target = original.peer_port
+    wait_until("the original is repaired", lambda: original.contents()[b"key"][0] == b"new")
