@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "node/parts.h"
+#include "service/cluster/status_answers.h"
 
 static bool comes_from_a_leader(const Raftkv__V1__PeerMessage *message) {
     return message->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_APPEND_ENTRIES ||
@@ -129,6 +130,7 @@ static int dispatch(struct node *node, uint64_t from, Raftkv__V1__PeerMessage *m
         hear_farewell(node, from, message->farewell);
         break;
     case RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_RESPONSE:
+        service_note_answer(node->service, from, message->forward_response->forward_id);
         service_forward_response(node->service, from, message->forward_response);
         break;
     case RAFTKV__V1__PEER_MESSAGE__BODY_READ_INDEX_REQUEST:

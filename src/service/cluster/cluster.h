@@ -30,6 +30,14 @@ extern const struct request_handler operation_handlers[];
 extern const struct request_handler snapshot_handlers[];
 extern const struct request_handler status_handlers[];
 
+/* How long a member takes to answer a status request. One request is timed at a time. */
+struct answer_time {
+    uint64_t member_id;
+    uint64_t question; /* the forward id of the timed request; 0: none */
+    uint64_t asked_at;
+    uint64_t took_ms; /* of the last timed request; 0 if it got no answer */
+};
+
 struct cluster {
     struct joins *joins;
     struct member_records records;
@@ -42,6 +50,8 @@ struct cluster {
     uint64_t tls_failures[MEMBERS_MAX];
     uint64_t tls_suspected_until;   /* TLS has just failed with a member that is not listed there */
     struct crl_summary revocations; /* for MemberStatus */
+    /* By position in the configuration. */
+    struct answer_time answer_times[MEMBERS_MAX];
 };
 
 struct operation;

@@ -12,6 +12,7 @@
 #include "service/cluster/link_failures.h"
 #include "service/cluster/revocations.h"
 #include "service/cluster/shared_settings.h"
+#include "service/cluster/status_answers.h"
 #include "service/core/core.h"
 #include "service/core/forward.h"
 #include "service/core/response.h"
@@ -149,8 +150,9 @@ size_t service_local_members(struct service *service,
 
 enum {
     SEATS_MAX = MEMBERS_MAX + 1,
-    REDIAL_MS = 10000,       /* a node dials again several times within this time */
-    STATUS_ANSWER_MS = 2000, /* for another member's own status */
+    REDIAL_MS = 10000,           /* a node dials again several times within this time */
+    STATUS_ANSWER_MS = 2000,     /* for another member's own status */
+    STATUS_ANSWER_MAX_MS = 5000, /* if a member's last answer was slow */
 };
 
 #define TLS_FAILS "TLS fails; check the clocks and certificates"
@@ -330,6 +332,47 @@ static Raftkv__V1__MemberStatus *unlinked_member(const struct service *service, 
     return silent_member(server, text ?: "there is no link to it");
 }
 
+static void time_question(struct service *service, size_t seat, uint64_t member_id,
+                          uint64_t question) {
+    struct answer_time *timed = &service->cluster->answer_times[seat];
+    uint64_t now = service->host->now(service->host);
+
+    if (timed->member_id != member_id ||
+        (timed->question != 0 && now - timed->asked_at > STATUS_ANSWER_MAX_MS))
+        *timed = (struct answer_time){.member_id = member_id};
+    if (timed->question != 0)
+        return;
+    timed->question = question;
+    timed->asked_at = now;
+}
+
+void service_note_answer(struct service *service, uint64_t member_id, uint64_t forward_id) {
+    for (size_t i = 0; i < member_configuration(service->member)->count; i++) {
+        struct answer_time *timed = &service->cluster->answer_times[i];
+
+        if (forward_id == 0 || timed->question != forward_id || timed->member_id != member_id)
+            continue;
+        timed->question = 0;
+        timed->took_ms = service->host->now(service->host) - timed->asked_at;
+    }
+}
+
+/* How long to wait for the members. Only a late answer extends the wait, and silence does not, so
+ * a member that hangs makes no request slower. */
+static uint64_t patience(const struct service *service) {
+    const struct configuration *configuration = member_configuration(service->member);
+    uint64_t longest = 0;
+
+    for (size_t i = 0; i < configuration->count; i++) {
+        const struct answer_time *timed = &service->cluster->answer_times[i];
+
+        if (timed->member_id == configuration->servers[i].id &&
+            timed->took_ms < STATUS_ANSWER_MAX_MS)
+            longest = MAX(longest, timed->took_ms);
+    }
+    return MIN(MAX(2 * longest, STATUS_ANSWER_MS), STATUS_ANSWER_MAX_MS);
+}
+
 static void ask(struct call *call, size_t seat, const struct server *server, uint64_t timeout) {
     Raftkv__V1__StatusRequest status = RAFTKV__V1__STATUS_REQUEST__INIT;
     struct service *service = call->service;
@@ -346,6 +389,7 @@ static void ask(struct call *call, size_t seat, const struct server *server, uin
     collection->members[seat] = silent_member(server, HEALTH_ANSWER_IS_LATE);
     collection->questions[seat] =
         forward_send(call, REQUEST_OF(STATUS, status, &status), timeout, server->id, seat);
+    time_question(service, seat, server->id, collection->questions[seat]);
     collection->missing++;
 }
 
@@ -360,7 +404,7 @@ static const struct phase phase_collecting = {
 static void collect(struct call *call) {
     struct service *service = call->service;
     const struct configuration *configuration = member_configuration(service->member);
-    uint64_t left = call_time_left(call), timeout = MIN(left, STATUS_ANSWER_MS);
+    uint64_t left = call_time_left(call), wait = patience(service), timeout = MIN(left, wait);
     struct collection *collection = xcalloc(1, sizeof *collection);
     const struct node_condition condition = service_condition(service);
     /* The members of an outdated list refuse its links, and would seem to be down. */

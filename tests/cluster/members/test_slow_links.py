@@ -174,3 +174,21 @@ def test_a_distant_member_awaits_the_answer_of_a_leader_that_has_handed_over(mak
             puts.append(pool.submit(put))
             time.sleep(SATELLITE.round_trip / 8)
         assert [each.exception() for each in puts] == 8 * [None]
+
+
+def test_the_status_learns_to_wait_for_a_distant_member(make_cluster):
+    cluster, line = make_cluster(1), Line()
+    near, far = cluster.nodes[0], cluster.make_node()
+
+    def all_answer():
+        with near.client() as client:
+            return [member.answers for member in client.status(cluster=True).members] == 2 * [True]
+
+    with line.leading_in(far.peer_port) as to_far:
+        far.settings = (f"AdvertisePeers={to_far.address}",)
+        far.write_configuration()
+        far.start()
+        cluster.change("add_nonvoter", name=far.name, peer_address=to_far.address)
+        wait_until("all answer", all_answer)
+        line.set(Quality(2 * 2.2))  # only the messages to the far member cross the line
+        wait_until("all answer over the slow line", all_answer)
