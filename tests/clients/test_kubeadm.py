@@ -40,12 +40,12 @@ def shell(host, script):
     return host.run(*command, from_guide=True, ETCDCTL_DIAL_TIMEOUT=f"{LIMIT}s")
 
 
-def follow(hosts, text):
+def follow(hosts, text, settings=""):
     """Runs the numbered steps of a section, and copies the files that it names."""
     for step in text.split("\n### ")[1:]:
         script = "".join(blocks(step, "sh"))
         for host in hosts if "On every host" in step else hosts[:1]:
-            shell(host, script)
+            shell(host, settings + script)
         for names in re.findall(r"^Copy (.*) to the same directory", step, re.MULTILINE):
             for name in re.findall("`(.*?)`", names):
                 for host in hosts[1:]:
@@ -102,7 +102,7 @@ def save_and_restore(hosts):
     lost = first.kubectl("get", "configmap/lost", "-ojsonpath={.metadata.resourceVersion}")
     for host in hosts[1:]:
         shutil.copytree(first.lib / "etcd-move", host.lib / "etcd-move", dirs_exist_ok=True)
-    follow(hosts, text)
+    follow(hosts, text, "snapshot=$(ls snapshot-*.db)\n")
     assert first.kubectl("get", "configmap/saved", "--output=json") == saved
     assert first.kubectl("get", "configmap/lost", "--ignore-not-found") == ""
     set_stage(first, "restored")

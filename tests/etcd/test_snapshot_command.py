@@ -158,6 +158,27 @@ def test_the_guides_move_prints_no_advice(old, directory):
     check_advice(script, result.stderr)
 
 
+@pytest.mark.parametrize(
+    "guide, heading",
+    [
+        ("move-from-etcd.md", "### With raftkv-etcd"),
+        ("kubernetes.md", "## Move a kubeadm cluster"),
+        ("kubernetes.md", "## Back up and restore"),
+        ("kubernetes.md", "## Go back to etcd"),
+    ],
+)
+def test_a_failed_restore_of_a_guide_leaves_the_data_in_place(directory, guide, heading):
+    """Otherwise the member would start empty. As in a terminal, the shell goes on after an error."""
+    [script] = [text for text in blocks(section(f"docs/guide/{guide}", heading), "sh") if " restore " in text]
+    script = script.replace("/var/lib", str(directory)).replace("etcdutl", "raftkv-etcd")
+    (directory / "etcd/member").mkdir(parents=True)
+    (directory / "image").write_text("etcd")
+    variables = {"PATH": f"{RAFTKV_ETCD.parent}:{os.environ['PATH']}", "snapshot": "missing.db"}
+    result = run("bash", "-c", script, cwd=directory, variables=variables)
+    assert result.returncode != 0 and "raftkv-etcd: " in result.stderr, result.stderr
+    assert os.listdir(directory / "etcd") == ["member"]
+
+
 def test_etcd_starts_only_after_the_move_is_undone(old, members, connect, directory):
     member = members[0]
     member.settings["data-dir"] = top = directory / "etcd"

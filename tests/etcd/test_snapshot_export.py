@@ -86,7 +86,7 @@ def test_the_guide_leads_back_with_revisions_and_leases(make_cluster, connect, p
     script = script.replace("etcdutl", shlex.quote(str(ETCDUTL)))
     script = script.replace("raftkv-etcd", shlex.quote(str(RAFTKV_ETCD)))
     script = script.replace("https://192.0.2.1:2379", f"http://{node.etcd_address} --dial-timeout=3m")
-    script = script.replace("/var/lib/etcd", "etcd").split(" --name=")[0]
+    script = re.sub("(?s) --name=.* &&", " &&", script.replace("/var/lib/etcd", "etcd"))
     result = run("bash", "-ec", script, cwd=place)
     assert result.returncode == 0 and "--max-request-bytes" in result.stderr, result.stderr
     # The warning about --max-request-bytes is expected, because of the large key.

@@ -79,7 +79,7 @@ def test_pods_run_before_the_data_is_lost_and_after_the_restore(host):
 
     follow(host, stop)
     patiently("the control plane has stopped", lambda: not is_running(host, "raftkvd|^kube-"))
-    follow(host, restore)
+    follow(host, "snapshot=$(ls snapshot-*.db)\n" + restore)
     run_pod(host, "new")
     after = objects(host)
     assert before.items() <= after.items() and "unsaved" not in after.values()
