@@ -1276,8 +1276,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 	While no node or leader can be reached, or the disk is full, the archiver logs the cause and tries again. It records a gap and
 	takes a new base if the cluster's history no longer has the changes that the archive lacks, if the cluster was restored, or if
-	the cluster's clock was set. *--timeout*= applies to each request. Except for _latest.idle_, a file never changes once it has its name, so
-	the files can be copied at any time.
+	the cluster's clock was set. *--timeout*= applies to each request. Except for _latest.idle_ and _latest.ca_, a file never changes once
+	it has its name, so the files can be copied at any time.
 
 	The archiver also takes a new base if the last base or a later file is missing or damaged. If its password is refused, it reads
 	the password file again. If _DIRECTORY_ is removed or replaced, it exits with status 1.
