@@ -245,7 +245,8 @@ static void take_frame(struct link_in *link, const uint8_t *data, size_t size) {
     }
 }
 
-static void check_memory(const struct links *links, const struct link_in *link) {
+static void check_memory(struct links *links, const struct link_in *link) {
+    resume_drop_all(links); /* what a closed link has left for its successor */
     check(links->assembling == link->assembly[0].capacity + link->assembly[1].capacity);
     check(links->assembling <= 4 * (expected[0].size + expected[1].size) + 1024);
 }
@@ -383,6 +384,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     feed(&links, link, (struct input){stream.data, stream.size}, step);
     if (link->state != LINK_IN_CLOSED)
         link_in_close(link);
+    resume_drop_all(&links);
     check(links.assembling == 0 && LIST_EMPTY(&links.incoming) && !link->deadline.active);
 
     frame_reader_deinit(&current->reader);
