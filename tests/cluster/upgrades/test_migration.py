@@ -287,17 +287,18 @@ def test_a_lack_of_space_is_reported_before_anything_changes(node, original):
 
 @pytest.mark.parametrize("outcome, restarted", [("follower", "a b"), ("Cannot migrate the state", "a")])
 def test_the_package_waits_for_a_migration_and_stops_at_a_failed_one(directory, outcome, restarted):
-    script = (REPOSITORY / "debian/raftkv.postinst").read_text()
-    functions = re.findall(r"^\w+\(\) {.*?^}", script, re.M | re.S)
+    script = (REPOSITORY / "systemd/raftkv-try-restart").read_text().replace("/run/", f"{directory}/")
     mocks = f"""
         timeout() {{ [ "$4" = a ] || [ -e waited ] || exit 9; echo "$4" >> restarted; return 124; }}
         sleep() {{ touch waited; }}
         systemctl() {{
-            if [ "$2" = list-units ]; then echo a; echo b
+            if [ "$3" = is-active ]; then [ '{outcome}' = follower ]
+            elif [ "$3" = --value ]; then echo 1
             elif [ -e waited ]; then echo 'StatusText={outcome}'
             else echo 'StatusText=migrating the state'; echo ActiveState=activating
             fi
         }}"""
-    guard = 'guard() { [ "$1" = permit ] || systemctl show "$2" | grep -q =follower; }'
-    run("sh", "-c", "\n".join([mocks, *functions, guard, "restart_nodes"]), cwd=directory, check=True)
+    script = script.replace("systemd-cat", "true")
+    result = run("sh", "-c", f"{mocks}\n{script}", "sh", "a", "b", cwd=directory)
+    assert result.returncode == (0 if outcome == "follower" else 1), result.stderr
     assert (directory / "restarted").read_text().split() == restarted.split()
