@@ -125,6 +125,8 @@ static int oldest_first(const void *first, const void *second) {
 static void sort_by_age(const struct backup_rotation *rotation, struct file *files, size_t count) {
     uint64_t newest = read_revision(rotation, rotation->name, 0), previous = 0;
 
+    if (count == 0)
+        return;
     qsort(files, count, sizeof *files, oldest_first);
     for (size_t i = 0; i < count; i++) {
         previous = files[i].revision = read_revision(rotation, files[i].name, previous);

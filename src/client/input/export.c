@@ -133,7 +133,7 @@ static void warn_of_lock(const struct reader *reader, struct place place,
     key = text_shell_word(item->key.data, item->key.len);
     message = xasprintf("This key is a lock of Consul. Once imported, it never expires, and can "
                         "block that lock for good. After the import, run: raftkvctl delete %s%s",
-                        item->key.data[0] == '-' ? "-- " : "", key);
+                        item->key.data && item->key.data[0] == '-' ? "-- " : "", key);
     source_warn(reader->source, place, message);
 }
 

@@ -61,9 +61,9 @@ static void settle(struct call *call, const struct kv_result *result) {
 static void written(struct proposal *proposal, const struct failure *failure, const void *result) {
     struct call *call = container_of(proposal, struct call, proposal);
 
-    check(call->service || call->ended);
     author_forget(&call->author);
     settle(call, result);
+    check(call->service || call->ended);
     if (call->turn.work > 0 && call->service)
         write_queue_completed(call, result);
     /* If the call has already ended, only the proposal still holds a reference to it. */
