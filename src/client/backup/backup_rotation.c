@@ -125,8 +125,6 @@ static int oldest_first(const void *first, const void *second) {
 static void sort_by_age(const struct backup_rotation *rotation, struct file *files, size_t count) {
     uint64_t newest = read_revision(rotation, rotation->name, 0), previous = 0;
 
-    if (count == 0)
-        return;
     qsort(files, count, sizeof *files, oldest_first);
     for (size_t i = 0; i < count; i++) {
         previous = files[i].revision = read_revision(rotation, files[i].name, previous);
@@ -143,7 +141,7 @@ int backup_rotation_prune(const struct backup_rotation *rotation, uint64_t keep)
     struct file *files = (struct file *)list.data;
     size_t count = list.size / sizeof *files;
 
-    if (r != 0 || count < keep)
+    if (r != 0 || !files || count < keep)
         return r;
     sort_by_age(rotation, files, count);
     return remove_files(rotation, files, count - (size_t)(keep - 1));
