@@ -137,7 +137,10 @@ def test_a_version_that_arrives_while_a_service_starts_takes_effect(host, name, 
     push(host, name, f"/srv/{name}", {"a": "version 1\n"})
     wait_until("the command has run", lambda: host.run("ls", f"/srv/.{name}.raftkv/current"))
     host.run("systemctl", "start", "--no-block", name)
-    wait_until("it has read the file", lambda: host.run("cat", f"/run/{name}.read") == "version 1\n")
+    try:
+        wait_until("it has read the file", lambda: host.run("cat", f"/run/{name}.read") == "version 1\n")
+    finally:
+        print(host.journal("--lines=30"), host.run("systemctl", "list-jobs"))
     push(host, name, f"/srv/{name}", {"a": "version 2\n"})
     wait_until("pull has met the start", lambda: logged in host.journal(f"--unit={unit}"))
     host.run("touch", f"/run/{name}.go")
