@@ -88,7 +88,8 @@ void status_fill(void *data, Raftkv__V1__MemberStatus *status) {
     history_fill_status(node, status);
     status->repair_reason = node->repair->reason;
     status->last_term = member_last_term(node->member);
-    status->last_write = wall_time_last_write(&node->storage->wall_time, status->applied_index);
+    status->last_write =
+        wall_time_last_write(&node->storage->wall_time, status->applied_index, status->last_index);
     status->last_backup = last_backup_time(node);
     status->quota = xasprintf("%" PRIu64, node->storage->quota.bytes);
     add_latest_members(node, status);

@@ -29,8 +29,11 @@ static void inherit_time(struct wall_time *wall, uint64_t time) {
         wall->start_offset - recorded <= TRUSTED_OUTAGE_MS ? wall->start_offset : recorded;
 }
 
-uint64_t wall_time_last_write(const struct wall_time *wall, uint64_t applied) {
-    return applied < wall->logged.revision ? wall->logged.time : wall->applied_time;
+uint64_t wall_time_last_write(const struct wall_time *wall, uint64_t applied, uint64_t last_index) {
+    /* A leader may have truncated the log since the start. */
+    bool is_pending = applied < wall->logged.revision && wall->logged.revision <= last_index;
+
+    return is_pending ? wall->logged.time : wall->applied_time;
 }
 
 void wall_time_read_log(struct node *node, uint64_t applied, uint64_t last_index) {

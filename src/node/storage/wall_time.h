@@ -28,7 +28,7 @@ void wall_time_start(struct node *node, uint64_t applied, uint64_t time);
  */
 void wall_time_read_log(struct node *node, uint64_t applied, uint64_t last_index);
 /* Returns the time of the last write that has reached this node, or 0 if it is unknown. */
-uint64_t wall_time_last_write(const struct wall_time *wall, uint64_t applied);
+uint64_t wall_time_last_write(const struct wall_time *wall, uint64_t applied, uint64_t last_index);
 /* Implements member_effects.submitting. Adds the time to the first command of each second. */
 void wall_time_stamp(void *data, struct proposal *proposal);
 /* Updates the offset after an applied revision has changed the recorded time. */
