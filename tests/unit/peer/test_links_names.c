@@ -186,7 +186,8 @@ static void an_answer_that_comes_late_serves_the_next_attempt(void **state) {
     await_answer(world, &answer);
     assert_true(answer.failed);
     assert_non_null(strstr(answer.failure.message, "its name was not resolved within 50 ms"));
-    await_hanging(1);
+    await_hanging(
+        2); /* the second look-up examines whether the address is slow, and takes one answer */
     end_silence();
     node_identify(&world->nodes[0], name, 60000, &answer); /* a look-up of its own would hang */
     await_answer(world, &answer);
