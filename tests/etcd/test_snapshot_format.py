@@ -238,7 +238,7 @@ def test_the_conversion_leaves_the_reserve_alone(members, connect):
         keys = fill(connect(member), b"key/", 80, os.urandom(100000))
         assert not is_of_raftkv(save(member))
         wait_until("the files are closed", lambda: not unnamed_files(member))
-        disk.fill(leave=90 * MIB)
+        disk.fill(leave=110 * MIB)  # the ballast may still grow by 34 MiB
         file = save(member)
         assert is_of_raftkv(file) and checked(file)["records"] == len(keys)
         assert "MiB of free space" in member.said() and "low on space" not in member.said()
