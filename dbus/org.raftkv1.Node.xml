@@ -22,7 +22,7 @@
             SnapshotIndex (t); SnapshotMilliseconds (t); SnapshotBytes (t); Receiving (a(stttut)); Sending (a(stttut)).
             Capitalized names refer to the properties of this interface on that member
 
-        Queries the status of all members. For a member that does not respond within 2 s, only the information from the
+        Queries the status of all members. For a member that does not respond within 2 s (up to 5 s if it is distant), only the information from the
         configuration is returned. A node that has not joined a cluster returns only itself. A node that is missing from
         its own configuration, as happens briefly after a restart, lists itself last. At most 64 calls per user, and 256
         in total, may be in flight.
