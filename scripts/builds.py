@@ -91,6 +91,22 @@ def locked(path: Path) -> Iterator[None]:
         yield
 
 
+def cached_library(
+    script: Path, prefix: Path, settings: dict[str, str], skip: tuple[str, str]
+) -> Path | None:
+    """Lets the script fill `prefix` unless it has done so already, and returns the directory of the library.
+    If the script finds no source, records `skip` (what is skipped, and why), and returns None."""
+    with locked(prefix):
+        if not (prefix / "complete").exists():
+            result = subprocess.run([script, prefix], env={**os.environ, **settings})
+            if result.returncode == EXIT_STATUS_NO_SOURCE:
+                unrun.record_skip(*skip)
+                return None
+            result.check_returncode()
+            (prefix / "complete").touch()
+    return prefix / "lib"
+
+
 @cache
 def build_libraft(name: str) -> Path | None:
     """Builds a variant of libraft unless the cache has it, and returns the directory of the library.
@@ -100,15 +116,8 @@ def build_libraft(name: str) -> Path | None:
     versions += subprocess.check_output([settings.get("CC", "gcc"), "--version"])
     recipe = hashlib.sha256(script.read_bytes() + repr(settings).encode() + versions).hexdigest()
     prefix = CACHE / f"{name}-{recipe[:12]}"
-    with locked(prefix):
-        if not (prefix / "complete").exists():
-            result = subprocess.run([script, prefix], env={**os.environ, **settings})
-            if result.returncode == EXIT_STATUS_NO_SOURCE:
-                unrun.record_skip("libraft's assertions", "needs the source package of libraft")
-                return None
-            result.check_returncode()
-            (prefix / "complete").touch()
-    return prefix / "lib"
+    skip = ("libraft's assertions", "needs the source package of libraft")
+    return cached_library(script, prefix, settings, skip)
 
 
 @cache
@@ -117,16 +126,8 @@ def fetch_llhttp() -> Path | None:
     the system has llhttp, or if it cannot be fetched."""
     if subprocess.run(["pkg-config", "--exists", "libllhttp"]).returncode == 0:
         return None
-    prefix = CACHE / "llhttp"
-    with locked(prefix):
-        if not (prefix / "complete").exists():
-            result = subprocess.run([REPOSITORY / "scripts/fetch-llhttp", prefix])
-            if result.returncode == EXIT_STATUS_NO_SOURCE:
-                unrun.record_skip("the tests with llhttp", "needs Debian 13's package of llhttp")
-                return None
-            result.check_returncode()
-            (prefix / "complete").touch()
-    return prefix / "lib"
+    skip = ("the tests with llhttp", "needs Debian 13's package of llhttp")
+    return cached_library(REPOSITORY / "scripts/fetch-llhttp", CACHE / "llhttp", {}, skip)
 
 
 def settings_of(name: str) -> dict[str, str]:
