@@ -33,6 +33,7 @@ def host(work, root, bare_hosts, packages):
 
 
 def start_pull(host, name, directory, *lines):
+    assert not on_disk(host, f"/etc/raftkv/pull/{name}.conf").exists(), "another test uses this name"
     settings = [f"PREFIX={name}/", f"DIRECTORY={directory}", *lines, ""]
     host.write(f"/etc/raftkv/pull/{name}.conf", "\n".join(settings))
     host.run("systemctl", "enable", "--now", "--no-block", f"raftkv-pull@{name}")
@@ -74,15 +75,15 @@ def test_only_its_readers_wait_for_a_pull_without_a_first_copy(host):
     def state(unit):
         return host.show(unit, "ActiveState")
 
-    start_pull(host, "late", "/srv/late")
-    reader = "[Unit]\nWants=raftkv-pull@late.service\nAfter=raftkv-pull@late.service\n"
-    host.write(f"{UNITS}/late.service", f"{reader}[Service]\nExecStart=sleep infinity\n")
-    host.run("systemctl", "start", "--no-block", "late")
+    start_pull(host, "empty", "/srv/empty")
+    reader = "[Unit]\nWants=raftkv-pull@empty.service\nAfter=raftkv-pull@empty.service\n"
+    host.write(f"{UNITS}/reader.service", f"{reader}[Service]\nExecStart=sleep infinity\n")
+    host.run("systemctl", "start", "--no-block", "reader")
     host.run("systemctl", "start", "multi-user.target")  # waits for what the target waits for at boot
-    assert "raftkv-pull@late" not in host.show("multi-user.target", "After")
-    assert (state("raftkv-pull@late"), state("late")) == ("activating", "inactive")
-    host.run("raftkvctl", "--timeout=60", "put", "late/file", "text")
-    wait_until("the reader starts", lambda: state("late") == "active")
+    assert "raftkv-pull@empty" not in host.show("multi-user.target", "After")
+    assert (state("raftkv-pull@empty"), state("reader")) == ("activating", "inactive")
+    host.run("raftkvctl", "--timeout=60", "put", "empty/file", "text")
+    wait_until("the reader starts", lambda: state("reader") == "active")
 
 
 def test_sudo_obeys_all_rules(host):
@@ -137,10 +138,7 @@ def test_a_version_that_arrives_while_a_service_starts_takes_effect(host, name, 
     push(host, name, f"/srv/{name}", {"a": "version 1\n"})
     wait_until("the command has run", lambda: host.run("ls", f"/srv/.{name}.raftkv/current"))
     host.run("systemctl", "start", "--no-block", name)
-    try:
-        wait_until("it has read the file", lambda: host.run("cat", f"/run/{name}.read") == "version 1\n")
-    finally:
-        print(host.journal("--lines=30"), host.run("systemctl", "list-jobs"))
+    wait_until("it has read the file", lambda: host.run("cat", f"/run/{name}.read") == "version 1\n")
     push(host, name, f"/srv/{name}", {"a": "version 2\n"})
     wait_until("pull has met the start", lambda: logged in host.journal(f"--unit={unit}"))
     host.run("touch", f"/run/{name}.go")
