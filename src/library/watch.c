@@ -215,8 +215,10 @@ static bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *re
     struct connection *connection = call->connection;
     struct watch *watch = call->owner;
     struct failure failure;
+    /* Only a member of a cluster starts a watch, or judges its revision. */
+    bool is_member = !response->error || (int)response->error->code == ERROR_INVALID_ARGUMENT;
 
-    if (!response->error && connection->in_no_cluster && call->client->cluster_id) {
+    if (is_member && connection->in_no_cluster && call->client->cluster_id) {
         ask_again(call);
         response_release(response);
         return true;

@@ -2,10 +2,12 @@
 
 import socket
 import subprocess
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -99,29 +101,39 @@ def test_a_lock_is_renewed_twice_within_a_third_of_its_ttl(make_cluster, directo
         wait_until("two renewals are that close", renews_twice)
 
 
+@pytest.mark.parametrize("overtakes", [True, False], ids=["ahead", "behind"])
 @pytest.mark.parametrize("is_created", [True, False], ids=["created", "still-empty"])
-def test_a_watch_does_not_resume_in_a_new_store(make_cluster, directory, is_created):
+def test_a_watch_does_not_resume_in_a_new_store(make_cluster, directory, is_created, overtakes):
     old, new = make_cluster(1), make_cluster(1)
     node = new.nodes[0] if is_created else new.make_node()
-    revision = old.put(old.nodes[0], b"key", b"old").revision
+    for _ in range(3):
+        revision = old.put(old.nodes[0], b"watched", b"old").revision
+    is_held, may_pass = threading.Event(), threading.Event()
+
+    def hold():
+        is_held.set()
+        may_pass.wait()
 
     def overtake():
-        while new.put(node, b"other", b"").revision < revision + 10:
+        while overtakes and new.put(node, b"other", b"").revision < revision + 10:
             pass
 
     overtake() if is_created else node.start()
     with (
         Proxy(old.nodes[0].client_port) as tunnel,
-        start(directory, tunnel.address, "watch", "key", f"--from-revision={revision}") as watch,
+        start(directory, tunnel.address, "watch", "watched", f"--from-revision={revision}") as watch,
     ):
         watch.lines(1)
+        tunnel.diallers = {"watched": SimpleNamespace(wait=hold)}
         tunnel.target = node.client_port
         old.nodes[0].kill()
         if not is_created:
-            wait_until("it has reached the empty node", lambda: tunnel.connections > 1)
+            wait_until("it has found the node empty, and sends the watch", is_held.is_set)
             with node.client() as client:
                 client.call("create_cluster")
+            new.put(node, b"other", b"")
             overtake()
+        may_pass.set()
         assert watch.wait() != 0 and "was restored or replaced" in watch.said()
 
 
