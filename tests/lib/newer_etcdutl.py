@@ -8,7 +8,7 @@ from pathlib import Path
 
 from lib.cache import CACHE
 
-FIND_MIRROR = Path(__file__).resolve().parents[2] / "scripts/debian-mirror"
+UNPACK = Path(__file__).resolve().parents[2] / "scripts/debian-unpack"
 CACHED = CACHE / "etcdutl-trixie"
 
 
@@ -18,18 +18,6 @@ def find_etcdutl():
     return next((path for path in (beside_etcd, CACHED) if path.exists()), None)
 
 
-def _unpack(work):
-    mirror = subprocess.check_output([FIND_MIRROR], text=True).strip()
-    (work / "lists/partial").mkdir(parents=True)
-    (work / "list").write_text(f"deb [target=Packages] {mirror} trixie main\n")
-    places = {"Etc::sourcelist": "list", "Etc::sourceparts": "none", "State::lists": "lists", "Cache": ""}
-    apt = ["apt-get", "-qq", *(f"-oDir::{name}={work / path}" for name, path in places.items())]
-    for words in ["update"], ["download", "etcd-server/trixie"]:
-        subprocess.run([*apt, "-oAPT::Sandbox::User=root", *words], cwd=work, check=True)
-    subprocess.run(["dpkg", "--extract", *work.glob("*.deb"), work], check=True)
-    return work / "usr/bin/etcdutl"
-
-
 def fetch():
     """Fills the cache if that is needed and possible."""
     if find_etcdutl():
@@ -37,6 +25,7 @@ def fetch():
     try:
         CACHE.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=CACHE) as work:
-            _unpack(Path(work)).rename(CACHED)
+            subprocess.run([UNPACK, "trixie", "etcd-server", work], check=True)
+            Path(work, "usr/bin/etcdutl").rename(CACHED)
     except (OSError, subprocess.CalledProcessError) as error:
         print(f"etcd: cannot fetch etcdutl, so the test of --bump-revision is skipped: {error}", flush=True)
