@@ -4,6 +4,7 @@ lib_client = static_library(
     'backup/archive.c',
     'backup/archive_retention.c',
     'backup/archive_upkeep.c',
+    'backup/archiver.c',
     'backup/backup.c',
     'backup/backup_etcd.c',
     'backup/backup_rotation.c',
