@@ -27,16 +27,13 @@
 #include "store/fs/last_address.h"
 #include "store/fs/owner.h"
 #include "daemon/host/process.h"
+#include "daemon/node_settings.h"
 #include "daemon/reload.h"
 #include "daemon/source_record.h"
 #include "daemon/start_check.h"
 #include "daemon/systemd/start_timeout.h"
 #include "node/node.h"
-#include "config/shared_options.h"
-#include "service/cluster/shared_settings.h"
-#include "service/keys/write_log.h"
 #include "service/condition.h"
-#include "service/monitor/probes.h"
 #include "service/service.h"
 #include "store/fs/sync.h"
 
@@ -382,55 +379,6 @@ static void add_statistics(void *data, struct statistics *statistics) {
 
 /* ---- starting ---- */
 
-static struct node_options node_options(const struct options *options) {
-    return (struct node_options){
-        .name = options->name,
-        .adapts_name = options->etcd_lifecycle,
-        .data_directory = options->data_directory,
-        .start_status = notify_starting,
-        .peer_address = options->advertise_peers,
-        .client_address = options->advertise_clients,
-        .bootstrap = options->bootstrap,
-        .join = options->join,
-        .hints = options->join,
-        .initial_cluster = options->initial_cluster,
-        .initial_cluster_token = options->initial_cluster_token,
-        .allow_join = (enum join_policy)options->allow_join,
-        .election_timeout = options->election_timeout,
-        .heartbeat = options->heartbeat,
-        .state_cache_size = options->state_cache_size,
-        .entry_cache_size = options->entry_cache_size,
-        .snapshot_entries = options->snapshot_entries,
-        .snapshot_bytes = options->snapshot_bytes,
-        .trailing_entries = options->trailing_entries,
-        .trailing_bytes = options->trailing_bytes,
-        .history_ms = options->history_ms,
-        .history_changes = options->history_changes,
-        .history_revisions = options->history_revisions,
-        .history_bytes = options->history_bytes,
-        .history_keeps_recent = !options->history_bytes_is_set,
-        .quota_bytes = options->quota_bytes,
-        .quota_spares_larger = options->etcd_lifecycle,
-        .reserve_bytes = options->reserve_bytes,
-        .scrub_ms = options->scrub_interval,
-        .auto_promote_voters = (unsigned)options->auto_promote,
-        .auto_promote_after = options->auto_promote_after,
-        .avoids_leadership = options->leadership == LEADERSHIP_AVOID,
-        .repair = (enum repair_policy)options->repair,
-    };
-}
-
-static void configure_service(struct daemon *daemon) {
-    struct service *service = node_service(daemon->node);
-    char shared[SETTINGS_TEXT_SIZE];
-
-    service_set_slow_threshold(service, daemon->options->slow_request);
-    service_set_verify_interval(service, daemon->options->verify_interval);
-    service_set_logged_prefixes(service, daemon->options->log_writes);
-    shared_options_format(daemon->options, shared);
-    service_set_shared_settings(service, shared);
-}
-
 /* As the user who reads them again at a reload. */
 static int open_certificates(struct daemon *daemon) {
     const struct options *options = daemon->options;
@@ -477,7 +425,7 @@ static int open_node(struct daemon *daemon) {
     guard_watch(options.data_directory, true, fatal);
     host_uv_set_node(&daemon->host, daemon->node);
     service_set_observer(node_service(daemon->node), status_changed, daemon);
-    configure_service(daemon);
+    configure_service(node_service(daemon->node), daemon->options);
     service_set_doors(node_service(daemon->node), add_statistics, daemon);
     certificates_watch(&daemon->certificates, node_service(daemon->node));
     renewal_start(&daemon->renewal, &daemon->host.host);
@@ -530,7 +478,7 @@ static void told_to_reload(uv_signal_t *handle, int number) {
         reload_options(daemon->options, daemon->start->file, daemon->start->report)) {
         limits = node_options(options);
         node_set_limits(daemon->node, &limits);
-        configure_service(daemon);
+        configure_service(node_service(daemon->node), daemon->options);
         ports_reload(&daemon->ports, &newer);
         certificates_replace(&daemon->certificates, &newer);
         renewal_start(&daemon->renewal, &daemon->host.host);

@@ -18,6 +18,7 @@ lib_whole = static_library(
     'daemon.c',
     'host/host_uv.c',
     'host/process.c',
+    'node_settings.c',
     'ports/bus_loop.c',
     'ports/certificates.c',
     'ports/descriptors.c',
