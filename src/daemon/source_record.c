@@ -5,7 +5,6 @@
 #include <sys/stat.h>
 
 #include "base/journal.h"
-#include "base/list.h"
 #include "base/memory.h"
 #include "config/parser.h"
 #include "store/fs/files.h"

@@ -11,7 +11,6 @@
 #include "config/local_nodes.h"
 #include "config/parser.h"
 #include "daemon/source_record.h"
-#include "store/fs/files.h"
 #include "store/fs/sync.h"
 
 #define DEFAULT_ADDRESS (option_keys[KEY_LISTEN_CLIENTS].preset)

@@ -1,7 +1,6 @@
 /* The rules for invitations that do not need the state. */
 #include "kv/invitations.h"
 
-#include "base/memory.h"
 #include "kv/access/access.h"
 
 /* An invitation counts as expired if its creation time is more than this far in the future.
@@ -25,7 +24,8 @@ Raftkv__V1__Invitation kv_invitation_shown(const Raftkv__V1__StoredInvitation *s
     return invitation;
 }
 
-bool kv_invitation_has_expired(const Raftkv__V1__Invitation *invitation, uint64_t time) {
+/* Whether the invitation's token has expired at this time, in seconds since the epoch. */
+static bool has_expired(const Raftkv__V1__Invitation *invitation, uint64_t time) {
     return time >= invitation->expires || time + CLOCKS_DIFFER_SEC < invitation->created;
 }
 
@@ -35,14 +35,14 @@ Raftkv__V1__InvitationState kv_invitation_state(const Raftkv__V1__StoredInvitati
 
     if (invitation->kind == INVITATION_KIND(USER) && !kv_find_user_id(access, stored->user))
         return INVITATION_STATE(REVOKED);
-    if (invitation->state == INVITATION_STATE(OPEN) && kv_invitation_has_expired(invitation, time))
+    if (invitation->state == INVITATION_STATE(OPEN) && has_expired(invitation, time))
         return INVITATION_STATE(EXPIRED);
     return invitation->state;
 }
 
 bool kv_invitation_admits(const Raftkv__V1__Invitation *invitation, const char *key,
                           uint64_t time) {
-    if (kv_invitation_has_expired(invitation, time))
+    if (has_expired(invitation, time))
         return false;
     return invitation->state == INVITATION_STATE(OPEN) ||
            (invitation->state == INVITATION_STATE(USED) && strcmp(invitation->key, key) == 0);

@@ -21,8 +21,6 @@ void kv_invitations_deinit(struct kv_invitations *list);
 /* The invitation as clients see it, with its roles. The result points into `stored`. */
 Raftkv__V1__Invitation kv_invitation_shown(const Raftkv__V1__StoredInvitation *stored);
 
-/* Whether the invitation's token has expired at this time, in seconds since the epoch. */
-bool kv_invitation_has_expired(const Raftkv__V1__Invitation *invitation, uint64_t time);
 /* Returns the invitation's state at `time`, given the users in `access`. */
 Raftkv__V1__InvitationState kv_invitation_state(const Raftkv__V1__StoredInvitation *stored,
                                                 const struct kv_access *access, uint64_t time);

@@ -16,7 +16,6 @@
 #include "client/transport/route.h"
 #include "proto/health.h"
 #include "tls/certificates/files.h"
-#include "tls/certificates/signer.h"
 
 #define SEE_CERTIFICATES \
     "To get one, see \"raftkvctl help invite\" or \"raftkvctl help certificate\"."

@@ -14,7 +14,6 @@
 #include "tls/certificates/crl.h"
 #include "tls/certificates/files.h"
 #include "tls/certificates/serial.h"
-#include "tls/certificates/signer.h"
 #include "tls/certificates/spare.h"
 #include "tls/rotation/replaced.h"
 #include "tls/user.h"

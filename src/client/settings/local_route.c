@@ -17,7 +17,6 @@
 #include "config/parser.h"
 #include "library/internal.h"
 #include "tls/certificates/files.h"
-#include "tls/certificates/signer.h"
 #include "tls/renewal.h"
 #include "tls/user.h"
 

@@ -17,7 +17,6 @@
 #include "client/transport/invitation.h"
 #include "config/parser.h"
 #include "library/internal.h"
-#include "tls/certificates/serial.h"
 #include "tls/rotation/rotation.h"
 
 /* A note in the marker, which says that this join may replace the machine's TLS files. The first

@@ -4,13 +4,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/address.h"
 #include "base/check.h"
 #include "base/environment.h"
 #include "base/saved_endpoints.h"
 #include "base/user_name.h"
 #include "client/certificates/local_cluster.h"
-#include "client/setup/addresses.h"
 #include "client/setup/credentials.h"
 #include "client/setup/dependents.h"
 #include "client/setup/former.h"

@@ -8,7 +8,6 @@
 #include "base/text_join.h"
 #include "client/certificates/new_authority.h"
 #include "client/dbus/bus.h"
-#include "client/setup/credentials.h"
 #include "client/transport/machine.h"
 #include "client/setup/origin.h"
 #include "client/setup/removal.h"

@@ -4,7 +4,6 @@
 #include <stdio_ext.h>
 #include <sys/signalfd.h>
 
-#include "base/memory.h"
 #include "client/transport/follow.h"
 #include "client/transport/transport.h"
 #include "library/internal.h"

@@ -1,6 +1,5 @@
 #include "daemon/ports/preview.h"
 
-#include "base/list.h"
 #include "base/memory.h"
 #include "tls/revocations.h"
 

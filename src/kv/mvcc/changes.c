@@ -17,7 +17,6 @@
 
 #include <string.h>
 
-#include "base/limits.h"
 #include "base/varint.h"
 #include "proto/wire.h"
 

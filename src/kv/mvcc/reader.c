@@ -3,7 +3,6 @@
 #include <sys/param.h>
 
 #include "base/check.h"
-#include "base/limits.h"
 #include "kv/mvcc/item.h"
 
 enum {

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "base/data_files.h"
-#include "node/node.h"
 #include "node/repair/repair.h"
 #include "store/fs/files.h"
 

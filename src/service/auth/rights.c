@@ -4,7 +4,6 @@
 
 #include "base/memory.h"
 #include "kv/kv.h"
-#include "proto/bytes.h"
 #include "service/auth/ticket.h"
 #include "service/core/clients.h"
 

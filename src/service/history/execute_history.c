@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "kv/mvcc/events.h"
-#include "kv/mvcc/history.h"
 #include "proto/reason.h"
 #include "service/auth/audit.h"
 #include "service/auth/rights.h"

@@ -19,7 +19,6 @@
 #include "proto/user_certificates.h"
 #include "service/cluster/cluster.h"
 #include "service/core/core.h"
-#include "service/core/protocol.h"
 #include "service/invite/invite.h"
 #include "service/invite/validate_invitations.h"
 

@@ -5,7 +5,6 @@
 #include "base/message_ids.h"
 #include "proto/bytes.h"
 #include "service/auth/audit.h"
-#include "service/auth/rights.h"
 #include "service/auth/user_record.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"

@@ -1,7 +1,6 @@
 /* Watches that start at a revision that this node has not applied yet. */
 #include <sys/param.h>
 
-#include "base/memory.h"
 #include "service/core/core.h"
 #include "service/watch/watches.h"
 

@@ -4,7 +4,6 @@
 #include <time.h>
 
 #include "base/check.h"
-#include "base/cluster/signer.h"
 #include "base/file.h"
 #include "proto/bytes.h"
 #include "tls/certificates/files.h"

@@ -2,7 +2,6 @@
 
 #include "base/limits.h"
 #include "proto/encode.h"
-#include "proto/requests.h"
 
 void *etcd_message_new(struct arena *arena, const ProtobufCMessageDescriptor *type) {
     ProtobufCMessage *message = arena_take(arena, type->sizeof_message);
