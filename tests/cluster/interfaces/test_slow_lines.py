@@ -4,7 +4,6 @@ import os
 import socket
 import sys
 import threading
-import time
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
@@ -95,9 +94,13 @@ def test_a_connection_may_take_longer_than_two_seconds():
         rows = [row.split() for row in Path("/proc/net/tcp").read_text().splitlines()]
         return {row[1] for row in rows if row[2].endswith(f":{port:04X}") and row[3] == "02"}
 
+    def has_given_up_a_dial():
+        current = dials()
+        seen.update(current)
+        return seen - current
+
     def accept():
-        wait_until("it dials", dials)
-        time.sleep(2.2)  # longer than the timeout of one dial
+        wait_until("a dial has timed out", has_given_up_a_dial)
         full.listen(8)
         with suppress(OSError):
             full.accept()
@@ -106,7 +109,7 @@ def test_a_connection_may_take_longer_than_two_seconds():
                 body = {"members": {}} if request.HasField("members") else {"get": {"item": {"key": b"key"}}}
                 connection.sendall(FakeNode._frame(raftkv.Response(id=request.id, **body)))
 
-    full = socket.create_server(("127.0.0.1", 0), backlog=0)
+    seen, full = set(), socket.create_server(("127.0.0.1", 0), backlog=0)
     with full, socket.create_connection(full.getsockname()):
         port = full.getsockname()[1]
         threading.Thread(target=accept, daemon=True).start()

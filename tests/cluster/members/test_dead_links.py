@@ -134,7 +134,9 @@ def test_an_original_that_a_clone_has_replaced_advises_no_recovery(proxied, make
             client.put(b"key", b"lost", timeout_ms=1000)
         with pytest.raises(Refused):
             client.get(b"key", timeout_ms=1000)
-    time.sleep(14)  # a member reports its wait for newer writes after 10 s
+    time.sleep(14)  # a member would report its wait for newer writes after 10 s; no event marks that time
+    for _ in range(2):  # its event loop has made a whole turn since, however busy the machine is
+        original.status()
     assert "raftkvctl recover" not in original.said()
 
     clone.stop()
