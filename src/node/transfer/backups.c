@@ -82,11 +82,12 @@ int backups_end(void *data, uint64_t token, struct failure *failure) {
     return 0;
 }
 
-/* A chunk with a large value needs more time, even at the required pace. */
+/* Each whole MiB of a chunk adds the time that it needs at the required pace. The usual pause
+ * remains, for a gap in the line. */
 static uint64_t idle_ms_of(const struct backup *backup) {
-    uint64_t needed = (uint64_t)backup->chunk.size * 1000 / BACKUP_PACE;
+    const uint64_t mib = 1024 * 1024;
 
-    return needed > BACKUP_IDLE_MS ? needed : BACKUP_IDLE_MS;
+    return BACKUP_IDLE_MS + backup->chunk.size / mib * (mib * 1000 / BACKUP_PACE);
 }
 
 /* By when the client has to have asked for the next chunk. To ask for the same one again is no
@@ -113,7 +114,8 @@ void backups_tick(struct node *node) {
         say_given_up(backup, now);
         if (now >= backup->advanced + idle_ms_of(backup))
             failure_set(&failure, ERROR_TIMEOUT,
-                        "The backup was aborted: the client requested no new chunk for %d s.",
+                        "The backup was aborted: the client requested no new chunk for %d s. It "
+                        "has stopped, or its line is too slow.",
                         (int)(idle_ms_of(backup) / 1000));
         else
             failure_set(&failure, ERROR_TIMEOUT,

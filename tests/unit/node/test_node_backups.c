@@ -337,7 +337,7 @@ static void a_chunk_with_a_large_value_gets_the_time_that_the_pace_allows(void *
     put(0, 2);
     token = begin();
     assert_false(world.last);
-    world.now += sizeof value * 1000 / BACKUP_PACE - 1;
+    world.now += sizeof value * 1000 / BACKUP_PACE + BACKUP_IDLE_MS - 1;
     backups_tick(&world.node);
     assert_int_equal(ask(&token, 1), 0);
 }
