@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -19,6 +20,8 @@
 #include "base/memory.h"
 
 #define TIME_PATTERN "[0-9]???????T??????.???Z"
+/* An extended attribute of a backup whose revision the cluster has lost in a rollback. */
+#define ROLLED_BACK "user.raftkv.rolled_back"
 
 /* A file of the directory, other than the new backup. */
 struct file {
@@ -99,16 +102,30 @@ char *backup_rotation_new_path(struct backup_rotation *rotation, uint64_t cluste
     return xasprintf("%s/%s", rotation->directory, rotation->name);
 }
 
-/* Returns the revision of a backup, or `otherwise` if its header cannot be read. */
-static uint64_t read_revision(const struct backup_rotation *rotation, const char *name,
-                              uint64_t otherwise) {
-    _cleanup_close_ int fd = openat(rotation->fd, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+static int open_backup(const struct backup_rotation *rotation, const char *name) {
+    return openat(rotation->fd, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+}
+
+/* Returns the revision of a backup, or 0 if its header cannot be read or it is ROLLED_BACK. */
+static uint64_t read_revision(const struct backup_rotation *rotation, const char *name) {
+    _cleanup_close_ int fd = open_backup(rotation, name);
     _cleanup_(backup_file_deinit) struct backup_file file = {.fd = fd};
     _cleanup_(backup_header_deinit) struct backup_header header = {0};
     struct failure ignored;
 
-    return fd >= 0 && backup_file_begin(&file, &header, &ignored) == 0 ? header.snapshot.index
-                                                                       : otherwise;
+    if (fd < 0 || fgetxattr(fd, ROLLED_BACK, NULL, 0) >= 0 ||
+        backup_file_begin(&file, &header, &ignored) != 0)
+        return 0;
+    return header.snapshot.index;
+}
+
+/* Once the cluster has passed the backup's revision again, nothing else tells a rollback from a
+ * wrong clock. Errors are ignored, because some file systems have no extended attributes. */
+static void mark_rolled_back(const struct backup_rotation *rotation, const char *name) {
+    _cleanup_close_ int fd = open_backup(rotation, name);
+
+    if (fd >= 0)
+        (void)fsetxattr(fd, ROLLED_BACK, "1", 1, 0);
 }
 
 /* The dates in the names come last, because a clock may have been wrong. */
@@ -120,18 +137,25 @@ static int oldest_first(const void *first, const void *second) {
     return b->is_in_future - a->is_in_future ?: strcmp(a->name, b->name);
 }
 
-/* Sorts the files, oldest first. One that cannot be read stays behind the file with the previous
- * date. Only the dates count if the cluster has been rolled back. */
+/* Sorts the files, oldest first. One without a revision stays behind the file with the previous
+ * date. If a file is ahead of the new backup, the cluster has been rolled back: that file is
+ * marked, and only the dates count this time. */
 static void sort_by_age(const struct backup_rotation *rotation, struct file *files, size_t count) {
-    uint64_t newest = read_revision(rotation, rotation->name, 0), previous = 0;
+    uint64_t newest = read_revision(rotation, rotation->name), previous = 0;
+    bool is_rolled_back = false;
 
     qsort(files, count, sizeof *files, oldest_first);
     for (size_t i = 0; i < count; i++) {
-        previous = files[i].revision = read_revision(rotation, files[i].name, previous);
-        if (previous > newest)
-            return;
+        uint64_t revision = read_revision(rotation, files[i].name);
+
+        if (revision > newest) {
+            mark_rolled_back(rotation, files[i].name);
+            is_rolled_back = true;
+        }
+        previous = files[i].revision = revision ?: previous;
     }
-    qsort(files, count, sizeof *files, oldest_first);
+    if (!is_rolled_back)
+        qsort(files, count, sizeof *files, oldest_first);
 }
 
 int backup_rotation_prune(const struct backup_rotation *rotation, uint64_t keep) {
@@ -141,10 +165,10 @@ int backup_rotation_prune(const struct backup_rotation *rotation, uint64_t keep)
     struct file *files = (struct file *)list.data;
     size_t count = list.size / sizeof *files;
 
-    if (r != 0 || !files || count < keep)
+    if (r != 0 || !files)
         return r;
-    sort_by_age(rotation, files, count);
-    return remove_files(rotation, files, count - (size_t)(keep - 1));
+    sort_by_age(rotation, files, count); /* even if all stay, to notice a rollback */
+    return count < keep ? 0 : remove_files(rotation, files, count - (size_t)(keep - 1));
 }
 
 void backup_rotation_close(struct backup_rotation *rotation) {

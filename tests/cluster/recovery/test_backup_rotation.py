@@ -4,7 +4,10 @@ import fcntl
 import json
 import os
 import re
+import shutil
 import time
+
+import pytest
 
 from documents import REPOSITORY
 from lib.cluster import RAFTKVCTL, run
@@ -60,6 +63,34 @@ def test_only_leftovers_and_backups_of_this_cluster_are_removed(make_cluster, di
     assert run_unit(node, directory, 1).returncode == 0
     [new] = set(contents(directory)) ^ others
     assert run(RAFTKVCTL, "check", directory / new).returncode == 0
+
+
+@pytest.mark.parametrize("keep", [3, 5])
+def test_the_last_backups_are_kept_after_a_rollback_to_a_disk_image(make_cluster, directory, keep):
+    try:
+        os.setxattr(directory, "user.test", b"1")
+    except OSError:
+        pytest.skip("needs a file system with extended attributes")
+    cluster, place, files = make_cluster(1), directory / "backups", []
+    [node] = cluster.nodes
+
+    def back_up_after(*writes):
+        for count in writes:
+            for _ in range(count):
+                cluster.put(node, b"key", b"value")
+            assert run_unit(node, place, keep).returncode == 0
+            files.extend(set(place.iterdir()) - set(files))
+            assert set(place.iterdir()) == set(files[-keep:])
+
+    node.stop()
+    image = shutil.copytree(node.data, directory / "image", ignore=shutil.ignore_patterns("ballast"))
+    node.start()
+    back_up_after(20, 1, 1)
+    node.stop()
+    shutil.rmtree(node.data)
+    image.rename(node.data)
+    node.start()
+    back_up_after(1, 40, 1, 1, 1)
 
 
 def test_a_failed_or_stale_backup_fails_and_changes_nothing(make_cluster, directory):
