@@ -9,6 +9,7 @@
 #include "base/saved_endpoints.h"
 #include "base/store_text.h"
 #include "base/text_join.h"
+#include "base/user_name.h"
 #include "client/setup/credentials.h"
 #include "client/setup/former.h"
 #include "client/setup/program.h"
@@ -23,7 +24,8 @@
 /* A note in the marker: the backup has access control on. A repeated command needs the note,
  * because it might not read the backup again. */
 #define HAS_ROLES "roles=enforced\n"
-#define NO_ORIGINAL "cluster=0\n" /* in the marker, for data from etcd */
+#define ADMIN_REVOKED "admin_revoked" /* a key in the marker, for the same reason */
+#define NO_ORIGINAL "cluster=0\n"     /* in the marker, for data from etcd */
 /* The users need new TLS directories for a copy of the cluster. Their usual directories hold their
  * certificates for the original cluster, which they must keep. */
 #define INVITE_TO_COPY                                                                \
@@ -173,7 +175,9 @@ static int note_source(struct restore *restore, bool creates_authority) {
         return r;
     cluster_ids_add_all(&restore->replaces, displaced.ids, displaced.count);
     free(node->marker.notes);
-    node->marker.notes = xasprintf("replaces=%s\n%s%s%s%s", cluster_ids_format(&displaced).text,
+    node->marker.notes = xasprintf("replaces=%s\n" ADMIN_REVOKED "=%" PRIu64 "\n%s%s%s%s",
+                                   cluster_ids_format(&displaced).text,
+                                   restored_access_revoked_until(&restore->access, ADMINISTRATOR),
                                    restored_access_is_enforced(&restore->access) ? HAS_ROLES : "",
                                    creates_authority ? CREATES_AUTHORITY : "", contents, request);
     return 0;
@@ -518,6 +522,11 @@ static int install_authority(struct task *task, const struct authority *authorit
     if (r == 0)
         task_report(task, "Installed the saved CA in %s.", own);
     return r;
+}
+
+bool restore_knows_revocations(const struct new_node *node, uint64_t *ret_admin_until) {
+    return !node->task->arguments->saved_authority && has_note(node, CREATES_AUTHORITY) &&
+           store_text_get_number(node->marker.notes, ADMIN_REVOKED, ret_admin_until) == 0;
 }
 
 int restore_prepare_files(struct new_node *node) {

@@ -79,6 +79,13 @@ bool restored_access_is_enforced(const struct restored_access *access) {
     return access->roles.count > 0 && !access->is_disabled;
 }
 
+uint64_t restored_access_revoked_until(const struct restored_access *access, const char *user) {
+    for (size_t i = 0; i < access->users.count; i++)
+        if (strcmp(name_of(access->users.items[i]), user) == 0)
+            return ((const StoredUser *)access->users.items[i])->user->revoked_until;
+    return 0;
+}
+
 /* ---- comparing with the end of the archive ---- */
 
 static int compare_name(const void *name, const void *element) {

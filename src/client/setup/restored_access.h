@@ -22,6 +22,8 @@ int restored_access_read(struct restored_access *access, struct backup_source *s
 void restored_access_deinit(struct restored_access *access);
 
 bool restored_access_is_enforced(const struct restored_access *access);
+/* Returns the time up to which the user's certificates are revoked, or 0. */
+uint64_t restored_access_revoked_until(const struct restored_access *access, const char *user);
 /* Warns that the restore undoes later changes of users and roles. If `path` is an archive with
  * later changes, it reads the archive to its end, and names each such change. */
 void restored_access_warn(const struct restored_access *access, const char *path);

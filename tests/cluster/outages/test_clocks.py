@@ -107,6 +107,26 @@ def test_a_cluster_from_a_clock_that_was_ahead_serves_and_revokes(network, error
     assert re.search(r"at or before (\S+)Z", said)[1] <= time.strftime("%FT%T", time.gmtime())
 
 
+@pytest.mark.parametrize("was_revoked", [pytest.param(False, marks=LONG), True])
+def test_another_member_revokes_what_a_restore_signed_with_the_clock_ahead(network, directory, was_revoked):
+    [old], first, second = form_cluster(network, 1), network.add(), network.add()
+    if was_revoked:
+        old.ok("certificate", "revoke", "user", "admin")
+    old.ok("backup", directory / "backup")
+    stop(old)
+    clock = give_clock(first, error=72 * YEAR)
+    set_up(first, "init", f"--restore={directory}/backup", "--copy")
+    clock.set(0)
+    wait_until("root works", lambda: first.ctl("whoami").returncode == 0 and admits(first, first))
+    set_up(second, "join", first.ok("invite", second.name)["token"])
+    second.ok("certificate", "revoke", "user", "admin")
+    wait_until("root's certificate is revoked", lambda: not admits(first, first))
+    second.ok("certificate", "revoke", "node", first.name)
+    shutil.copy(second.etc / "authority/ca.crl", files_of(first))
+    said = first.ctl("--endpoints=192.0.2.12:4711", "whoami", RAFTKV_TLS=str(files_of(first))).stderr
+    assert "of the other side has been revoked" in said
+
+
 @pytest.mark.parametrize("leader_too", [False, True])
 def test_another_member_revokes_what_root_got_in_a_join_with_the_clock_ahead(network, leader_too):
     first, second = network.add(), network.add(with_bus=False)
