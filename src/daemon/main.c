@@ -17,6 +17,7 @@
 #include "daemon/restart_check.h"
 #include "daemon/source_record.h"
 #include "daemon/stray.h"
+#include "daemon/systemd/credentials.h"
 #include "daemon/systemd/log_sink.h"
 #include "daemon/systemd/notify.h"
 #include "store/fs/files.h"
@@ -188,6 +189,9 @@ int main(int argc, char **argv) {
         log_sink_install(arguments.name);
     file = arguments.config ? xstrdup(arguments.config)
                             : xasprintf(CONFIG_DIRECTORY "/%s.conf", arguments.name);
+    if ((arguments.work == WORK_CHECK_CONFIG || arguments.work == WORK_CHECK_RESTART) &&
+        credentials_prevent_check(file))
+        return EXIT_SUCCESS;
     if (arguments.work == WORK_CHECK_CONFIG)
         return check_configuration(&arguments, file);
     if (options_load(&options, arguments.name, file, report, NULL) != 0) {

@@ -3,6 +3,7 @@ lib_daemon = static_library(
   'daemon',
   [
     'host/lanes.c',
+    'systemd/credentials.c',
     'systemd/journal_socket.c',
     'systemd/log_sink.c',
   ],

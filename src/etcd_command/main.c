@@ -9,6 +9,7 @@
 #include "daemon/arguments.h"
 #include "base/escape.h"
 #include "base/journal.h"
+#include "daemon/systemd/credentials.h"
 #include "daemon/systemd/log_sink.h"
 #include "etcd_command/data_directory.h"
 #include "etcd_command/launch.h"
@@ -191,6 +192,9 @@ int main(int argc, char **argv) {
         return snapshot_command(argc, argv);
     if (flags_parse(&settings, argv + 1, &action, &failure) != 0)
         return fail(&failure, EXIT_WRONG_USAGE);
+    if (action == ACTION_CHECK_RESTART &&
+        credentials_prevent_check(sources_file(&settings, environ)))
+        return EXIT_SUCCESS;
     if (action == ACTION_HELP)
         print_etcd_help();
     else if (action == ACTION_VERSION)

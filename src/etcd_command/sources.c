@@ -190,12 +190,16 @@ static int use_file(struct settings *flags, const char *path, char *const *envir
     return 0;
 }
 
+const char *sources_file(const struct settings *flags, char *const *environment) {
+    const char *path = settings_text(flags, "config-file");
+
+    return *path ? path : find_variable(environment, PREFIX "CONFIG_FILE=");
+}
+
 int sources_complete(struct settings *settings, char *const *environment, struct failure *failure) {
-    const char *path = settings_text(settings, "config-file");
+    const char *path = sources_file(settings, environment);
     int r = 0;
 
-    if (!*path)
-        path = find_variable(environment, PREFIX "CONFIG_FILE=");
     if (*path)
         return use_file(settings, path, environment, failure);
     for (; r == 0 && *environment; environment++)

@@ -11,6 +11,8 @@ enum { YAML_FILE_MAX = 256 * 1024 }; /* bytes */
  * name, and ends with NULL. */
 int flags_parse(struct settings *settings, char *const *arguments, enum action *ret,
                 struct failure *failure);
+/* Returns the path of the configuration file, or "" if there is none. */
+const char *sources_file(const struct settings *flags, char *const *environment);
 /*
  * Adds the other sources of settings to the parsed flags, as etcd does. If --config-file or
  * ETCD_CONFIG_FILE names a file, the file's settings replace all others. Otherwise the environment

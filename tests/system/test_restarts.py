@@ -4,6 +4,7 @@ import pytest
 
 from documents import blocks, section
 from hosts import Host, wait_until
+from packages import Packages
 from roots import pristine_root, suites
 
 UNIT = "raftkv@db.service"
@@ -78,6 +79,22 @@ def test_the_check_counts_for_another_path_of_the_program(host, program):
     assert not restarts(host)
 
 
+@pytest.mark.parametrize("command", ["/usr/local/sbin/raftkvd", "raftkd", "/opt/wrapper /usr/sbin/raftkvd"])
+def test_a_missing_program_fails_the_check(host, command):
+    change_unit(host, "ExecStart=", f"ExecStart={command} %i")
+    assert not restarts(host)
+    assert f"{command.split()[0]} in its ExecStart= does not exist" in host.journal("--identifier=raftkv")
+
+
+def test_a_check_counts_that_a_drop_in_adds_to_the_units_own(host):
+    arguments = "--config=/etc/raftkv/db.conf %i"
+    check = f"ExecReload=-/usr/sbin/raftkvd --check-restart {arguments}"
+    change_unit(host, "ExecStart=", f"ExecStart=/usr/sbin/raftkvd {arguments}", check)
+    assert restarts(host)
+    host.write(SETTINGS, INVALID)
+    assert not restarts(host)
+
+
 def test_the_check_does_not_count_for_other_arguments(host):
     change_unit(host, "ExecStart=", "ExecStart=raftkvd --config /etc/raftkv/raftkvd db")
     assert "is not checked" in host.complete("/usr/libexec/raftkv-try-restart", "--ask", UNIT).stderr
@@ -93,6 +110,38 @@ def test_a_node_with_credentials_is_checked_without_them(host):
         assert not restarts(host)
     finally:
         host.run("mv", "/root/db.key", "/etc/raftkv/db/tls.key")
+
+
+def test_a_node_whose_configuration_is_a_credential_is_restarted(host):
+    """Debian 12 checks that file, and Debian 13 cannot."""
+    files = (f"LoadCredential={name}:/etc/raftkv/db/{name}" for name in ("ca.crt", "tls.crt", "tls.key"))
+    change_unit(
+        host,
+        *files,
+        "LoadCredential=db.conf:/etc/raftkv/db.conf",
+        "ExecStart=",
+        "ExecStart=/usr/sbin/raftkvd --config=%d/db.conf %i",
+        "ExecReload=/usr/sbin/raftkvd --check-config --config=%d/db.conf %i",
+        "ExecReload=-/usr/sbin/raftkvd --check-restart --config=%d/db.conf %i",
+    )
+    host.run("systemctl", "restart", UNIT)
+    assert restarts(host)
+
+
+def test_raftkv_etcd_is_restarted_if_its_configuration_is_a_credential(host, packages):
+    unit = "raftkv-etcd.service"
+    Packages([packages.etcd]).install(host)
+    host.write("/root/etcd.yml", "data-dir: /var/lib/raftkv-etcd\n")
+    settings = "LoadCredential=etcd.yml:/root/etcd.yml\nEnvironment=ETCD_CONFIG_FILE=%d/etcd.yml\n"
+    host.write(f"{UNITS}/{unit}.d/new.conf", f"[Service]\n{settings}")
+    host.run("systemctl", "daemon-reload")
+    host.run("systemctl", "start", unit)
+    try:
+        before = host.show(unit, "MainPID")
+        host.run("dpkg-reconfigure", "raftkv-etcd")
+        assert host.show(unit, "MainPID") not in (before, "0")
+    finally:
+        host.run("systemctl", "stop", unit)
 
 
 def test_an_upgrade_does_not_wait_for_a_node_that_is_starting(host):
