@@ -483,6 +483,7 @@
         only_if, stale, min_revision and continuation are not allowed. "delete" accepts a "range" (a{sv}), as for
         DeleteRange, instead of "key". A "get" of a missing key returns no "item". "transaction" nests a transaction
         with the entries compares, operations and otherwise. All conditions are evaluated before any operation runs.
+        A "put" with ttl_ms must be the only operation.
 
         Errors: org.raftkv1.Error.CompareFailed if a condition is false and "otherwise" is empty; TooLarge if the
         results would exceed 6 MiB. Nothing is changed.

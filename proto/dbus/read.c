@@ -214,6 +214,11 @@ static int read_integer(const struct reader *reader, const ProtobufCFieldDescrip
     if (value > most || (strchr("nix", type) && value >> (bits - 1)))
         return failure_set(reader->failure, ERROR_INVALID_ARGUMENT,
                            "The value of %s must be between 0 and %" PRIu64 ".", field->name, most);
+    /* A message cannot tell 0 from no value, so the key would become permanent. */
+    if (value == 0 && field == protobuf_c_message_descriptor_get_field_by_name(
+                                   &raftkv__v1__put_request__descriptor, "ttl_ms"))
+        return failure_set(reader->failure, ERROR_INVALID_ARGUMENT,
+                           "A TTL of 0 ms is out of range; it must be at least 1000 ms.");
     if (most == UINT32_MAX)
         *(uint32_t *)ret = (uint32_t)value;
     else

@@ -7,6 +7,7 @@ from contextlib import ExitStack
 import pytest
 
 from lib import python_package
+from lib.bus import BusError
 from lib.client import Refused
 from lib.cluster import RAFTKVCTL, run
 from lib.ctl import Ctl
@@ -212,6 +213,18 @@ def test_busctl_and_raftkvctl_over_the_bus_set_keys_that_expire(site):
     Ctl(f"--bus={node.bus.address}", f"--node={node.name}")("put", "app/b", "up", "--ttl=1")
     wait_until("the keys have expired", lambda: not site.admin.list(b"app/").items)
     assert time.monotonic() - begun >= 1
+
+
+@pytest.mark.parametrize(
+    "method, arguments",
+    [
+        ("PutWithOptions", "vva{sv} s app/a s up 1 ttl_ms t 0"),
+        ("Transact", "aa{sv}a(sa{sv})a{sv} 0 1 put 3 key s app/a value s up ttl_ms u 0 0"),
+    ],
+)
+def test_a_ttl_of_zero_over_the_bus_makes_no_permanent_key(site, method, arguments):
+    with pytest.raises(BusError, match="A TTL of 0 ms is out of range"):
+        site.node.bus.call(site.node.name, f"KV.{method}", *arguments.split())
 
 
 @pytest.mark.parametrize(
