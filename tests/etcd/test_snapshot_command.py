@@ -158,7 +158,7 @@ def test_the_guides_move_prints_no_advice(old, directory):
     check_advice(script, result.stderr)
 
 
-@pytest.mark.parametrize(
+each_restore_of_the_guides = pytest.mark.parametrize(
     "guide, heading",
     [
         ("move-from-etcd.md", "### With raftkv-etcd"),
@@ -167,10 +167,32 @@ def test_the_guides_move_prints_no_advice(old, directory):
         ("kubernetes.md", "## Go back to etcd"),
     ],
 )
+
+
+def restore_of(guide, heading, directory):
+    [script] = [text for text in blocks(section(f"docs/guide/{guide}", heading), "sh") if " restore " in text]
+    return script.replace("/var/lib", str(directory)).replace("etcdutl", "raftkv-etcd")
+
+
+@each_restore_of_the_guides
+def test_a_restore_of_a_guide_keeps_the_data_behind_a_link(old, directory, guide, heading):
+    """Otherwise the data would silently move from its own disk to that of /var/lib."""
+    target = directory / "disk/data"
+    (target / "member").mkdir(parents=True)
+    (directory / "etcd").symlink_to(target)
+    (directory / "image").write_text("etcd")
+    script = restore_of(guide, heading, directory)
+    script = re.sub(r"(?s) restore \S+ (\S+) .*? &&", r' restore "$0" \1 &&', script)
+    variables = {"PATH": f"{RAFTKV_ETCD.parent}:{os.environ['PATH']}"}
+    result = run("bash", "-c", script, old.file, cwd=directory, variables=variables)
+    assert (directory / "etcd").is_symlink() and (target / "raftkv").exists(), result.stderr
+    assert [path.parent != target for path in target.parent.glob("*/member")] == [True]
+
+
+@each_restore_of_the_guides
 def test_a_failed_restore_of_a_guide_leaves_the_data_in_place(directory, guide, heading):
     """Otherwise the member would start empty. As in a terminal, the shell goes on after an error."""
-    [script] = [text for text in blocks(section(f"docs/guide/{guide}", heading), "sh") if " restore " in text]
-    script = script.replace("/var/lib", str(directory)).replace("etcdutl", "raftkv-etcd")
+    script = restore_of(guide, heading, directory)
     (directory / "etcd/member").mkdir(parents=True)
     (directory / "image").write_text("etcd")
     variables = {"PATH": f"{RAFTKV_ETCD.parent}:{os.environ['PATH']}", "snapshot": "missing.db"}
