@@ -12,6 +12,7 @@ from collections import namedtuple
 SIZE = 8 << 30
 BLOCK, SECTOR = 4096, 512
 ZEROS = bytes(BLOCK)
+EXT4_MAGIC, EXT4_MAGIC_OFFSET = b"\x53\xef", 1080
 
 HANDSHAKE, REQUEST, REPLY = struct.Struct(">8sQQI124x"), struct.Struct(">IHH8sQI"), struct.Struct(">II8s")
 HANDSHAKE_MAGIC, REPLY_MAGIC = 0x420281861253, 0x67446698
@@ -70,9 +71,11 @@ class History:
             return image
         kept_share, piece = random.choice([0, 0.3, 0.7, 0.95]), random.choice([SECTOR, BLOCK, SIZE])
         for offset, data in self._writes(flushed, moment):
-            for start in range(0, len(data), piece):
+            # ext4's superblock has two sectors and one checksum. If it is torn, only e2fsck can repair it.
+            size = max(piece, BLOCK) if data.startswith(EXT4_MAGIC, EXT4_MAGIC_OFFSET) else piece
+            for start in range(0, len(data), size):
                 if random.random() < kept_share:
-                    image.write(offset + start, data[start : start + piece])
+                    image.write(offset + start, data[start : start + size])
         return image
 
     def _writes(self, begin, end):

@@ -15,6 +15,7 @@ from kernels import kernel_directory
 from lib.client import Client
 from lib.cluster import RAFTKVCTL, RAFTKVD, make_directory
 from lib.crashes import STATUSES as CRASH_STATUSES
+from lib.etcd_command import RAFTKV_ETCD
 from lib.processes import start_child
 from lib.waiting import LIMIT
 
@@ -65,7 +66,7 @@ def _create_initrd(kernel, directory):
     shutil.copy("/etc/mke2fs.conf", root / "etc")
     shutil.copy(shutil.which("busybox"), root / "bin")
     shutil.copytree(kernel / "modules", root / "modules")
-    for program in [RAFTKVD, RAFTKVCTL, *(Path("/sbin", name) for name in TOOLS)]:
+    for program in [RAFTKVD, RAFTKVCTL, RAFTKV_ETCD, *(Path("/sbin", name) for name in TOOLS)]:
         subprocess.run(["strip", "-o", root / "usr/bin" / program.name, program], check=True)
     subprocess.run(["cc", "-O2", "-o", root / "usr/bin/agent", HERE / "agent.c"], check=True)
     _copy_libraries([root / "bin/busybox", *(root / "usr/bin").iterdir()], root)

@@ -2,9 +2,11 @@
 
 import pytest
 
+from conversion import Conversion, restore_with_etcd
 from data import Data
 from matrix import MATRIX, each_kernel
 from set_up import SetUp, on_machine
+from volumes import FORMAT
 
 # How many cuts each activity gets in the whole matrix, by scenario and number of nodes.
 CUTS = {(Data, 1): 2, (Data, 3): 1, (SetUp, 1): 3, (SetUp, 3): 1}
@@ -20,14 +22,18 @@ def record(scenario, activities):
     return moments
 
 
+def check_cut(scenario, history, moment, random):
+    scenario.boot_from(history.image_after_cut(moment, random), history.note_at(moment))
+    scenario.check()
+
+
 def check_cuts(scenario, count, random):
     history = scenario.volume.disk.history
     for name, moments in record(scenario, scenario.ACTIVITIES).items():
         for moment in random.sample(moments, count):
             known = history.note_at(moment)
             print(f"A cut in {name}, at flush {moments.index(moment)} of {len(moments)}: {known}")
-            scenario.boot_from(history.image_after_cut(moment, random), known)
-            scenario.check()
+            check_cut(scenario, history, moment, random)
             scenario.verify()
 
 
@@ -64,3 +70,31 @@ def test_new_keys_and_certificates_survive_a_power_cut_on_btrfs(make_scenario):
         written = machine.guest.run(contents)
         machine.cut_power()
         assert machine.guest.run(contents) == written, command
+
+
+@pytest.fixture(scope="module")
+def restored(tmp_path_factory):
+    return restore_with_etcd(tmp_path_factory.mktemp("etcd"))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kernel, file_system", [("6.12", name) for name in FORMAT])
+def test_a_conversion_survives_a_power_cut_at_any_moment(make_scenario, file_system, restored, random):
+    member = make_scenario(Conversion, file_system, restored=restored)
+    history = member.volume.disk.history
+    converting, starting = record(member, member.ACTIVITIES).values()
+    for moment in [*converting, *random.sample(starting[:-1], 2), starting[-1]]:
+        print(f"A cut at moment {moment}. The conversion has {len(converting)}, up to {converting[-1]}")
+        check_cut(member, history, moment, random)
+    member.verify()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kernel", ["6.12"])
+def test_a_conversion_is_found_to_lose_data_if_syncs_are_turned_off(make_scenario, restored):
+    member = make_scenario(Conversion, "xfs", restored=restored, syncs=False)
+    record(member, ["conversion"])
+    member.guest.run("touch /mnt/other && sync /mnt/other")  # commits the names, but not the contents
+    member.cut_power()
+    with pytest.raises(AssertionError, match="etcd has exited|the member has only"):
+        member.check()
