@@ -83,7 +83,17 @@ def test_the_check_counts_for_another_path_of_the_program(host, program):
 def test_a_missing_program_fails_the_check(host, command):
     change_unit(host, "ExecStart=", f"ExecStart={command} %i")
     assert not restarts(host)
-    assert f"{command.split()[0]} in its ExecStart= does not exist" in host.journal("--identifier=raftkv")
+    refusal = host.complete("/usr/libexec/raftkv-try-restart", "--ask", UNIT, ok=(1,)).stderr
+    assert f"executable file:\n{command.split()[0]}\n" in refusal
+
+
+def test_a_wrapper_must_be_executable(host):
+    host.write("/opt/plain-wrapper", '#!/bin/sh\nexec "$@"\n')
+    host.run("chmod", "644", "/opt/plain-wrapper")
+    change_unit(host, "ExecStart=", "ExecStart=/opt/plain-wrapper /usr/sbin/raftkvd %i")
+    assert not restarts(host)
+    host.run("chmod", "755", "/opt/plain-wrapper")
+    assert restarts(host)
 
 
 def test_a_check_counts_that_a_drop_in_adds_to_the_units_own(host):
