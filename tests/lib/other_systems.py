@@ -54,6 +54,8 @@ def build_archives(directory):
 def fetch_libraries(directory):
     options = ["--variant=extract", "--architectures=arm64"]
     bootstrap("bookworm", directory / "arm64", ["libssl3", "libsystemd0", "python3"], *options)
+    headers = ["libc6-dev", "libgcc-12-dev", "libssl-dev", "libcmocka-dev"]
+    bootstrap("bookworm", directory / "i386", headers, "--variant=extract", "--architectures=i386")
     if not shutil.which("micromamba"):
         return
     for name, packages in LIBRARIES.items():

@@ -1,17 +1,11 @@
 """The certificate code works where time_t has 32 bits, as on Debian 12 for armhf and i386."""
 
-import os
-import platform
-import shutil
-
 import pytest
 from documents import REPOSITORY
 
-from lib.cluster import run
-from lib.other_systems import bootstrap
+from lib import other_systems
+from lib.cluster import BUILD, run
 
-PACKAGES = ["libc6-dev", "libgcc-12-dev", "libssl-dev", "libcmocka-dev"]
-CAN_RUN = platform.machine() == "x86_64" and os.geteuid() == 0 and shutil.which("mmdebstrap")
 BASE = ["address", "check", "error", "escape", "file", "memory", "utf8"]
 CERTIFICATES = ["crl", "identity", "make", "pem", "read", "serial", "trust"]
 SOURCES = [
@@ -22,10 +16,9 @@ SOURCES = [
 
 
 @pytest.mark.long
-@pytest.mark.skipif(not CAN_RUN, reason="needs amd64, root and scripts/deps long")
+@pytest.mark.skipif(bool(other_systems.why_not()), reason=other_systems.why_not() or "")
 def test_the_unit_tests_of_certificates_pass_with_32_bits(directory):
-    root, program = directory / "i386", directory / "test"
-    bootstrap("bookworm", root, PACKAGES, "--variant=extract", "--architectures=i386")
+    root, program = other_systems.place(BUILD) / "i386", directory / "test"
     libraries = [root / "lib/i386-linux-gnu", root / "usr/lib/i386-linux-gnu"]
     size = directory / "size.c"
     size.write_text('#include <time.h>\n_Static_assert(sizeof(time_t) == 4, "time_t has 32 bits");\n')
