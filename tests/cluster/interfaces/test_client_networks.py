@@ -112,13 +112,13 @@ class World:
 
         return wait_until("one connection is left", only_node)
 
-    def wait_until_it_knows_a_majority(self):
+    def knows_a_majority(self):
         wanted = {address for _, address in self.records()}
-        wait_until("names are resolved", lambda: 2 * len(wanted & set(self.said("resolved"))) > len(wanted))
+        return 2 * len(wanted & set(self.said("resolved"))) > len(wanted)
 
 
 def a_node_hangs_and_the_name_server_fails(world):
-    world.wait_until_it_knows_a_majority()
+    wait_until("names are resolved", world.knows_a_majority)
     node = world.node_in_use()
     if world.random.random() < 0.7:
         world.network.silence_name_server()
@@ -161,13 +161,21 @@ def a_node_is_replaced(world):
 
 
 def all_addresses_change(world):
+    """A search skips the names that the client has looked up within the last second. Their old addresses
+    would then stay for minutes, so the client must search again."""
+
+    def searches_again():
+        world.network.cut()
+        world.works()
+        return world.knows_a_majority()
+
     for address in list(world.network.listeners):
         world.network.remove_proxy(address)
     for node in world.addresses:
         world.add_proxy(node)
     world.balancer = world.network.add_proxy(world.next_backend)
     world.network.publish(world.records())
-    world.network.cut()
+    wait_until("it has the new addresses", searches_again, interval=1)
 
 
 def the_password_is_set_again(world):
