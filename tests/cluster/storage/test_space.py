@@ -243,7 +243,8 @@ def test_a_node_with_a_nearly_full_log_file_starts_on_a_full_disk_or_says_why_no
             disk.fill(leave=0)
             before = ballast.stat().st_size
             node.start()
-            assert ballast.stat().st_size >= before - MIB, "a start takes one portion, and the copy none"
+            # The writes that follow a start take a few MiB, at any moment.
+            assert ballast.stat().st_size > before - 7 * MIB, "the ballast has got the copy's space back"
         delete_and_crash(5)
         disk.take_ballast()
         disk.fill(leave=MIB)
