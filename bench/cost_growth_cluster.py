@@ -45,7 +45,7 @@ class Cluster(Raftkv):
         words = [word.format(old=self.old_revision, directory=self.directory) for word in line.split()]
         endpoints = f"--endpoints={','.join(self.native_endpoints)}"
         ended = self.call("src/client/raftkvctl", endpoints, "--timeout=600", *words)
-        if ended.returncode != 0 and (words[0] != "diff" or ended.stderr):  # diff reports differences
+        if ended.returncode != 0 and (words[0], ended.returncode) != ("diff", 6):  # 6: there are differences
             sys.exit(f"bench: raftkvctl {line}: {ended.stderr.decode()[-1000:]}")
 
     @contextmanager
