@@ -18,6 +18,7 @@ exec /usr/bin/gcc -Wformat -Wformat-security -fstack-clash-protection $fortify "
 """
 ARCHIVE = "srv/archive"
 LIBRARIES = {"libraft0": "0.22.0", "libraft-dev": "0.22.0", "libuv1t64": "1.48.0", "libuv1-dev": "1.48.0"}
+NO_LLHTTP = "Package: libllhttp*\nPin: version *\nPin-Priority: -1\n"
 # Edits of libraft 0.22.1 that bring back the faults in docs/internals/libraft.md: pattern and replacement.
 RAFT_FAULTS = {
     "replication.c": (r"(TrailSnapshot\(.*, )trailing", r"\1r->legacy.snapshot_trailing"),
@@ -114,6 +115,7 @@ def imitate_24_04(system):
     for header in conda / "include/uv.h", *conda.glob("include/uv/*.h"):
         shutil.copy(header, archive / "libuv1-dev/usr" / header.relative_to(conda))
     offer_libraries(system, archive)
+    (system.root / "etc/apt/preferences.d/no-llhttp").write_text(NO_LLHTTP)
     add_common_traits(system, "24.04", "noble")
     system.allowed_calls = ["io_uring_setup"]
     system.python = "PYTHONPATH=/usr/lib/python3/dist-packages /opt/conda/bin/python3"

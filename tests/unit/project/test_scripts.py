@@ -48,7 +48,7 @@ class Scripts(unittest.TestCase):
         self.assertIn(f"ignores the settings in {file}", warnings("0.6.0"))
         self.assertEqual(warnings("0.7.1") + warnings("0.10.0"), "")
 
-    def deps(self, programs, user=0, **variables):
+    def deps(self, programs, user=0, release="VERSION_CODENAME=jammy", **variables):
         """Runs scripts/deps on a system that has only these shell scripts, and a few tools."""
         self.setUp()
         for name in TOOLS:
@@ -57,7 +57,7 @@ class Scripts(unittest.TestCase):
             (self.place / name).write_text(f"#!/bin/sh\n{script}\n")
             (self.place / name).chmod(0o755)
         (self.place / "apt").mkdir()
-        (self.place / "os-release").write_text("VERSION_CODENAME=jammy\n")
+        (self.place / "os-release").write_text(f"{release}\n")
         script = (REPOSITORY / "scripts/deps").read_text().replace("$EUID", str(user))
         script = re.sub("/etc|/usr/sbin", str(self.place), script)
         command, variables = ["bash", "-c", script, "deps", "build"], {"PATH": str(self.place), **variables}
@@ -111,6 +111,17 @@ class Scripts(unittest.TestCase):
         said, call = self.deps(programs, user=1000, http_proxy="http://me:secret@proxy").stdout.splitlines()
         self.assertIn(" meson ", said)
         self.assertRegex(call, r"^sudo --preserve-env=\S*,http_proxy deps build$")
+
+    def test_it_wants_the_http_parser_that_the_release_has(self):
+        for release, parser in {
+            "VERSION_CODENAME=bookworm": "libhttp-parser-dev",
+            "VERSION_CODENAME=noble": "libhttp-parser-dev",
+            "VERSION_CODENAME=wilma UBUNTU_CODENAME=noble": "libhttp-parser-dev",
+            "VERSION_CODENAME=trixie": "libllhttp-dev",
+            "VERSION_CODENAME=resolute": "libllhttp-dev",
+        }.items():
+            said = self.deps({"apt-get": "", "dpkg-query": "", "sudo": ""}, 1000, release).stdout
+            self.assertEqual(re.findall(r"lib(?:ll)?http\S+", said), [parser], release)
 
     def test_the_first_commands_install_no_other_system_bus(self):
         command = [REPOSITORY / "scripts/deps", "--list", "quickstart", "demo", "short"]
