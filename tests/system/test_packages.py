@@ -225,7 +225,10 @@ def check_in_other_sandboxes(host, node):
 
 def restart_no_further_node_after_a_failure(host, first, second):
     drop_in, process = f"/etc/systemd/system/{first.unit}.d/unforeseen.conf", second.show("MainPID")
-    host.write(drop_in, "[Service]\nExecStartPre=false\n")
+    host.write(drop_in, "[Service]\nExecStartPre=test ! -e /etc/unforeseen\n")
+    host.run("systemctl", "daemon-reload")
+    first.systemctl("restart")
+    host.write("/etc/unforeseen", "")
     said = host.complete("dpkg-reconfigure", "raftkv").stderr
     failure = f"{first.unit} has failed to start again, and is down"
     assert failure in said and second.show("MainPID") == process

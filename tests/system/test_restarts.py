@@ -31,7 +31,7 @@ def installed(work, bare_hosts, packages, request):
 @pytest.fixture
 def host(installed):
     yield installed
-    installed.run("rm", "-rf", SETTINGS, f"{UNITS}/{UNIT}.d")
+    installed.run("rm", "-rf", SETTINGS, f"{UNITS}/{UNIT}", f"{UNITS}/{UNIT}.d")
     installed.run("systemctl", "daemon-reload")
     installed.run("systemctl", "restart", UNIT)
 
@@ -39,6 +39,15 @@ def host(installed):
 def change_unit(host, *settings):
     host.write(f"{UNITS}/{UNIT}.d/new.conf", "\n".join(["[Service]", *settings, ""]))
     host.run("systemctl", "daemon-reload")
+
+
+def start_with(host, *settings):
+    change_unit(host, *settings)
+    host.run("systemctl", "restart", UNIT)
+
+
+def refusal(host):
+    return host.complete("/usr/libexec/raftkv-try-restart", "--ask", UNIT, ok=(1,)).stderr
 
 
 def restarts(host, *command):
@@ -74,39 +83,67 @@ def test_a_data_directory_that_has_become_read_only_fails_the_check(host):
 
 @pytest.mark.parametrize("program", ["raftkvd", "/sbin/raftkvd"])
 def test_the_check_counts_for_another_path_of_the_program(host, program):
-    change_unit(host, "ExecStart=", f"ExecStart={program} %i")
+    start_with(host, "ExecStart=", f"ExecStart={program} %i")
     host.write(SETTINGS, INVALID)
+    assert not restarts(host) and "Cannot listen" in refusal(host)
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "ExecStart=\nExecStart=/usr/local/sbin/raftkvd %i",
+        "ExecStart=\nExecStart=raftkd %i",
+        "ExecStart=\nExecStart=/usr/sbin/raftkvd --confg=/etc/raftkv/db.conf %i",
+        "ExecStart=\nExecStart=/root/wrapper /usr/sbin/raftkvd %i",  # which the sandbox hides
+        "ExecStart=/usr/sbin/raftkvd %i",  # a second one
+        "ExecCondition=false",
+        " ExecStartPre = false",
+        "ExecStartPost=false",
+    ],
+)
+def test_an_upgrade_is_never_the_first_to_try_a_start_command(host, command):
+    host.run("install", "/usr/bin/env", "/root/wrapper")
+    change_unit(host, command)
     assert not restarts(host)
+    assert f"{UNITS}/{UNIT}.d/new.conf has changed" in refusal(host)
 
 
-@pytest.mark.parametrize("command", ["/usr/local/sbin/raftkvd", "raftkd", "/opt/wrapper /usr/sbin/raftkvd"])
-def test_a_missing_program_fails_the_check(host, command):
-    change_unit(host, "ExecStart=", f"ExecStart={command} %i")
+def test_a_copy_of_the_unit_is_untried_even_with_an_old_date(host):
+    host.run("cp", "--preserve", host.show(UNIT, "FragmentPath"), f"{UNITS}/{UNIT}")
     assert not restarts(host)
-    refusal = host.complete("/usr/libexec/raftkv-try-restart", "--ask", UNIT, ok=(1,)).stderr
-    assert f"executable file:\n{command.split()[0]}\n" in refusal
+    host.run("systemctl", "restart", UNIT)
+    assert restarts(host)
 
 
-def test_a_wrapper_must_be_executable(host):
-    host.write("/opt/plain-wrapper", '#!/bin/sh\nexec "$@"\n')
-    host.run("chmod", "644", "/opt/plain-wrapper")
-    change_unit(host, "ExecStart=", "ExecStart=/opt/plain-wrapper /usr/sbin/raftkvd %i")
-    assert not restarts(host)
-    host.run("chmod", "755", "/opt/plain-wrapper")
+@pytest.mark.parametrize("command", ["ExecStart=\nExecStart={} /usr/sbin/raftkvd %i", "ExecStartPre={} true"])
+def test_the_program_of_a_start_command_must_still_be_executable(host, command):
+    host.run("install", "/usr/bin/env", "/opt/wrapper")
+    start_with(host, command.format("/opt/wrapper"), "ExecStartPre=-/opt/optional")
+    assert restarts(host)
+    for damage in ("chmod", "644"), ("rm",):
+        host.run(*damage, "/opt/wrapper")
+        assert not restarts(host)
+        assert "/opt/wrapper is missing or not executable" in refusal(host)
+
+
+def test_a_wrapper_from_the_units_search_path_is_accepted(host):
+    host.run("install", "/usr/bin/env", "/opt/wrapper")
+    start_with(host, "ExecSearchPath=/opt:/usr/bin", "ExecStart=", "ExecStart=wrapper /usr/sbin/raftkvd %i")
     assert restarts(host)
 
 
 def test_a_check_counts_that_a_drop_in_adds_to_the_units_own(host):
     arguments = "--config=/etc/raftkv/db.conf %i"
     check = f"ExecReload=-/usr/sbin/raftkvd --check-restart {arguments}"
-    change_unit(host, "ExecStart=", f"ExecStart=/usr/sbin/raftkvd {arguments}", check)
+    start_with(host, "ExecStart=", f"ExecStart=/usr/sbin/raftkvd {arguments}", check)
     assert restarts(host)
     host.write(SETTINGS, INVALID)
     assert not restarts(host)
 
 
 def test_the_check_does_not_count_for_other_arguments(host):
-    change_unit(host, "ExecStart=", "ExecStart=raftkvd --config /etc/raftkv/raftkvd db")
+    host.run("ln", "-sf", "db.conf", "/etc/raftkv/raftkvd")
+    start_with(host, "ExecStart=", "ExecStart=raftkvd --config /etc/raftkv/raftkvd db")
     assert "is not checked" in host.complete("/usr/libexec/raftkv-try-restart", "--ask", UNIT).stderr
 
 
