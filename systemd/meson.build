@@ -52,7 +52,8 @@ foreach name : ['raftkv-singleton@.service', 'raftkv-guard@.service', 'raftkv-pu
 endforeach
 install_data('raftkv-singleton-generator', install_dir: generator_directory, install_mode: 'rwxr-xr-x')
 install_data('raftkv-try-restart', install_dir: get_option('libexecdir'), install_mode: 'rwxr-xr-x')
-install_data('needrestart.conf', rename: 'raftkv.conf', install_dir: get_option('sysconfdir') / 'needrestart/conf.d')
+install_data('needrestart.conf', 'needrestart-nodes.conf', rename: ['raftkv.conf', 'raftkv-nodes.conf'],
+  install_dir: get_option('sysconfdir') / 'needrestart/conf.d')
 rotate_unit = configure_file(
   input: 'raftkv-rotate@.service.in',
   output: 'raftkv-rotate@.service',

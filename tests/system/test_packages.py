@@ -140,7 +140,7 @@ def test_an_upgrade_restarts_the_running_nodes_of_a_host_one_after_the_other(mak
 
 def needrestart_restarts(host, unit):
     """Evaluates the rule as needrestart does for a unit that it wants to restart."""
-    rules = """do '/etc/needrestart/conf.d/raftkv.conf';
+    rules = """do $_ for glob '/etc/needrestart/conf.d/raftkv*.conf';
         print grep { $ARGV[0] =~ $_ && !$nrconf{override_rc}{$_} } keys %{$nrconf{override_rc}}"""
     return not host.run("perl", "-e", rules, unit)
 
@@ -184,6 +184,18 @@ def test_an_upgrade_leaves_a_node_running_that_would_not_start_again(make_host, 
     restart_no_further_node_after_a_failure(host, invalid, valid)
     check_with_errors_in_the_unit(host, valid)
     check_in_other_sandboxes(host, valid)
+
+
+@pytest.mark.parametrize("upgraded", [0, 1], ids=["server", "client"])
+def test_needrestart_leaves_such_a_node_running_if_only_one_package_is_upgraded(make_host, released, packages, upgraded):
+    host = make_host(released)
+    node = Node("alone", host, settings=["Bootstrap=yes"])
+    node.configure()
+    node.systemctl("start")
+    assert needrestart_restarts(host, node.unit)
+    node.configure("ListenMetrics=192.0.2.1:4713")
+    Packages([packages.files[upgraded]]).install(host)
+    assert not needrestart_restarts(host, node.unit)
 
 
 def check_with_errors_in_the_unit(host, node):
@@ -357,9 +369,7 @@ def test_raftkv_etcd_runs_as_a_service_with_its_environment_file(make_host, pack
     host.write(drop_in, f"[Service]\nLoadCredential=settings:/etc/etcd.yaml\n{command}\n")
     host.run("systemctl", "daemon-reload")
     host.run("systemctl", "restart", unit)
-    process = host.show(unit, "MainPID")
-    assert "is not checked" in host.complete("dpkg-reconfigure", "raftkv-etcd").stderr
-    assert host.show(unit, "MainPID") not in (process, "0")
+    assert_is_left_running(host, "raftkv-etcd", unit, "/settings --check-restart")
     host.run("rm", drop_in)
     host.write("/etc/default/raftkv-etcd", 'ETCD_NAME="etcd-1"\n')
 

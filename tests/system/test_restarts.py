@@ -1,5 +1,7 @@
 """The restarts by upgrades and needrestart, and the units at their first start, on each Debian release."""
 
+import re
+
 import pytest
 
 from documents import blocks, section
@@ -99,9 +101,13 @@ def test_the_check_counts_for_another_path_of_the_program(host, program):
         "ExecCondition=false",
         " ExecStartPre = false",
         "ExecStartPost=false",
+        "Type=forking",
+        "[Unit]\nConditionPathIsMountPoint=/srv/data",
+        "[Unit]\nAssertPathExists=/srv/data",
+        "[Unit]\nRequisite=rescue.target",
     ],
 )
-def test_an_upgrade_is_never_the_first_to_try_a_start_command(host, command):
+def test_an_upgrade_is_never_the_first_to_try_what_only_a_start_uses(host, command):
     host.run("install", "/usr/bin/env", "/root/wrapper")
     change_unit(host, command)
     assert not restarts(host)
@@ -141,10 +147,41 @@ def test_a_check_counts_that_a_drop_in_adds_to_the_units_own(host):
     assert not restarts(host)
 
 
-def test_the_check_does_not_count_for_other_arguments(host):
+@pytest.mark.parametrize(
+    "change",
+    [
+        "ExecStart=\nExecStart=raftkvd --config /etc/raftkv/raftkvd db",  # ends like the checked command
+        "ExecReload=\nExecReload=kill -HUP $MAINPID",
+    ],
+)
+def test_a_node_without_a_check_keeps_running_until_the_advised_line_is_added(host, change):
     host.run("ln", "-sf", "db.conf", "/etc/raftkv/raftkvd")
-    start_with(host, "ExecStart=", "ExecStart=raftkvd --config /etc/raftkv/raftkvd db")
+    start_with(host, change)
+    assert not restarts(host)
+    start_with(host, change, re.search("(?m)^ExecReload=.*", refusal(host))[0])
+    assert restarts(host)
+
+
+def test_wrong_arguments_stop_no_node_that_was_started_before_systemd_read_them(host):
+    host.write(f"{UNITS}/{UNIT}.d/new.conf", "[Service]\nExecStart=\nExecStart=raftkvd --confg=x %i\n")
+    host.run("systemctl", "restart", UNIT)
+    assert not restarts(host)
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "flock /var/lib/raftkv/%i /usr/sbin/raftkvd %i",
+        "/opt/bin/raftkvd %i",
+        "sh -c 'exec /usr/sbin/raftkvd \"$0\"' %i",
+    ],
+)
+def test_a_node_whose_wrapper_prevents_the_check_is_restarted_with_a_warning(host, command):
+    host.write("/opt/bin/raftkvd", '#!/bin/sh\n/usr/sbin/raftkvd "$@"\n')
+    host.run("chmod", "755", "/opt/bin/raftkvd")
+    start_with(host, "NotifyAccess=all", "WatchdogSec=0", "ExecStart=", f"ExecStart={command}")
     assert "is not checked" in host.complete("/usr/libexec/raftkv-try-restart", "--ask", UNIT).stderr
+    assert restarts(host)
 
 
 def test_a_node_with_credentials_is_checked_without_them(host):
@@ -219,9 +256,11 @@ def test_needrestart_checks_only_a_node_that_it_would_restart(host):
     assert restarts(host, *automatic)
 
 
-def test_the_recipe_for_an_upgrade_fails_while_the_old_program_runs(host):
+@pytest.mark.parametrize("heading", ["# Upgrades", "## Downgrades"])
+def test_the_recipe_fails_while_the_old_program_runs(host, heading):
     """A single node is never strictly healthy, and the package is installed already."""
-    [recipe] = blocks(section("docs/guide/upgrades.md", "# Upgrades"), "sh")[:1]
+    [recipe] = blocks(section("docs/guide/upgrades.md", heading), "sh")[:1]
+    recipe = re.sub(r"_[\d.]+_", "_", recipe) if heading == "## Downgrades" else recipe
     recipe = "cd /root; " + recipe.replace(" --strict", "").replace("install", "-y --reinstall install")
     host.write(SETTINGS, INVALID)
     assert "(deleted)" in host.fails("sh", "-c", recipe).output
