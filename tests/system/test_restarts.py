@@ -155,11 +155,28 @@ def test_a_check_counts_that_a_drop_in_adds_to_the_units_own(host):
     ],
 )
 def test_a_node_without_a_check_keeps_running_until_the_advised_line_is_added(host, change):
-    host.run("ln", "-sf", "db.conf", "/etc/raftkv/raftkvd")
+    host.run("sh", "-ec", "cd /etc/raftkv; ln -sf db.conf raftkvd; ln -sfT db.conf.d raftkvd.d")
     start_with(host, change)
     assert not restarts(host)
-    start_with(host, change, re.search("(?m)^ExecReload=.*", refusal(host))[0])
+    file, lines, command = re.search(r"(?s)into\n(\S+):\n(.*)Then .*? with: (.*)", refusal(host)).groups()
+    host.write(file, lines)
+    host.write(SETTINGS, INVALID)
+    assert not restarts(host, "sh", "-c", command)
+    host.run("rm", SETTINGS)
+    assert restarts(host, "sh", "-c", command) and restarts(host)
+
+
+@pytest.mark.parametrize(
+    "running, pending",
+    [("", "User=daemon"), ("", "User="), ("User=", ""), ("User=root", ""), ("", "DynamicUser=yes\nUser=kv")],
+)
+def test_the_check_does_not_give_the_data_to_another_user(host, running, pending):
+    owner = ("stat", "--format=%U %F", "/var/lib/raftkv/db")
+    start_with(host, running, "CapabilityBoundingSet=CAP_DAC_OVERRIDE")
     assert restarts(host)
+    before = host.run(*owner)
+    change_unit(host, pending)
+    assert not restarts(host) and host.run(*owner) == before
 
 
 def test_wrong_arguments_stop_no_node_that_was_started_before_systemd_read_them(host):
@@ -253,6 +270,11 @@ def test_needrestart_checks_only_a_node_that_it_would_restart(host):
     assert reloads() == before
     assert not restarts(host, *automatic) and reloads() == before + 1
     host.run("rm", SETTINGS)
+    exclusion = "/etc/needrestart/conf.d/zz-local.conf"
+    host.write(exclusion, "$nrconf{override_rc}{qr(raftkv)} = 0;\n")
+    for seed in range(4):  # decides the order of the rules on Debian 12
+        assert not restarts(host, "env", f"PERL_HASH_SEED={seed}", *automatic)
+    host.run("rm", exclusion)
     assert restarts(host, *automatic)
 
 
