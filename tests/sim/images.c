@@ -201,6 +201,33 @@ static bool majority_was_removed(void) {
     return has_member;
 }
 
+/* Whether the machine holds an earlier member of the same name as `voter`, which is in the member
+ * list of `node`, and reports that it is refused. */
+static bool is_refused_predecessor(const struct machine *machine, const struct server *voter,
+                                   const struct node *node) {
+    if (!machine->node || machine->node->member->id == voter->id)
+        return false;
+    return machine->node->identity.standing.configuration_index <
+               node->identity.standing.configuration_index &&
+           strstr(serving_obstacle(machine) ?: "", "other nodes refuse this one");
+}
+
+/* Whether at least half of the voters in this node's member list were overwritten by images from
+ * before their repair. Their disks are lost, so only a recovery helps. */
+static bool majority_was_overwritten(const struct node *node) {
+    struct configuration members;
+    size_t lost = 0;
+
+    member_peers(node->member, &members);
+    for (unsigned i = 1; i <= machine_count; i++) {
+        const struct server *server = configuration_find_name(&members, machines[i].name);
+
+        lost += server && server->role == MEMBER_VOTER &&
+                is_refused_predecessor(&machines[i], server, node);
+    }
+    return lost > 0 && 2 * lost >= configuration_voters(&members);
+}
+
 /* Whether a restored voter waits for the log of a member whose promotion was in progress. That
  * member cannot be elected yet. So the wait ends only if the administrator follows the advice to
  * stop that member, or to recover on it. */
@@ -253,6 +280,9 @@ static enum figure excuse_for_no_leader(void) {
         return FIGURE_EXCUSED_PROMOTION;
     if (majority_was_removed() && member_lists_differ())
         return FIGURE_EXCUSED_REMOVALS;
+    for (unsigned i = 1; i <= machine_count; i++)
+        if (machines[i].node && majority_was_overwritten(machines[i].node))
+            return FIGURE_EXCUSED_LISTS;
     return FIGURE_COUNT;
 }
 

@@ -98,8 +98,8 @@ foreach first : range(1, 420, 10)
   )
 endforeach
 # These seeds reach rare states: a forgotten successor, a refused one, a missed promotion, a removal that is not known
-# to be committed, and a removed majority. A change of the code may shift what a seed does.
-foreach seed : ['12', '238', '94', '201', '6676']
+# to be committed, a removed majority, and an overwritten one. A change of the code may shift what a seed does.
+foreach seed : ['12', '238', '94', '201', '6676', '339191076']
   test('images-' + seed, raftkv_sim, args: ['--quiet', '--images', '--seed=' + seed], suite: 'sim', timeout: 120)
 endforeach
 # Runs enough seeds with disk images to check that only a small fraction of them needs an excuse.
