@@ -168,19 +168,29 @@ static bool advises_recovery(const struct machine *machine) {
                                                      node->peers->rollback.complaints.count > 0));
 }
 
-/* Whether at least half of the voters in this machine's member list know that they were removed. */
-static bool lacks_majority(const struct machine *machine) {
-    struct configuration members;
-    size_t removed = 0;
+/* Whether `voter`, from the member list of `node`, is lost. `machine` has the voter's name. */
+typedef bool loss_test(const struct machine *machine, const struct server *voter,
+                       const struct node *node);
 
-    member_peers(machine->node->member, &members);
+/* Whether at least half of the voters in this node's member list are lost. */
+static bool lacks_majority(const struct node *node, loss_test *is_lost) {
+    struct configuration members;
+    size_t lost = 0;
+
+    member_peers(node->member, &members);
     for (unsigned i = 1; i <= machine_count; i++) {
         const struct server *server = configuration_find_name(&members, machines[i].name);
 
-        removed += server && server->role == MEMBER_VOTER && machines[i].node &&
-                   member_awaits_adding(machines[i].node->member);
+        lost += server && server->role == MEMBER_VOTER && is_lost(&machines[i], server, node);
     }
-    return removed > 0 && 2 * removed >= configuration_voters(&members);
+    return lost > 0 && 2 * lost >= configuration_voters(&members);
+}
+
+static bool knows_its_removal(const struct machine *machine, const struct server *voter,
+                              const struct node *node) {
+    (void)voter;
+    (void)node;
+    return machine->node && member_awaits_adding(machine->node->member);
 }
 
 /* Whether each remaining member was restored to an old member list, and at least half of the voters
@@ -194,15 +204,15 @@ static bool majority_was_removed(void) {
 
         if (!node || node->member->entries.last_index == 0 || member_awaits_adding(node->member))
             continue;
-        if (!lacks_majority(&machines[i]))
+        if (!lacks_majority(node, knows_its_removal))
             return false;
         has_member = true;
     }
     return has_member;
 }
 
-/* Whether the machine holds an earlier member of the same name as `voter`, which is in the member
- * list of `node`, and reports that it is refused. */
+/* Whether the machine was overwritten by an image from before the repair that created `voter`, and
+ * reports that it is refused. The voter's disk is then lost. */
 static bool is_refused_predecessor(const struct machine *machine, const struct server *voter,
                                    const struct node *node) {
     if (!machine->node || machine->node->member->id == voter->id)
@@ -210,22 +220,6 @@ static bool is_refused_predecessor(const struct machine *machine, const struct s
     return machine->node->identity.standing.configuration_index <
                node->identity.standing.configuration_index &&
            strstr(serving_obstacle(machine) ?: "", "other nodes refuse this one");
-}
-
-/* Whether at least half of the voters in this node's member list were overwritten by images from
- * before their repair. Their disks are lost, so only a recovery helps. */
-static bool majority_was_overwritten(const struct node *node) {
-    struct configuration members;
-    size_t lost = 0;
-
-    member_peers(node->member, &members);
-    for (unsigned i = 1; i <= machine_count; i++) {
-        const struct server *server = configuration_find_name(&members, machines[i].name);
-
-        lost += server && server->role == MEMBER_VOTER &&
-                is_refused_predecessor(&machines[i], server, node);
-    }
-    return lost > 0 && 2 * lost >= configuration_voters(&members);
 }
 
 /* Whether a restored voter waits for the log of a member whose promotion was in progress. That
@@ -281,7 +275,7 @@ static enum figure excuse_for_no_leader(void) {
     if (majority_was_removed() && member_lists_differ())
         return FIGURE_EXCUSED_REMOVALS;
     for (unsigned i = 1; i <= machine_count; i++)
-        if (machines[i].node && majority_was_overwritten(machines[i].node))
+        if (machines[i].node && lacks_majority(machines[i].node, is_refused_predecessor))
             return FIGURE_EXCUSED_LISTS;
     return FIGURE_COUNT;
 }
