@@ -24,6 +24,7 @@ RELEASES = {
     "32cdb90d": 8,
     "21ec84d5": 8,
     "c808d954": 8,
+    "7d466792": 9,
 }
 OLDEST, LAST_0_1, RELEASE_0_2, *FROM_0_3 = RELEASES
 LATEST = FROM_0_3[-1]
