@@ -40,6 +40,15 @@ def test_programs_find_their_peers(cluster: Cluster, hosts: list[Host], packages
             host.run("systemctl", "stop", "peers", ok=(0, 5))
 
 
+def test_an_example_loads_settings(cluster: Cluster, hosts: list[Host], packages: Packages) -> None:
+    packages.for_python().install(hosts[0])  # which brings Python
+    host, client = hosts[0], ["env", f"RAFTKV_ENDPOINTS={cluster.nodes[0].client_address}"]
+    host.write("/run/settings.json", '{"db": {"version": 1.10}}')
+    host.run(*client, f"{EXAMPLES}/load-settings", "loaded/", "/run/settings.json")
+    assert host.run(*client, "raftkvctl", "get", "loaded/db/version") == "1.10\n"
+    host.run(*client, "raftkvctl", "delete", "--prefix=loaded/")
+
+
 @pytest.mark.parametrize("page", PAGES)
 def test_the_examples_of_a_page_give_what_it_shows(cluster: Cluster, hosts: list[Host], page: str) -> None:
     host, node = hosts[0], cluster.nodes[0]

@@ -257,7 +257,8 @@ static int read_one(struct reader *reader, struct failure *failure) {
         return r;
     return fail_at(failure, start,
                    "This object has no \"items\" (from \"raftkvctl list --output=json\") and no "
-                   "\"kvs\" (from an \"etcdctl get -w json\" that found keys).");
+                   "\"kvs\" (from an \"etcdctl get -w json\" that found keys). To load a file of "
+                   "settings, use the example load-settings; see guide/keys.md.");
 }
 
 int export_read(struct source *source, uint64_t skip, export_taker *take, void *data,

@@ -257,6 +257,7 @@ def test_a_file_with_a_mistake_is_refused_before_anything_is_written(ctl, tmp_pa
     for no_list in ({"key": "import", "value": "x"}, {"count": 1}):
         result = ctl("import", "-", input=json.dumps(no_list))
         assert result.returncode == 11 and 'column 1: This object has no "items"' in result.stderr
+        assert "load-settings" in result.stderr
     assert ctl("get", "import").returncode == 12
     assert ctl("import", str(tmp_path / "none")).returncode == 1
 

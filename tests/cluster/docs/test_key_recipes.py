@@ -1,53 +1,122 @@
-"""The recipes of docs/guide/keys.md that load settings and copy a prefix."""
+"""The recipes for keys in docs/guide/keys.md and watches.md, and examples/load-settings."""
 
-import json
 import os
 
-from documents import blocks, section
+import pytest
+
+from documents import REPOSITORY, blocks, section
 from lib.cluster import RAFTKVCTL, run
 from lib.ctl import over_tcp
+from lib.locks import Program
+from lib.waiting import wait_until
 
-FILES = {
-    "settings.json": json.dumps({"db": {"port": 5432, "hosts": ["a", "b c"]}, "debug": False}),
-    "settings.yaml": "mail:\n  from: shop@example.org\n  text: |\n    two\n    lines\n",
-    ".env": "\ufeffPLAIN=a=b\n# A comment\n\nexport  DOUBLE=\"two words\"\nSINGLE='$HOME'\nEMPTY=\n"
-    '  INDENTED=1\nSPACED =\t2 \nlog.level=info\nWINDOWS="line end"\r\n#OFF=1\n',
-}
-LOADED = {
-    "db/port": "5432", "db/hosts/0": "a", "db/hosts/1": "b c", "debug": "false",
-    "mail/from": "shop@example.org", "mail/text": "two\nlines\n",
-    "PLAIN": "a=b", "DOUBLE": "two words", "SINGLE": "$HOME", "EMPTY": "",
-    "INDENTED": "1", "SPACED": "2", "log.level": "info", "WINDOWS": "line end",
+LOAD = REPOSITORY / "examples/load-settings"
+SETTINGS = {
+    "settings.json": (
+        '{"db": {"port": 5432, "hosts": ["a", "b c"]}, "debug": false, "version": 1.10,\n'
+        '"id": 12345678901234567890123, "none": null, "empty": "", "list": [], "text": "gr\\u00fcn\\n"}',
+        {"db/port": "5432", "db/hosts/0": "a", "db/hosts/1": "b c", "debug": "false", "version": "1.10",
+         "id": "12345678901234567890123", "none": "null", "empty": "", "list": "[]", "text": "grün\n"},
+    ),
+    "settings.yaml": (
+        "base: &base\n  mode: 0644  # a comment\n  country: NO\nown:\n  <<: *base\n  country: SE\n"
+        "version: 1.10\npassword:\nday: 2024-01-02\ntime: 12:30\non: ~\n404: [=, $HOME]\n"
+        "text: |\n  two\n  lines\n",
+        {"base/mode": "0644", "base/country": "NO", "own/mode": "0644", "own/country": "SE",
+         "version": "1.10", "password": "", "day": "2024-01-02", "time": "12:30", "on": "~", "404/0": "=",
+         "404/1": "$HOME", "text": "two\nlines\n"},
+    ),
+    ".env": (
+        "PLAIN=a=b # a comment\n# OFF=1\n\nexport  DOUBLE=\"two # words\" # a comment\nSINGLE='$HOME'\n"
+        "BRACES=${HOME}\nEMPTY=\nUNSET= # a comment\nCOLOUR=#fff\n  SPACED =\t2 \nlog.level=grün\n"
+        'LINES="two\nlines"\n',
+        {"PLAIN": "a=b", "DOUBLE": "two # words", "SINGLE": "$HOME", "BRACES": "${HOME}", "EMPTY": "",
+         "UNSET": "", "COLOUR": "#fff", "SPACED": "2", "log.level": "grün", "LINES": "two\nlines"},
+    ),
 }  # fmt: skip
+MISTAKES = [
+    ("missing.env", None, "No such file"),
+    (".env", b"A=1\n\nsecret\n", "line 3"),
+    (".env", b'A=1\nB="secret\n', "line 2"),
+    (".env", b"A=1\nB=\xff\n", "utf-8"),
+    (".env", b"# A=1\n", "no settings"),
+    ("a.json", b'{"a": 1,\n"b": secret}', "line 2"),
+    ("a.json", b'{"a": 1, "": 2}', "no name"),
+    ("a.yml", b"a: 1\nb: secret: 2\n", "line 2"),
+    ("a.yml", b"a: 1\nb: !include c.yml\n", "!include"),
+    ("a.yml", b"a: 1\n---\nb: 2\n", "single document"),
+    ("a.yml", b"a: 1\nb: \0\n", "character"),
+    ("a.yml", b"secret\n", "no settings"),
+]
 
 
-def test_settings_are_loaded_and_a_prefix_is_copied(make_cluster, directory):
-    def attempt(recipe):
-        variables = {"PATH": f"{RAFTKVCTL.parent}:{os.environ['PATH']}"}
-        variables["RAFTKV_ENDPOINTS"] = node.client_address
-        return run("bash", "-ec", recipe, cwd=directory, variables=variables)
+def reaching(node):
+    return {"PATH": f"{RAFTKVCTL.parent}:{os.environ['PATH']}", "RAFTKV_ENDPOINTS": node.client_address}
 
-    def follow(recipe):
-        result = attempt(f"set -o pipefail\n{recipe}")
+
+def below(node, prefix):
+    return {key.removeprefix(prefix).decode(): value for key, (value, _) in node.contents(prefix).items()}
+
+
+@pytest.mark.parametrize("name", SETTINGS)
+def test_settings_are_stored_as_they_were_typed(cluster, tmp_path, name):
+    node, (text, expected) = cluster.nodes[0], SETTINGS[name]
+    [recipe] = blocks(section("docs/guide/keys.md", "## Load settings"), "sh")
+    recipe = recipe.replace("/usr/share/doc/raftkv-client", f"'{REPOSITORY}'").replace("settings.yaml", name)
+    forms = ("utf-8", "\n", "app/"), ("utf-8-sig", "\r\n", "app"), ("utf-16", "\r\n", "app/")
+    for encoding, newline, prefix in forms:
+        (tmp_path / name).write_bytes(text.replace("\n", newline).encode(encoding))
+        command = recipe.replace(" app/ ", f" {prefix} ")
+        result = run("sh", "-c", command, cwd=tmp_path, variables=reaching(node))
         assert (result.returncode, result.stderr) == (0, "")
+        assert below(node, b"app/") == {key: value.encode() for key, value in expected.items()}
+        over_tcp(node)("delete", "--prefix=app/")
 
-    def below(prefix):
-        return {key.removeprefix(prefix).decode(): value for key, (value, _) in node.contents(prefix).items()}
 
+def test_a_wrong_file_gives_one_line_and_writes_nothing(cluster, tmp_path):
+    def refusal(*command):
+        result = run(*command, cwd=tmp_path, variables=reaching(cluster.nodes[0]))
+        assert result.returncode != 0 and below(cluster.nodes[0], b"wrong") == {}
+        return result.stderr.splitlines()
+
+    for name, data, cause in MISTAKES:
+        if data:
+            (tmp_path / name).write_bytes(data)
+        [line] = refusal(LOAD, "wrong/", name)
+        assert name in line and cause in line and "secret" not in line
+    for name, package in (".env", "python3-dotenv"), ("a.yml", "python3-yaml"):
+        [line] = refusal("/usr/bin/python3", "-IS", LOAD, "wrong/", name)
+        assert f"install {package}." in line
+    many = "".join(f"K{number}=1\n" for number in range(1100))  # more than one batch of import
+    (tmp_path / ".env").write_text(many + "K" * 5000 + "=1\n")
+    assert "the limit is" in refusal(LOAD, "wrong/", ".env")[0]
+
+
+def test_a_script_waits_for_a_key(cluster, tmp_path):
+    node = cluster.nodes[0]
+    [recipe] = blocks(section("docs/guide/watches.md", "## Wait for a key"), "sh")
+    late = run("sh", "-c", recipe.replace("timeout 60", "timeout 0.1"), variables=reaching(node))
+    assert (late.returncode, late.stdout) == (12, "") and "NotFound" in late.stderr
+    traced = recipe.replace("sleep 1", f"touch {tmp_path}/waits; sleep 1")
+    with Program(tmp_path, "script", "sh", "-c", traced, **reaching(node)) as script:
+        wait_until("the script has missed the key", (tmp_path / "waits").exists)
+        over_tcp(node)("put", "app/ready", "yes")
+        assert script.wait() == 0 and script.said() == "yes\n"
+    over_tcp(node)("delete", "app/ready")
+
+
+def test_a_prefix_is_copied(make_cluster):
     cluster = make_cluster(1)
     [node] = cluster.nodes
-    load, copy = blocks(section("docs/guide/keys.md", "## Load settings, or copy a prefix"), "sh")
-    for name, text in FILES.items():
-        (directory / name).write_bytes(text.encode())
-    follow(load)
-    assert below(b"app/") == {key: value.encode() for key, value in LOADED.items()}
+    [recipe] = blocks(section("docs/guide/keys.md", "## Copy a prefix"), "sh")
     cluster.put(node, b"app/binary", b"\0\xff")
     cluster.put_each(node, [(b"app/many/%d" % number, b"") for number in range(1100)])
-    permanent = below(b"app/")
+    permanent = below(node, b"app/")
     over_tcp(node)("put", "app/leased", "value", "--ttl=1h")
     cluster.put(node, b"app/\xff", b"value")
-    refused = attempt(copy)
-    assert refused.returncode != 0 and "not UTF-8" in refused.stderr and below(b"test/") == {}
+    refused = run("bash", "-ec", recipe, variables=reaching(node))
+    assert refused.returncode != 0 and "not UTF-8" in refused.stderr and below(node, b"test/") == {}
     over_tcp(node)("delete", os.fsdecode(b"app/\xff"))
-    follow(copy)
-    assert below(b"test/") == permanent
+    result = run("bash", "-eo", "pipefail", "-c", recipe, variables=reaching(node))
+    assert (result.returncode, result.stderr) == (0, "")
+    assert below(node, b"test/") == permanent
