@@ -10,7 +10,7 @@ import pytest
 
 from documents import REPOSITORY, blocks, document, form, section
 from example_programs import wait_for
-from lib.cluster import RAFTKVCTL, make_directory
+from lib.cluster import RAFTKVCTL, free_port, make_directory
 from lib.guide_reader import GuideReader, steps
 from lib.locks import Program
 from lib.machines import Network, form_cluster, write
@@ -93,7 +93,7 @@ def developer():
         shutil.rmtree(network.directory)
 
 
-def test_the_go_program_creates_and_changes_its_key(developer, directory):
+def test_the_go_program_creates_and_changes_its_key(developer, make_cluster, directory):
     [source] = blocks(document(GUIDE), "go")
     (directory / "colour.go").write_text(source)
     program = build_go(Programs(directory), directory / "colour.go")
@@ -101,6 +101,13 @@ def test_the_go_program_creates_and_changes_its_key(developer, directory):
         developer.first.ok(*change)
         assert developer.type("web", f"exec '{program}'") == output
         assert developer.type("db-1", "raftkvctl get app/colour") == "green"
+    address = f"127.0.0.1:{free_port()}"
+    [node] = make_cluster(1, [f"ListenEtcd={address}"]).nodes
+    quick_start = document(GUIDE).partition("For the quick start")[2].partition("\n\n")[0]
+    settings = re.findall(r"`(\w+)=(\S+)`", quick_start)
+    variables = {name: value.replace("127.0.0.1:4779", address) for name, value in settings}
+    assert Programs(directory).run(program, **variables) == "true\n"
+    assert node.contents()[b"app/colour"][0] == b"green"
 
 
 @pytest.mark.parametrize("demo", DEMOS)
