@@ -85,7 +85,8 @@ int run_put(struct invocation *invocation, const struct arguments *arguments) {
     int r;
 
     if (!value == !arguments->file)
-        return fail_usage(invocation, "put requires either VALUE or --file=PATH.");
+        return fail_usage(invocation, "put requires either VALUE or --file=PATH. To read standard "
+                                      "input, use \"-\" as VALUE.");
     if (value && strcmp(value, "-") != 0)
         return send_put(invocation, arguments->positional[0], bytes_field_of(value));
 
@@ -203,6 +204,14 @@ static int find_next(struct invocation *invocation, const struct arguments *argu
     return r;
 }
 
+/* Gives a hint if an empty result may come from a prefix that was meant as a pattern. */
+static void hint_if_pattern(struct invocation *invocation, const struct arguments *arguments) {
+    ProtobufCBinaryData prefix = list_request(arguments, NULL).prefix;
+
+    if (prefix.len > 0 && prefix.data[prefix.len - 1] == '*')
+        invocation->failure.advice = hint_for_prefix("list", (const char *)prefix.data);
+}
+
 static int count_keys(struct invocation *invocation, const struct arguments *arguments) {
     _cleanup_(response_free) Response *page = NULL;
     uint64_t count = 0;
@@ -220,6 +229,8 @@ static int count_keys(struct invocation *invocation, const struct arguments *arg
         count += page->list->count;
     } while (page->list->continuation.len > 0);
     output_count(&invocation->output, count, page->list->revision);
+    if (count == 0)
+        hint_if_pattern(invocation, arguments);
     return 0;
 }
 
@@ -261,6 +272,8 @@ int run_list(struct invocation *invocation, const struct arguments *arguments) {
         status = find_next(invocation, arguments, page->list, &next, &next_key);
     output_list_end(&list, page->list->revision, more, next_key,
                     arguments->reverse ? "--to" : "--from");
+    if (listed + page->list->n_items == 0)
+        hint_if_pattern(invocation, arguments);
     return status;
 }
 

@@ -24,6 +24,9 @@
 #define GET_CERTIFICATE GET_CERTIFICATE_WITH("\"raftkvctl invite --user=admin | raftkvctl join -\"")
 #define REPLACE_CERTIFICATE GET_CERTIFICATE_WITH(REPLACE_ADMIN_CERTIFICATE)
 #define SEE_ROLES "See \"raftkvctl whoami\" for your roles, and \"raftkvctl help role\"."
+#define USE_CLIENT_PORT                                                                          \
+    "Check that the endpoint is the node's client port (ListenClients=, usually 4711), and not " \
+    "its "
 #define REPLACE_MEMBER "stop it, remove it, move its data directory away, and add it again."
 
 /* A row in a table of hints. The first row that matches an error is used. */
@@ -56,6 +59,9 @@ static const struct hint of_errors[] = {
     {ERROR_ALREADY_EXISTS, "is in use by member",
      "See \"raftkvctl member list\". To replace that member, run \"raftkvctl member remove NAME\" "
      "first."},
+    {ERROR_UNAVAILABLE, "closed the connection before it answered",
+     "The node may have stopped. " USE_CLIENT_PORT "peer port."},
+    {ERROR_UNAVAILABLE, " sent an invalid response.", USE_CLIENT_PORT "etcd or metrics port."},
     {ERROR_NO_LEADER, "No leader was",
      "A majority of the voters must be running and connected. See \"raftkvctl "
      "status\". " SEE_RECOVERY},
@@ -97,8 +103,9 @@ static const struct hint of_tls[] = {
     {.part = "reports that our certificate has",
      "You need a new certificate. " REPLACE_CERTIFICATE},
     {.part = "the other side rejected our certificate",
-     "Your certificate may not be valid yet. Check the clocks, and that this is a client port. If "
-     "it was issued while a clock was ahead, you need a new one, as from a new invitation."},
+     USE_CLIENT_PORT
+     "peer port. If it is, your certificate may not be valid yet, so check the clocks. If it was "
+     "issued while a clock was ahead, you need a new one, as from a new invitation."},
     {.part = "is not from the CA that the token names",
      "If the CA was replaced after the token was created, you need a new invitation."},
     {0},
@@ -235,8 +242,8 @@ char *hint_for_prefix(const char *command, const char *key) {
         return xstrdup("");
     prefix = text_shell_word((const uint8_t *)key, length - (key[length - 1] == '*'));
     return xasprintf(
-        "raftkvctl: hint: The argument names a single key. For all keys with that prefix, use "
-        "\"raftkvctl %s --prefix=%s\".\n",
+        "raftkvctl: hint: %s For all keys with that prefix, use \"raftkvctl %s --prefix=%s\".\n",
+        key[length - 1] == '*' ? "\"*\" is not a wildcard." : "The argument names a single key.",
         command, prefix);
 }
 

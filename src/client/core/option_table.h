@@ -88,7 +88,7 @@ OPTION(OPTION_STRICT, bool, strict, parse_flag, "strict", NULL,
 
 OPTION(OPTION_IF_ABSENT, bool, if_absent, parse_flag, "if-absent", NULL,
        "Only if the key does not exist")
-OPTION(OPTION_IF_REVISION, uint64_t, if_revision, parse_number, "if-revision", "REVISION",
+OPTION(OPTION_IF_REVISION, uint64_t, if_revision, parse_if_revision, "if-revision", "REVISION",
        "Only if the key was last modified at this revision")
 OPTION(OPTION_IF_VALUE, const char *, if_value, parse_text, "if-value", "VALUE",
        "Only if the key has this value")

@@ -109,6 +109,14 @@ static int parse_number(const char *option, const char *text, uint64_t *ret) {
     return 0;
 }
 
+static int parse_if_revision(const char *option, const char *text, uint64_t *ret) {
+    if (strcmp(text, "0") == 0)
+        return wrong("--%s must be a positive integer. To write only if the key does not exist, "
+                     "use \"put --if-absent\".",
+                     option);
+    return parse_number(option, text, ret);
+}
+
 static int parse_account(const char *option, const char *text, uint32_t *ret) {
     uint64_t number = 0;
     int r = parse_number(option, text, &number);

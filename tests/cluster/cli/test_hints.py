@@ -36,6 +36,8 @@ def test_errors_of_tls_and_users(secured, directory):
     assert "lacks the node's CA" in hints(ask(node, stranger, "status"))
     shutil.copy(alice / "ca.crt", stranger)
     assert "from this cluster's CA" in hints(ask(node, stranger, "status"))
+    to_peer_port = [f"--endpoints={node.peer_address}", "get", "k"]
+    assert "not its peer port" in hints(run(RAFTKVCTL, *to_peer_port, variables={"RAFTKV_TLS": str(alice)}))
     both = f"--endpoints={node.client_address},127.0.0.1:{free_port()}"
     result = run(RAFTKVCTL, both, "get", "k", variables={"RAFTKV_TLS": str(stranger)})
     assert "from this cluster's CA" in hints(result), "an endpoint that is down must not hide it"
@@ -69,12 +71,35 @@ def test_errors_of_a_plain_node(make_cluster, authority, directory):
     assert "user password" in hints(ask(node, "no", *login, "get", "k"))
 
 
+def test_another_port_of_a_node_is_named(make_cluster):
+    etcd_address = f"127.0.0.1:{free_port()}"
+    [node] = make_cluster(1, [f"ListenEtcd={etcd_address}"]).nodes
+    for address, port in (node.peer_address, "peer"), (etcd_address, "etcd"):
+        for words in ["get", "k"], ["put", "k", "v"]:
+            assert f"not its {port} " in hints(run(RAFTKVCTL, f"--endpoints={address}", *words))
+
+
 def test_only_a_terminal_is_shown_the_missing_key_and_the_option_for_a_prefix(make_cluster):
     ctl = [RAFTKVCTL, f"--endpoints={make_cluster(1).nodes[0].client_address}"]
     for command in ("get", "delete", "watch"):
         for key in ("app/", "app/*"):
             with Terminal(*ctl, command, key) as terminal:
                 terminal.wait_for(f'"raftkvctl {command} --prefix=app/"')
+    for words in ["list", "app/*"], ["list", "--count", "app/*"], ["get", "--prefix=app/*"]:
+        with Terminal(*ctl, *words) as terminal:
+            terminal.wait_for('"raftkvctl list --prefix=app/"')
+    assert run(*ctl, "list", "app/*").stderr == ""
+    assert run(*ctl, "put", "starred/*", "1").returncode == 0
+    for prefix in "app/", "starred/*":
+        with Terminal(*ctl, "list", prefix) as terminal:
+            assert "hint" not in terminal.wait()
     with Terminal("sh", "-c", 'colour=$("$@"); [ $? = 12 ]', "sh", *ctl, "get", "app/colour") as terminal:
         assert "app/colour: NotFound" in terminal.wait() and "hint" not in terminal.text
     assert "app/" not in run(*ctl, "get", "app/").stderr + run(*ctl, "delete", "app/").stderr
+
+
+def test_a_habit_from_another_store_is_answered_with_the_right_words():
+    ctl = [RAFTKVCTL, f"--endpoints=127.0.0.1:{free_port()}"]
+    for words, remedy in (["k"], 'use "-" as VALUE'), (["k", "v", "--if-revision=0"], "--if-absent"):
+        result = run(*ctl, "put", *words, input="x")
+        assert result.returncode == 2 and remedy in result.stderr
