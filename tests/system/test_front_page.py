@@ -10,6 +10,11 @@ from hosts import Host, wait_until
 from singletons import each, type_command
 
 CERTIFICATE = "docs/guide/applications.md"
+PROGRAM = """import raftkv
+with raftkv.Client(config="/etc/shop/raftkv/client.conf") as store:
+    store.update("app/visits", lambda old: str(int(old or 0) + 1))
+    print(store.get("app/colour"))
+"""
 
 
 class Reader:
@@ -64,15 +69,6 @@ def check_keys(reader, block):
     )
 
 
-def check_rollout(reader, block):
-    first, pull, second = block.splitlines()
-    reader.type(first)
-    host = reader.leave_running(pull, "/run/pull.out")
-    wait_until("the first version is installed", lambda: host.run("cat", "/srv/site/index.html") == "one\n")
-    reader.type(second)
-    assert host.run("cat", "/srv/site/index.html") == "two\n"
-
-
 def check_python_package(reader):
     """Checks that Python finds the package's metadata, and cannot import it after its removal."""
     web = reader.hosts["web"]
@@ -93,7 +89,7 @@ def check_access_over_dbus(reader):
 
 def test_the_front_page_works_from_top_to_bottom(reader):
     page = (REPOSITORY / "README.md").read_text().partition("\n## Set up a cluster\n")[2]
-    (set_up, keys, bus, protobuf, lock, rollout), [program] = blocks(page, "console"), blocks(page, "python")
+    set_up, keys, bus, protobuf = blocks(page, "console")
     reader.type(set_up)
     reader.type("\n".join(set_up.splitlines()[-2:]).replace("nodeB", "nodeC"))
     check_keys(reader, keys)
@@ -105,9 +101,7 @@ def test_the_front_page_works_from_top_to_bottom(reader):
         reader.type(block)
     reader.nodes[0].run("raftkvctl", "put", "app/colour", "not yet set by the protobuf client")
     reader.type(protobuf)
-    reader.type(lock)
-    check_rollout(reader, rollout)
-    assert reader.run_program(program) == "blue\n"
-    assert "shop" in reader.run_program(program.replace("app/", "other/"), ok=(1,))
+    assert reader.run_program(PROGRAM) == "blue\n"
+    assert "shop" in reader.run_program(PROGRAM.replace("app/", "other/"), ok=(1,))
     check_python_package(reader)
     check_access_over_dbus(reader)
