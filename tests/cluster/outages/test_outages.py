@@ -1,5 +1,5 @@
 """Tests every long-lived object ("thing"), such as a lock or a watch, against every fault.
-docs/reference/outages.md has the measured table.
+docs/reference/outages.md says what they promise.
 
 All things run at once, so each fault is injected once for each of its lengths."""
 
@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from itertools import product
 
 import pytest
-from documents import document
+from documents import section
 
 from lib import figures
 from lib.client import Refused
@@ -156,7 +156,6 @@ def test_everything_works_again_after_a_wrong_clock(site, clock_of, error, when)
     assert [name for name, result in results.items() if result == STUCK] == []
 
 
-def test_the_reference_has_every_thing_and_fault():
-    page = document("docs/reference/outages.md")
-    names = *FAULTS, *CLOCK_ERRORS, *(kind.name for kind in THINGS)
-    assert [name for name in names if f"| {name} |" not in page] == []
+def test_the_manual_names_every_fault():
+    text = " ".join(section("docs/internals/testing.md", "## Outages").split())
+    assert [name for name in (*FAULTS, *CLOCK_ERRORS) if name not in text] == []

@@ -1,4 +1,4 @@
-"""The faults of the table. Each is a context manager for a Site, and is over when its block has ended."""
+"""The injected faults. Each is a context manager for a Site, and is over when its block has ended."""
 
 import os
 import resource

@@ -1,4 +1,4 @@
-"""The long-lived objects in the table of docs/reference/outages.md. Each is judged by its effect, never by
+"""The long-lived objects that docs/reference/outages.md is about. Each is judged by its effect, never by
 what it reports about itself."""
 
 import re
