@@ -64,7 +64,10 @@ void lineage_trim(struct lineage *lineage, uint64_t index) {
 /* ---- comparing ---- */
 
 /* Takes the spans of one term in two logs. Returns whether they prove that the term begins
- * differently: with another term id, or at an earlier index in `other`. */
+ * differently: with another term id, or at an earlier index in `other`. A leader from before
+ * protocol 8 gives its term no random id, so two such leaders that begin the same term at the same
+ * index look alike. A term without an id can still be distinguished from a term that has one,
+ * unless the term's first entry was compacted before the upgrade. */
 static bool begins_otherwise(const struct term_span *span, const struct term_span *other) {
     if (span->id == TERM_ID_UNKNOWN)
         return false;

@@ -171,11 +171,10 @@ bool space_offers_state(const struct member *member, uint64_t id) {
            sender->withholding.index == sender->pipeline.large_at;
 }
 
-/*
- * The deletes that would free a follower's disk come after the withheld values. It gets the state
+/* The deletes that would free a follower's disk come after the withheld values. It gets the state
  * if that fits into its reserve. Otherwise it gets the entries after all, if they fit and free more
- * than they take.
- */
+ * than they take. The freed space is judged by how much the leader's own state has shrunk, so a new
+ * leader counts only the deletes of its own term. */
 static void relieve(struct member *member, struct sender *sender, uint64_t state_bytes,
                     uint64_t reserve) {
     struct pipeline *pipeline = &sender->pipeline;

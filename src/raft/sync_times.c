@@ -271,7 +271,7 @@ void sync_times_note_stall_handover(struct member *member) {
     member->sync_times.stalled_term = member->raft.current_term;
     begin_pause(member);
     /* Send the pause now: the successor's disk may stall before it learns of the pause from its
-     * first comparison. */
+     * first comparison. Release 0.8.0 pauses only after its own transfers. */
     ask_voters(member, now_us(member), member->id);
 }
 
@@ -320,7 +320,7 @@ void sync_times_answered(struct member *member, uint64_t from,
 }
 
 /* Whether the voters that responded can all reach each other, about as quickly as estimate()
- * assumes. */
+ * assumes. A voter with a fast disk is a poor leader if its links are bad. */
 static bool voters_are_linked(const struct member *member) {
     uint64_t farthest = 0, detour = 0;
     unsigned voters = 0, fewest = UINT_MAX;
@@ -365,7 +365,8 @@ void member_time_write(struct member *member, uint64_t ran_us, uint64_t waited_u
     struct sync_times *times = &member->sync_times;
     bool leads = member_is_leader(member);
     /* A leader subtracts the time that its thread has waited for a CPU around the write. That time
-     * is an estimate of how long the thread waited for a CPU during the write itself. */
+     * is an estimate of how long the thread waited for a CPU during the write itself. A busy CPU
+     * must not look like a slow disk. */
     uint64_t sample = leads ? ran_us - MIN(waited_us, ran_us) : ran_us;
 
     times->samples[times->count++ % SYNC_SAMPLES] = MAX(MIN(sample, UINT32_MAX), 1);

@@ -21,6 +21,9 @@
  * A disk that is only slower than the others is no impairment. sync_times.c detects it.
  *
  * This only changes when elections happen, so it cannot affect safety.
+ *
+ * An older leader, too, hands over to a member with Leadership=avoid only as a last resort, so the
+ * two do not pass the leadership back and forth.
  */
 #include <string.h>
 #include <sys/param.h>

@@ -1,4 +1,11 @@
-"""Debian's nginx, PostgreSQL and Redis and a floating address, set up by the guide, under random events."""
+"""Debian's nginx, PostgreSQL and Redis and a floating address, set up by the guide, under random events.
+
+Each host has its own data. An observer outside the hosts looks at their processes and addresses up to 20
+times a second. RAFTKV_SINGLETON_SEED selects the events. The long form makes 200 handovers. To show that
+the test can fail, it also runs release 0.5.0, and must find a service running on two hosts at once there:
+
+    scripts/test system -- -m long -k 'test_handovers or many_addresses' -s
+"""
 
 import os
 import random

@@ -1,4 +1,7 @@
-"""raftkv-singleton@.service on three hosts from init and join. The second runs the latest Debian release."""
+"""raftkv-singleton@.service on three hosts from init and join. The second runs the latest Debian release.
+
+The units record the time 50 times a second, and those of two hosts must never run at the same time. As a
+control, one test removes the guard and freezes the supervisor, and expects the records to overlap."""
 
 import contextlib
 import os

@@ -50,6 +50,9 @@ void rollout_drop_records(struct rollout *rollout) {
 
 /* ---- the completed version ---- */
 
+/* A pull of release 0.8.0 records no completed version. Nor does it report whether it runs with
+ * --one-at-a-time. The other machines assume that it does, and so wait for it to install a version
+ * before they count that version as completed. */
 static bool takes_turns(const struct rollout_entry *machine) {
     return machine->state != MACHINE_ABSENT && machine->report.place != PLACE_NONE;
 }

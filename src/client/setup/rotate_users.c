@@ -276,6 +276,11 @@ void rotate_await_users(struct rotate *rotate, struct rotate_users *users) {
         if (shown ? is_late : transport_left(earliest) == 0)
             break;
     }
+    /* With a member of release 0.5.0, the rotate command can keep waiting for a machine that
+     * already has its new certificate. That happens if the machine has shown its old certificate to
+     * a newer member, but its new one only to the 0.5.0 member. A 0.5.0 member reports which users
+     * have a new certificate, but not on which machines. It also overlooks a new certificate unless
+     * the machine asks it about the rotation. */
     if (shown && rotate->node.survey.rotation.hides_machines)
         notice("A member of release 0.5.0 does not report which machines have the new CA. If those "
                "have it already, upgrade all members, and connect from there once more.");

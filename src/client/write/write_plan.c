@@ -43,7 +43,9 @@ static int find_out_if_foreign(struct write_plan *plan, const struct key_stream 
 }
 
 /* Returns whether `lease`, which exists in the cluster now, is the same lease that the key `old`
- * was attached to. An equal ID does not prove that, because lease IDs can be reused. */
+ * was attached to. An equal ID does not prove that, because lease IDs can be reused. And if the key
+ * comes from another cluster's backup, the IDs may match by chance, because earlier releases count
+ * them from 1 in every cluster. */
 static bool is_same_lease(const struct planner *planner, const Raftkv__V1__KeyValue *old,
                           const struct lease_identity *lease) {
     const struct write_plan *plan = planner->plan;

@@ -4,7 +4,10 @@
  * if a total is wanted.
  *
  * For any other order, the scan covers the whole range, and keeps the items that sort first in a
- * heap. Their values are read afterwards, unless the list is sorted by value. */
+ * heap. Their values are read afterwards, unless the list is sorted by value.
+ *
+ * A heap needs no extra memory, and can sort a little at a time. A large heap does not fit into the
+ * CPU's cache, however, which makes it the largest single cost of such a list. */
 #include "kv/mvcc/list.h"
 
 #include <sys/param.h>

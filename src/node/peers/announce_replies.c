@@ -8,6 +8,9 @@
  * removed. So before a leader reports a removal, it commits a barrier, which confirms its
  * leadership. It reports the removal at the node's next announcement. The barrier proves that the
  * node was not a member at some time during its current incarnation.
+ *
+ * That next announcement must come within 5 s of the barrier, and without a restart in between. So
+ * the node keeps asking one leader for 5 s before it tries other addresses.
  */
 #include <stdio.h>
 #include <string.h>

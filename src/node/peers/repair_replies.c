@@ -187,7 +187,7 @@ static int check_count(struct node *node, const struct server *server, const str
     const struct server *older = find_possibly_older(node);
 
     /* An empty directory does not record how often its member was repaired, so the count has to
-     * come from the other members. */
+     * come from the other members. Without a count, it could be repaired without limit. */
     if (older && from->repair.cluster_id == 0)
         return failure_set(failure, ERROR_UNSUPPORTED,
                            "Member %s is down, and may be older than 0.4.0. Upgrade and start it, "

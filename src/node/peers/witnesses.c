@@ -1,7 +1,10 @@
 /* witnesses: draws conclusions from the standings of the other nodes of this cluster
  * (docs/internals/rollbacks.md#witnesses). This member does not help to elect a candidate that
  * lacks the writes of a reachable voter. It stops serving if a witness with another history has a
- * later member list. */
+ * later member list.
+ *
+ * Two members compare their logs only if both speak protocol 8. They wait for each other's newer
+ * writes and compare member lists only from release 0.6.0 on. */
 #include <string.h>
 
 #include "base/released_phrases.h"

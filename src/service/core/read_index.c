@@ -8,6 +8,9 @@
  * nothing: when it is applied, so is all that was acknowledged before it was proposed, and a
  * majority has just stored it. A read that comes while a round is under way needs the next
  * one, which serves all that have gathered.
+ *
+ * While any member speaks only protocol 1, all followers forward their linearizable reads to the
+ * leader, which proves that it still leads by committing a barrier.
  */
 #include "base/memory.h"
 #include "service/core/core.h"

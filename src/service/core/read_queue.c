@@ -1,3 +1,7 @@
+/* Each tenant's reads start in the order of their arrival, even under overload. Serving the newest
+ * first would starve the callers that are willing to wait. Of a read that returns several pages,
+ * only the first page waits. If many callers cancel their reads before the timeout, the time that
+ * they really wait takes the place of the timeout. */
 #include "service/core/read_queue.h"
 
 #include <sys/param.h>
@@ -10,7 +14,8 @@
 enum {
     CHECK_MS = 20,
     /* An admitted read that takes this many times the typical duration, and at least
-     * OUTLIER_MIN_MS, no longer keeps other reads waiting. */
+     * OUTLIER_MIN_MS, no longer keeps other reads waiting. A few huge reads must not block the
+     * rest. */
     OUTLIER_FACTOR = 4,
     OUTLIER_MIN_MS = 100,
     /* A cancelled read raises patience.abandoned by ABANDONED_WEIGHT, and an admitted read lowers

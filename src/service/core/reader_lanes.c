@@ -116,7 +116,8 @@ static void start(struct reader_lanes *lanes, struct reader_job *job) {
     }
     /* Run quick jobs at low priority: they wake up many threads, and every step of a write would
      * queue behind them for a CPU. Bulk jobs keep the normal priority, because they are few and
-     * must make progress on a busy machine. */
+     * must make progress on a busy machine. SCHED_IDLE would go too far, because these threads hold
+     * locks that the state lane needs. */
     job->job = (struct job){.run = job_work, .done = job_done, .low_priority = !job->is_bulk};
     lanes->host->submit(lanes->host, LANE_READERS, &job->job);
 }

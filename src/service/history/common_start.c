@@ -9,6 +9,10 @@
  * 3. If a member does not answer, the leader looks for a safe start in its own history instead.
  *    There is one unless earlier releases have written to that history.
  * 4. It proposes the result as the common revision.
+ *
+ * In a restored cluster, the safe start of step 3 is the revision of the restore. In a new cluster,
+ * it is the revision just before the first command that carried the leader's time. From that
+ * command on, no member shortens or migrates its history on its own.
  */
 #include <inttypes.h>
 #include <stdio.h>

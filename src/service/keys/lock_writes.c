@@ -3,6 +3,9 @@
  * requests: a small, conditional put with a lease. libraftkv and etcd's clients also end the key
  * with the ID of that lease. Patroni does not, so its writes are indistinguishable from Kubernetes'
  * events, and both count as LOCK_WRITE_MAYBE.
+ *
+ * The reserve is only a higher quota in the command, so a member of an older release applies the
+ * command with the same result.
  */
 #include <inttypes.h>
 #include <stdio.h>

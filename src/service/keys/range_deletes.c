@@ -18,6 +18,11 @@ void range_delete_propose(struct call *call) {
         return;
     kv_encode_delete_range(call->request->delete_->range, &call->service->range_deletes->step,
                            &data, &size);
+    /* Every node must send the same events to its watches, also in a cluster of mixed releases.
+     * Older releases report the keys of a large delete gradually, at the revisions of the later
+     * entries that remove them. Newer nodes do the same, unless the delete has the flag
+     * whole_ranges, with which they report all keys at the delete's own revision. The leader sets
+     * that flag once all members speak protocol 5. */
     if (service_members_speak(call->service, PROTOCOL_V5))
         kv_encode_whole_ranges(&data, &size);
     write_propose(call, data, size);

@@ -6,6 +6,9 @@
  *    reader lane if it needs the disk or is part of a long catch-up, and else on the state lane.
  * 3. The slice is passed to watch_slices.c, which keeps it and delivers its events.
  * 4. A watch that has now received all applied changes becomes live, in the same turn of the loop.
+ *
+ * Whenever a connection can take more, all watches that wait for it are resumed, although the first
+ * few fill it again.
  */
 #include <errno.h>
 #include <string.h>

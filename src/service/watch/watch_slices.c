@@ -4,7 +4,10 @@
  *
  * No watch holds a slice. When the slices take too much memory, the oldest is dropped, and the
  * watches that still needed it read the history again. Dropping the least recently used slice would
- * be worse, because slower watches often need that one next. */
+ * be worse, because slower watches often need that one next.
+ *
+ * A slice's values are loaded in key order, and its events are indexed by key. Each watch uses that
+ * index to find its own events, whenever its connection can take them. */
 #include <sys/param.h>
 
 #include "base/memory.h"

@@ -1,4 +1,5 @@
-"""Does what a hint says, and checks that this has the promised effect."""
+"""Does what a hint says, and checks that this has the promised effect. Skips a hint that does not apply to
+the situation, or whose commands refuse to run because of an unrelated hazard."""
 
 import json
 import re
