@@ -13,7 +13,7 @@
 #include "base/crc32c.h"
 #include "base/temporary.h"
 
-enum { BLOCK_SIZE = 64 * 1024 }; /* of reads and writes */
+enum { BLOCK_SIZE = 64 * 1024, BLOCK_SIZE_MIN = 4096 }; /* of reads and writes */
 
 /* Precedes the key and the value, in memory and in a run. */
 struct item_header {
@@ -30,9 +30,9 @@ struct cursor {
     struct run unread;
     size_t number; /* the run's index; among equal keys, the lower index comes first */
     struct item_header header;
-    uint8_t key[SORTER_KEY_MAX];
-    size_t at, size; /* in the block */
-    uint8_t block[BLOCK_SIZE];
+    struct buffer key;
+    size_t at, size, capacity; /* of the block */
+    uint8_t block[];
 };
 
 struct run_file {
@@ -47,7 +47,7 @@ struct sorter {
     size_t memory;
     struct buffer items, offsets; /* in memory; an offset is a size_t */
     size_t returned;              /* the items returned so far, if there is no file */
-    bool reading;
+    bool reading, borrows_file;
     struct run_file file;
     struct cursor **heap;
     size_t heap_size;
@@ -61,6 +61,19 @@ struct sorter *sorter_new(const char *directory, size_t memory) {
     return sorter;
 }
 
+struct sorter *sorter_new_with_file(int fd, const char *directory, size_t memory) {
+    struct sorter *sorter = sorter_new(directory, memory);
+
+    sorter->file.fd = fd;
+    sorter->borrows_file = true;
+    return sorter;
+}
+
+static void cursor_free(struct cursor *cursor) {
+    buffer_deinit(&cursor->key);
+    free(cursor);
+}
+
 static void run_file_deinit(struct run_file *file) {
     if (file->fd >= 0)
         close(file->fd);
@@ -72,8 +85,10 @@ struct sorter *sorter_free(struct sorter *sorter) {
     if (!sorter)
         return NULL;
     for (size_t i = 0; i < sorter->heap_size; i++)
-        free(sorter->heap[i]);
+        cursor_free(sorter->heap[i]);
     free(sorter->heap);
+    if (sorter->borrows_file)
+        sorter->file.fd = -1;
     run_file_deinit(&sorter->file);
     buffer_deinit(&sorter->items);
     buffer_deinit(&sorter->offsets);
@@ -203,7 +218,7 @@ static int fail_read(const struct sorter *sorter, int error, struct failure *fai
 }
 
 static int read_block(int fd, struct cursor *cursor) {
-    size_t size = MIN(cursor->unread.end - cursor->unread.start, BLOCK_SIZE);
+    size_t size = MIN(cursor->unread.end - cursor->unread.start, cursor->capacity);
     ssize_t n = TEMP_FAILURE_RETRY(pread(fd, cursor->block, size, (off_t)cursor->unread.start));
 
     if (n <= 0)
@@ -238,12 +253,14 @@ static int take_key(int fd, struct cursor *cursor) {
         return r;
     if (cursor->header.key_size > SORTER_KEY_MAX || cursor->header.value_size > bytes_left(cursor))
         return -EIO;
-    return take_bytes(fd, cursor, cursor->key, cursor->header.key_size);
+    cursor->key.size = 0;
+    buffer_reserve(&cursor->key, cursor->header.key_size);
+    cursor->key.size = cursor->header.key_size;
+    return take_bytes(fd, cursor, cursor->key.data, cursor->key.size);
 }
 
 static bool is_before(const struct cursor *a, const struct cursor *b) {
-    int order = bytes_compare((struct bytes){a->key, a->header.key_size},
-                              (struct bytes){b->key, b->header.key_size});
+    int order = bytes_compare(buffer_bytes(&a->key), buffer_bytes(&b->key));
 
     return order != 0 ? order < 0 : a->number < b->number;
 }
@@ -264,17 +281,20 @@ static void sift_down(struct sorter *sorter, size_t at) {
 }
 
 static size_t runs_per_merge(const struct sorter *sorter) {
-    return MAX(sorter->memory / sizeof(struct cursor), 2);
+    return sorter->borrows_file ? SIZE_MAX : MAX(sorter->memory / (BLOCK_SIZE + SORTER_KEY_MAX), 2);
 }
 
 static int begin_merge(struct sorter *sorter, size_t first, struct failure *failure) {
     size_t count = MIN(count_runs(&sorter->file) - first, runs_per_merge(sorter));
+    size_t capacity = MAX(MIN(sorter->memory / count, BLOCK_SIZE), BLOCK_SIZE_MIN);
 
     sorter->heap = xrealloc(sorter->heap, count * sizeof *sorter->heap);
     for (size_t i = 0; i < count; i++) {
-        struct cursor *cursor = sorter->heap[sorter->heap_size++] = xcalloc(1, sizeof *cursor);
+        struct cursor *cursor = xcalloc(1, sizeof *cursor + capacity);
         int r;
 
+        sorter->heap[sorter->heap_size++] = cursor;
+        cursor->capacity = capacity;
         cursor->unread = run_at(&sorter->file, first + i);
         cursor->number = i;
         r = take_key(sorter->file.fd, cursor);
@@ -295,7 +315,7 @@ static int pop(struct sorter *sorter, struct failure *failure) {
 
     item->size = 0;
     buffer_append(item, &header, sizeof header);
-    buffer_append(item, cursor->key, header.key_size);
+    buffer_append(item, cursor->key.data, header.key_size);
     r = take_bytes(sorter->file.fd, cursor, buffer_reserve(item, header.value_size),
                    header.value_size);
     item->size += header.value_size;
@@ -305,7 +325,7 @@ static int pop(struct sorter *sorter, struct failure *failure) {
     if (r == 0 && bytes_left(cursor) > 0) {
         r = take_key(sorter->file.fd, cursor);
     } else if (r == 0) {
-        free(cursor);
+        cursor_free(cursor);
         sorter->heap[0] = sorter->heap[--sorter->heap_size];
     }
     if (r < 0)
@@ -363,4 +383,10 @@ int sorter_next(struct sorter *sorter, struct bytes *ret_key, struct bytes *ret_
     if (r == 0)
         split_item(sorter->current.data, ret_key, ret_value);
     return r;
+}
+
+int sorter_rewind(struct sorter *sorter, struct failure *failure) {
+    check(sorter->reading && sorter->heap_size == 0);
+    sorter->returned = 0;
+    return count_runs(&sorter->file) > 0 ? begin_merge(sorter, 0, failure) : 0;
 }

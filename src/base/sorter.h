@@ -20,6 +20,9 @@ struct sorter;
 /* Creates a sorter that uses about `memory` bytes, plus the largest item. It creates temporary
  * files in `directory` only if the items do not fit in memory. `directory` is borrowed. */
 struct sorter *sorter_new(const char *directory, size_t memory);
+/* The same, but writes each item at most once, to the empty file `fd`, which is borrowed. For more
+ * than memory / 4096 times `memory` bytes of items, the sorter needs proportionally more memory. */
+struct sorter *sorter_new_with_file(int fd, const char *directory, size_t memory);
 struct sorter *sorter_free(struct sorter *sorter);
 
 static inline void sorter_freep(struct sorter **sorter) {
@@ -32,3 +35,6 @@ int sorter_add(struct sorter *sorter, struct bytes key, struct bytes value,
 /* Returns the next item, which is valid until the next call, or ERROR_NOT_FOUND after the last. */
 int sorter_next(struct sorter *sorter, struct bytes *ret_key, struct bytes *ret_value,
                 struct failure *failure);
+/* Makes sorter_next() start at the first item again. Allowed only after it has returned the last.
+ */
+int sorter_rewind(struct sorter *sorter, struct failure *failure);

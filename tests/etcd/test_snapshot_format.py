@@ -1,5 +1,6 @@
 """What "etcdctl snapshot save" gets from raftkv-etcd, for etcd's tools and for raftkv's."""
 
+import hashlib
 import json
 import os
 from pathlib import Path
@@ -209,6 +210,78 @@ def put_once(client, session):
     return response.put.revision
 
 
+# ---- what it costs ----
+
+
+def finish(stream, first):
+    """Returns the whole file, of which `first` is the first response."""
+    content = first.blob + b"".join(response.blob for response in iter(stream.receive, None))
+    assert hashlib.sha256(content[:-32]).digest() == content[-32:]
+    return content
+
+
+@pytest.mark.parametrize("count, size", [(30000, 1200), (2400, 17000), (40, MIB)])
+def test_each_key_is_written_once(member, connect, directory, count, size):
+    client = connect(member)
+    lease = client.call("LeaseGrant", TTL=900).ID
+    fill(client, b"z/", 100, b"leased", lease=lease)
+    fill(client, b"key/", count, os.urandom(size))
+    fill(client, b"key/", count // 10, os.urandom(size))
+    tasks = Path(f"/proc/{member.process.pid}/task")
+    before = set(tasks.iterdir())
+    stream = client.stream("Snapshot", {})
+    first = stream.receive()
+    written = sum(int((task / "io").read_text().split()[3]) for task in set(tasks.iterdir()) - before)
+    content = finish(stream, first)
+    assert len(content) / 2 < written < 1.2 * len(content)
+
+    # An export writes the whole database to a file.
+    file, exported = directory / "saved.db", directory / "exported.db"
+    file.write_bytes(content)
+    assert f"{count + 100} keys" in output(RAFTKV_ETCD, "snapshot", "export", file, exported)
+    assert content.startswith(exported.read_bytes()[:-32])
+
+
+@needs_mounts
+def test_the_node_only_lends_the_space(members, connect):
+    member, size, kept = members[0], 60 * MIB, 80 * MIB  # ReserveBytes= and a quarter of it
+
+    def start_download():
+        stream = client.stream("Snapshot", {})
+        first = stream.receive()
+        assert not first.blob.startswith(b"RAFTKVBK")
+        wait_until("the node sees the files", lambda: member.status().free_bytes < disk.free() + MIB)
+        return stream, first
+
+    with own_disk(member, 600 * MIB) as disk:
+        member.start()
+        client = connect(member)
+        key = fill(client, b"key/", 60, os.urandom(MIB))[0]
+        old = client.call("Range", key=key).kvs[0]
+        fill(client, b"key/", 60, os.urandom(MIB))
+        client.call("MemberAdd", peerURLs=[members[1].peer_url], isLearner=True)
+        with member.client() as native:
+            native.call("snapshot")
+        wait_until("the ballast exists", lambda: (disk.path / "raftkv/ballast").stat().st_size >= 32 * MIB)
+        disk.fill(leave=kept + size * 6 // 5)
+        stream, first = start_download()
+        client.call("Put", key=b"meanwhile")
+        assert len(finish(stream, first)) > size
+        assert client.call("Range", key=key, revision=old.mod_revision).kvs[0] == old
+        assert "cannot catch up" not in member.said()
+
+        wait_until("the files are closed", lambda: not unnamed_files(member))
+        stream, first = start_download()
+        with (disk.path / "other").open("wb") as other:
+            os.posix_fallocate(other.fileno(), 0, disk.free() - 40 * MIB)
+        wait_until("the files are closed", lambda: not unnamed_files(member))
+        with pytest.raises(EtcdError, match="the node needs the disk space"):
+            finish(stream, first)
+        client.call("Put", key=b"afterwards")
+        assert "low on space" not in member.said()
+        member.stop()
+
+
 # ---- when it has raftkv's format ----
 
 
@@ -235,10 +308,10 @@ def test_the_conversion_leaves_the_reserve_alone(members, connect):
     member = members[0]
     with own_disk(member) as disk:
         member.start()
-        keys = fill(connect(member), b"key/", 80, os.urandom(100000))
+        keys = fill(connect(member), b"key/", 200, os.urandom(100000))
         assert not is_of_raftkv(save(member))
         wait_until("the files are closed", lambda: not unnamed_files(member))
-        disk.fill(leave=110 * MIB)  # the ballast may still grow by 34 MiB
+        disk.fill(leave=85 * MIB)  # the ballast leaves 80 MiB free
         file = save(member)
         assert is_of_raftkv(file) and checked(file)["records"] == len(keys)
         assert "MiB of free space" in member.said() and "low on space" not in member.said()
@@ -249,7 +322,7 @@ def test_a_conversion_that_fails_halfway_gives_raftkvs_format(member, connect, d
     keys = fill(connect(member), b"key/", 30, os.urandom(100000))
     member.stop()
     # strace counts for each thread, and only the converter seeks so often.
-    failing = ["-e", "trace=lseek", "-e", "inject=lseek:error=EIO:when=20+"]
+    failing = ["-e", "trace=lseek", "-e", "inject=lseek:error=EIO:when=10+"]
     member.launch(["strace", "-D", "-f", "-o", directory / "trace", *failing], **WITHOUT_LEAKS)
     member.wait_until_it_answers()
     file = save(member)

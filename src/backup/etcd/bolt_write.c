@@ -69,6 +69,10 @@ static uint64_t next_page(const struct bolt_writer *writer) {
     return FIRST_DATA_PAGE + writer->data_pages;
 }
 
+uint64_t bolt_writer_offset(const struct bolt_writer *writer) {
+    return next_page(writer) * WRITTEN_PAGE_SIZE;
+}
+
 static void append_number(struct buffer *page, uint64_t number, size_t size) {
     number = htole64(number);
     buffer_append(page, &number, size);
@@ -87,7 +91,11 @@ static int write_page(struct bolt_writer *writer, uint64_t number, struct failur
     static const uint8_t zeros[WRITTEN_PAGE_SIZE];
 
     buffer_append(&writer->page, zeros, -writer->page.size % WRITTEN_PAGE_SIZE);
-    return bolt_write(writer->fd, number * WRITTEN_PAGE_SIZE, buffer_bytes(&writer->page), failure);
+    if (!writer->diverted)
+        return bolt_write(writer->fd, number * WRITTEN_PAGE_SIZE, buffer_bytes(&writer->page),
+                          failure);
+    buffer_append(writer->diverted, writer->page.data, writer->page.size);
+    return 0;
 }
 
 static size_t data_size(const struct element *element) {
@@ -226,7 +234,7 @@ int bolt_writer_finish(struct bolt_writer *writer, uint64_t *ret_size, struct fa
     for (uint64_t number = 0; r == 0 && number < FIRST_DATA_PAGE; number++)
         r = write_meta(writer, number, root, failure);
     if (r == 0)
-        *ret_size = next_page(writer) * WRITTEN_PAGE_SIZE;
+        *ret_size = bolt_writer_offset(writer);
     return r;
 }
 

@@ -19,6 +19,8 @@ struct bolt_elements {
 /* Set `fd` to an empty regular file, which is borrowed, and zero the rest. */
 struct bolt_writer {
     int fd;
+    /* While this is set, pages are appended to it instead, and leave a hole in the file. */
+    struct buffer *diverted;
     uint64_t data_pages;
     struct bolt_elements leaf, leaves, buckets;
     struct buffer page;
@@ -31,6 +33,8 @@ int bolt_writer_add(struct bolt_writer *writer, struct bytes key, struct bytes v
 int bolt_writer_end_bucket(struct bolt_writer *writer, const char *name, struct failure *failure);
 /* Completes the file, without syncing it. */
 int bolt_writer_finish(struct bolt_writer *writer, uint64_t *ret_size, struct failure *failure);
+/* Returns where in the file the next page will start. */
+uint64_t bolt_writer_offset(const struct bolt_writer *writer);
 void bolt_writer_deinit(struct bolt_writer *writer);
 
 /* Writes a part of the file. */

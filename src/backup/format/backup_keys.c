@@ -66,8 +66,8 @@ static int add_tombstone(struct backup_keys *keys, struct bytes data, struct fai
     return 0;
 }
 
-static int survey_chunk(struct backup_keys *keys, struct failure *failure) {
-    const struct snapshot_chunk *chunk = &keys->chunk;
+int backup_keys_survey(struct backup_keys *keys, const struct snapshot_chunk *chunk,
+                       struct failure *failure) {
     int r = 0;
 
     for (size_t i = 0; i < chunk->count; i++)
@@ -87,7 +87,7 @@ int backup_keys_verify(struct backup_keys *keys, struct failure *failure) {
     if (r != 0)
         return r;
     while ((r = read_chunk(keys, failure)) == 0) {
-        r = survey_chunk(keys, failure);
+        r = backup_keys_survey(keys, &keys->chunk, failure);
         if (r != 0)
             return r;
         backup_show_progress(keys->context, "checking the backup", keys->file.offset, keys->size);
@@ -105,12 +105,11 @@ static bool is_in_range(struct bytes key, const Raftkv__V1__KeyRange *range) {
            (range->to.len == 0 || bytes_compare(key, bytes_in(range->to)) < 0);
 }
 
-/* Whether a range tombstone hides the key. As in src/kv/mvcc/deletes.h, a key that was put again
- * after the delete is visible. */
-static bool is_hidden(const struct backup_keys *keys, const struct snapshot_record *record) {
+/* As in src/kv/mvcc/deletes.h, a key that was put again after the delete is visible. */
+bool backup_keys_hides(const struct backup_keys *keys, struct bytes key, uint64_t revision) {
     for (size_t i = 0; i < keys->tombstones_count; i++)
-        if (record->record.modify_revision < keys->tombstones[i]->revision &&
-            is_in_range(key_of(record), keys->tombstones[i]->range))
+        if (revision < keys->tombstones[i]->revision &&
+            is_in_range(key, keys->tombstones[i]->range))
             return true;
     return false;
 }
@@ -134,7 +133,7 @@ int backup_keys_next(struct backup_keys *keys, const struct snapshot_record **re
         if (compare_with_prefix(key_of(record), keys->context->prefix) != 0)
             continue;
         keys->passed++;
-        if (!is_hidden(keys, record)) {
+        if (!backup_keys_hides(keys, key_of(record), record->record.modify_revision)) {
             *ret = record;
             return 0;
         }

@@ -42,3 +42,9 @@ int backup_keys_next(struct backup_keys *keys, const struct snapshot_record **re
 /* Makes backup_keys_next() start at the first key again. */
 void backup_keys_rewind(struct backup_keys *keys);
 void backup_keys_deinit(struct backup_keys *keys);
+
+/* For a backup that is not in a file: does the work of the first pass for its next chunk. */
+int backup_keys_survey(struct backup_keys *keys, const struct snapshot_chunk *chunk,
+                       struct failure *failure);
+/* After the first pass: whether a range tombstone hides the key with this modify revision. */
+bool backup_keys_hides(const struct backup_keys *keys, struct bytes key, uint64_t revision);

@@ -30,7 +30,7 @@ void snapshot_space_check(struct node *node) {
     /* Add a margin for growth. Ending the alarm takes a larger margin, so that the alarm does not
      * flap. */
     needed += needed / (space->snapshot_alarm ? 4 : 8);
-    alarm = member_configuration(node->member)->count > 1 && space->free < needed;
+    alarm = member_configuration(node->member)->count > 1 && space->free + space->lent < needed;
     if (alarm == space->snapshot_alarm)
         return;
     space->snapshot_alarm = alarm;
@@ -51,7 +51,7 @@ void snapshot_space_exhausted(struct node *node) {
  * made, because a snapshot can be much smaller on disk than announced. */
 bool snapshot_space_admits(struct node *node, uint64_t index, uint64_t bytes) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_STATE_NOT_STAGED);
-    uint64_t free = node->storage->space.free;
+    uint64_t free = node->storage->space.free + node->storage->space.lent;
 
     node->storage->space.incoming_bytes = bytes;
     if (node->host->now(node->host) >= node->storage->space.snapshot_checked_until ||

@@ -61,7 +61,7 @@ uint64_t space_room(const struct node *node) {
 
     if (space->free == UINT64_MAX)
         return UINT64_MAX;
-    return space->free > kept ? space->free - kept : 0;
+    return space->free + space->lent > kept ? space->free + space->lent - kept : 0;
 }
 
 /* While an incoming state is refused, the room that it would leave: a shorter history may let it
@@ -254,7 +254,9 @@ struct space_look space_look(const struct node *node) {
         look.result = store_measure_disk(node->directory.state_path, &state);
     if (look.result < 0)
         return look;
-    look.free = MIN(log.bytes, state.bytes - MIN(state.bytes, unwritten));
+    state.bytes -= MIN(state.bytes, unwritten);
+    look.free = MIN(log.bytes, state.bytes);
+    look.lent = MIN(log.bytes + log.lent, state.bytes + state.lent) - look.free;
     look.lacks_inodes = log.lacks_inodes || state.lacks_inodes;
     return look;
 }
@@ -272,11 +274,13 @@ void space_seen(struct node *node, struct space_look look) {
         return;
     space->seen_at = node->host->now(node->host);
     space->lacks_inodes = look.lacks_inodes;
-    if (look.result == 0)
+    if (look.result == 0) {
         space->free = look.free;
-    else if (!space->failed)
+        space->lent = look.lent;
+    } else if (!space->failed) {
         journal(LOG_WARNING, "Cannot determine the free space of %s: %s.", node->directory.path,
                 strerror(-look.result));
+    }
     space->failed = look.result != 0;
     space_update(node);
 }

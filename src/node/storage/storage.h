@@ -20,7 +20,7 @@
 struct space_look {
     bool wanted; /* false if the measurement was skipped */
     int result;
-    uint64_t free;
+    uint64_t free, lent;
     bool lacks_inodes;
 };
 
@@ -43,6 +43,7 @@ struct space {
     uint64_t reserve; /* with fewer free bytes, the data may not grow */
     struct space_look found;
     uint64_t free; /* free bytes, minus those that the state has yet to write */
+    uint64_t lent; /* further bytes that a client's snapshot gives back when the node needs them */
     bool lacks_inodes;
     enum shortage shortage;
     bool alarm, snapshot_alarm;

@@ -10,39 +10,23 @@
 #include "offline/export/export.h"
 
 #include <endian.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <sys/param.h>
-#include <unistd.h>
 
-#include "backup/etcd/appendix.h"
 #include "backup/format/stored_lease.h"
 #include "base/check.h"
 #include "base/escape.h"
-#include "offline/export/accounts.h"
+#include "offline/export/conversion.h"
 #include "proto/bytes.h"
 
 /* etcd's defaults */
 #define ETCD_QUOTA (UINT64_C(2) << 30)
 enum { ETCD_REQUEST_SIZE = 1536 * 1024 };
 
-enum { ASK_EVERY = 1024 * 1024 }; /* bytes between two calls of backup_may_continue() */
+enum { PART_SIZE = 1024 * 1024 };
 
-struct conversion {
-    const struct backup_context *context;
-    const struct etcd_export_options *options;
-    const struct backup_header *header;
-    struct backup_builder *appendix;
-    struct bolt_writer writer;
-    struct exported_accounts accounts;
-    struct etcd_exported totals;
-    /* For the warnings */
-    uint64_t owned_leases, invitations, large_keys;
-    char *first_large_key;
-};
-
-static void conversion_deinit(struct conversion *conversion) {
-    backup_builder_free(conversion->appendix);
+void conversion_deinit(struct conversion *conversion) {
+    sorter_free(conversion->keys);
     bolt_writer_deinit(&conversion->writer);
     exported_accounts_deinit(&conversion->accounts);
     free(conversion->first_large_key);
@@ -70,64 +54,50 @@ static int write_lease(struct conversion *conversion, const struct snapshot_shar
                            (struct bytes){encoded, size}, failure);
 }
 
-static struct backup_builder *appendix_of(struct conversion *conversion) {
-    if (!conversion->appendix)
-        conversion->appendix =
-            backup_builder_new(conversion->writer.fd, conversion->header, conversion->context);
-    return conversion->appendix;
-}
-
-static int add_to_appendix(struct conversion *conversion, const struct snapshot_shared *record,
-                           struct failure *failure) {
-    if (record->name.data[0] == SHARED_USER || record->name.data[0] == SHARED_ROLE)
-        return failure_set(failure, ERROR_UNSUPPORTED, EXPORT_HAS_ACCOUNTS);
-    return etcd_appendix_add(appendix_of(conversion), record, failure);
-}
-
-static int take_shared(void *data, const struct snapshot_shared *record, struct failure *failure) {
+int conversion_add_shared(void *data, const struct snapshot_shared *record,
+                          struct failure *failure) {
     struct conversion *conversion = data;
-    int r = conversion->options->is_spool ? add_to_appendix(conversion, record, failure) : 0;
 
-    if (r != 0)
-        return r;
     conversion->invitations += record->name.data[0] == SHARED_INVITATION;
     if (record->name.data[0] == SHARED_LEASE)
         return write_lease(conversion, record, failure);
     return exported_accounts_read(&conversion->accounts, record, failure);
 }
 
-static int verify_and_write_leases(struct conversion *conversion, struct backup_keys *backup,
+int conversion_end_shared(struct conversion *conversion, struct failure *failure) {
+    conversion->totals.revision = conversion->backup->summary.header.snapshot.index;
+    return bolt_writer_end_bucket(&conversion->writer, "lease", failure)
+               ?: exported_accounts_write(&conversion->accounts, &conversion->writer,
+                                          &conversion->totals, failure);
+}
+
+static int verify_and_write_shared(struct conversion *conversion,
+                                   const struct etcd_export_options *options,
                                    struct failure *failure) {
+    struct exported_accounts *accounts = &conversion->accounts;
+    struct backup_keys *backup = conversion->backup;
+    bool enabled;
     int r;
 
-    backup->shared = take_shared;
+    backup->shared = conversion_add_shared;
     backup->data = conversion;
     r = backup_keys_verify(backup, failure);
     backup->shared = NULL;
     backup->data = NULL;
-    conversion->totals.revision = backup->summary.header.snapshot.index;
-    return r ?: bolt_writer_end_bucket(&conversion->writer, "lease", failure);
-}
-
-static int write_accounts(struct conversion *conversion, const struct etcd_export_options *options,
-                          struct failure *failure) {
-    struct exported_accounts *accounts = &conversion->accounts;
-    const bool enabled = !kv_access_is_open(accounts->access);
-    int r = options->is_spool
-                ? 0
-                : options->get_root_hash(options->data, enabled, &accounts->root_hash, failure);
-
+    if (r != 0)
+        return r;
+    enabled = conversion->totals.auth_enabled = !kv_access_is_open(accounts->access);
+    r = options->get_root_hash(options->data, enabled, &accounts->root_hash, failure);
     if (r != 0)
         return r;
     check(accounts->root_hash || !enabled);
-    conversion->totals.auth_enabled = enabled;
-    return exported_accounts_write(accounts, &conversion->writer, &conversion->totals, failure);
+    return conversion_end_shared(conversion, failure);
 }
 
 /* ---- keys ---- */
 
-static int collect_key(struct conversion *conversion, struct sorter *sorter,
-                       const struct snapshot_record *item, struct failure *failure) {
+int conversion_add_key(struct conversion *conversion, const struct snapshot_record *item,
+                       struct failure *failure) {
     const struct state_record *record = &item->record;
     const uint64_t order = htobe64(record->modify_revision);
     Etcd__KeyValue message = ETCD__KEY_VALUE__INIT;
@@ -141,47 +111,52 @@ static int collect_key(struct conversion *conversion, struct sorter *sorter,
     conversion->totals.keys++;
     if (item->key_size + record->value_size > ETCD_REQUEST_SIZE && conversion->large_keys++ == 0)
         conversion->first_large_key = escape_excerpt(bytes_in(message.key));
-    return bucket_collect(sorter, (struct bytes){(const uint8_t *)&order, sizeof order},
+    return bucket_collect(conversion->keys, (struct bytes){(const uint8_t *)&order, sizeof order},
                           &message.base, failure);
 }
 
-static int write_sorted_keys(struct conversion *conversion, struct sorter *sorter, uint64_t total,
-                             struct failure *failure) {
-    struct bolt_writer *writer = &conversion->writer;
-    const uint64_t latest = conversion->totals.revision;
-    uint64_t revision = 0, place = 0, written = 0;
+static int write_key(struct conversion *conversion, struct bytes order, struct bytes value,
+                     struct failure *failure) {
     uint8_t memory[SCHEMA_REVISION_SIZE];
-    struct bytes order, value;
-    int r;
+    uint64_t revision;
 
-    while ((r = sorter_next(sorter, &order, &value, failure)) == 0) {
-        uint64_t number;
+    memcpy(&revision, order.data, sizeof revision);
+    revision = be64toh(revision);
+    if (conversion->backup->tombstones_count > 0) {
+        _cleanup_(schema_free) Etcd__KeyValue *item =
+            etcd__key_value__unpack(NULL, value.size, value.data);
 
-        memcpy(&number, order.data, sizeof number);
-        place = be64toh(number) == revision ? place + 1 : 0;
-        revision = be64toh(number);
-        r = bolt_writer_add(writer, schema_write_revision(revision, place, memory), value, failure);
-        if (r == 0 && written / ASK_EVERY != (written + value.size) / ASK_EVERY)
-            r = backup_may_continue(conversion->context, failure);
-        if (r != 0)
-            return r;
-        written += value.size;
-        backup_show_progress(conversion->context, "writing the snapshot", written, total);
+        check(item);
+        if (backup_keys_hides(conversion->backup, bytes_in(item->key), revision))
+            return 0;
     }
-    if (r != ERROR_NOT_FOUND)
-        return r;
-    if (revision == latest)
-        return 0;
-    /* etcdutl takes the snapshot's revision from the last change in it. So add an empty change at
-     * that revision, as etcdutl's --bump-revision does. */
-    return bolt_writer_add(writer, schema_write_revision(latest, 0, memory), (struct bytes){0},
+    conversion->place = revision == conversion->revision ? conversion->place + 1 : 0;
+    conversion->revision = revision;
+    return bolt_writer_add(&conversion->writer,
+                           schema_write_revision(revision, conversion->place, memory), value,
                            failure);
 }
 
-static int write_keys(struct conversion *conversion, struct backup_keys *backup,
-                      struct failure *failure) {
-    _cleanup_(sorter_freep) struct sorter *sorter =
-        sorter_new(conversion->context->temporary, EXPORT_SORTER_MEMORY);
+int conversion_write_keys(struct conversion *conversion, struct failure *failure) {
+    const uint64_t latest = conversion->totals.revision;
+    uint8_t memory[SCHEMA_REVISION_SIZE];
+    struct bytes order, value = {0};
+    int r = backup_may_continue(conversion->context, failure);
+
+    for (size_t size = 0; r == 0 && size < PART_SIZE; size += value.size)
+        r = sorter_next(conversion->keys, &order, &value, failure)
+                ?: write_key(conversion, order, value, failure);
+    if (r != ERROR_NOT_FOUND || conversion->revision == latest)
+        return r;
+    /* etcdutl takes the snapshot's revision from the last change in it. So add an empty change at
+     * that revision, as etcdutl's --bump-revision does. */
+    return bolt_writer_add(&conversion->writer, schema_write_revision(latest, 0, memory),
+                           (struct bytes){0}, failure)
+               ?: ERROR_NOT_FOUND;
+}
+
+static int sort_and_write_keys(struct conversion *conversion, struct failure *failure) {
+    struct backup_keys *backup = conversion->backup;
     const struct snapshot_record *item;
     int r = 0;
 
@@ -189,14 +164,15 @@ static int write_keys(struct conversion *conversion, struct backup_keys *backup,
         backup_show_progress(conversion->context, "sorting the keys", backup->file.offset,
                              backup->size);
         r = backup_keys_next(backup, &item, failure)
-                ?: collect_key(conversion, sorter, item, failure);
+                ?: conversion_add_key(conversion, item, failure);
     }
     if (r != ERROR_NOT_FOUND)
         return r;
-    if (conversion->options->is_spool && ftruncate(backup->fd, 0) < 0)
-        return -errno;
-    return write_sorted_keys(conversion, sorter, backup->size, failure)
-               ?: bolt_writer_end_bucket(&conversion->writer, "key", failure);
+    while ((r = conversion_write_keys(conversion, failure)) == 0)
+        backup_show_progress(conversion->context, "writing the snapshot",
+                             MIN(bolt_writer_offset(&conversion->writer), backup->size),
+                             backup->size);
+    return r == ERROR_NOT_FOUND ? 0 : r;
 }
 
 /* ---- the rest ---- */
@@ -222,8 +198,17 @@ static int write_metadata(struct bolt_writer *writer, const struct snapshot_head
     return r;
 }
 
-static void warn_of_differences(const struct conversion *conversion, uint64_t size) {
+int conversion_finish(struct conversion *conversion, struct failure *failure) {
+    struct bolt_writer *writer = &conversion->writer;
+    int r = bolt_writer_end_bucket(writer, "key", failure)
+                ?: write_metadata(writer, &conversion->backup->summary.header.snapshot, failure);
+
+    return r ?: bolt_writer_finish(writer, &conversion->totals.size, failure);
+}
+
+static void warn_of_differences(const struct conversion *conversion) {
     const struct backup_context *context = conversion->context;
+    const uint64_t size = conversion->totals.size;
 
     if (conversion->owned_leases > 0)
         backup_warn(context,
@@ -250,30 +235,23 @@ int etcd_export(struct backup_keys *backup, const struct etcd_export_options *op
                 struct etcd_exported *ret, struct failure *failure) {
     _cleanup_(conversion_deinit) struct conversion conversion = {
         .context = backup->context,
-        .options = options,
-        .header = &backup->summary.header,
+        .backup = backup,
+        .keys = sorter_new(backup->context->temporary, EXPORT_SORTER_MEMORY),
         .writer.fd = options->output,
         .accounts.context = backup->context,
     };
-    uint64_t size = 0;
-    int r = verify_and_write_leases(&conversion, backup, failure);
+    int r = verify_and_write_shared(&conversion, options, failure);
 
     if (r == 0)
-        r = write_accounts(&conversion, options, failure);
+        r = sort_and_write_keys(&conversion, failure);
     if (r == 0)
-        r = write_keys(&conversion, backup, failure);
+        r = conversion_finish(&conversion, failure);
     if (r == 0)
-        r = write_metadata(&conversion.writer, &backup->summary.header.snapshot, failure);
-    if (r == 0)
-        r = bolt_writer_finish(&conversion.writer, &size, failure);
-    if (r == 0)
-        r = options->is_spool
-                ? etcd_appendix_write(appendix_of(&conversion), options->output, &size, failure)
-                : etcd_file_append_digest(options->output, size, backup->context, failure);
+        r = etcd_file_append_digest(options->output, conversion.totals.size, backup->context,
+                                    failure);
     if (r != 0)
         return r;
-    warn_of_differences(&conversion, size);
+    warn_of_differences(&conversion);
     *ret = conversion.totals;
-    ret->size = size;
     return 0;
 }

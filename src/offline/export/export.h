@@ -16,10 +16,6 @@ struct etcd_export_options {
      * user root, malloc'd. *ret may stay NULL unless `is_required`. */
     int (*get_root_hash)(const void *data, bool is_required, char **ret, struct failure *failure);
     const void *data;
-    /* For spool.c. The snapshot gets an appendix (backup/etcd/appendix.h), but no SHA-256 yet. A
-     * backup with users or roles is refused with ERROR_UNSUPPORTED, so get_root_hash is not used.
-     * The backup's file is emptied as soon as it has been read. */
-    bool is_spool;
 };
 
 struct etcd_exported {
@@ -33,3 +29,22 @@ struct etcd_exported {
  * ERROR_INVALID_ARGUMENT means that the backup is damaged. */
 int etcd_export(struct backup_keys *backup, const struct etcd_export_options *options,
                 struct etcd_exported *ret, struct failure *failure);
+
+/*
+ * The same conversion for a running node, which writes each key to the disk only once. The snapshot
+ * gets an appendix (backup/etcd/appendix.h), but no SHA-256. All functions block. Errors come with
+ * a message, and only etcd_stream_free() may follow them.
+ */
+struct etcd_stream;
+
+/* Borrows all arguments. The two files must be empty. `keys_fd` gets the keys and values, and
+ * `pages_fd` the rest, which is usually small. It has a hole as large as the keys and values. */
+struct etcd_stream *etcd_stream_new(const struct backup_header *header, int keys_fd, int pages_fd,
+                                    const struct backup_context *context);
+struct etcd_stream *etcd_stream_free(struct etcd_stream *stream);
+/* Adds the backup's next chunk. ERROR_UNSUPPORTED: it has users or roles. */
+int etcd_stream_add(struct etcd_stream *stream, struct bytes chunk, struct failure *failure);
+/* Call it after the last chunk. */
+int etcd_stream_finish(struct etcd_stream *stream, struct failure *failure);
+/* Replaces the buffer's contents with the next part of the snapshot. It is empty at the end. */
+int etcd_stream_read(struct etcd_stream *stream, struct buffer *buffer, struct failure *failure);

@@ -1,7 +1,8 @@
 /*
  * spool: the files in which a running node converts a backup into etcd's format. They have no
- * names, so a crash leaves nothing behind. They take about twice the backup's size, and never the
- * space that the node keeps in reserve. All functions block.
+ * names, so a crash leaves nothing behind. They take about the snapshot's size. The node only lends
+ * that space (store/fs/space.h), and the spool gives it back before the node's reserve is reached.
+ * All functions block.
  *
  * Errors come with a message. After an error, only spool_close() may follow.
  */
@@ -9,24 +10,31 @@
 
 #include <stdatomic.h>
 
-#include "backup/format/backup.h"
+#include "offline/export/export.h"
+#include "store/fs/space.h"
 
 struct spool {
-    const char *directory;
-    uint64_t size;   /* an estimate until the conversion, and then that of the snapshot */
+    struct backup_context context;
+    struct backup_header header;
     uint64_t spared; /* the free space that must remain */
-    int backup, snapshot;
-    uint64_t offset;          /* of the next byte to read */
+    uint64_t needed; /* the free space at the start */
+    struct space_loan files[2];
+    size_t files_count;
+    struct etcd_stream *stream;
+    bool gave_way;            /* spool_guard() has freed the files */
     atomic_bool is_cancelled; /* another thread may set it to make a function fail soon */
 };
 
-/* Does not block. Borrows `directory`. `reserve` is ReserveBytes=. */
+/* Does not block. Borrows `directory`, and takes over the header. `reserve` is ReserveBytes=. */
 void spool_init(struct spool *spool, const char *directory, uint64_t reserve,
-                const struct snapshot_header *header);
-/* Adds the next part of the backup. */
-int spool_append(struct spool *spool, struct bytes data, struct failure *failure);
+                struct backup_header *header);
+/* Adds the next chunk of the backup. */
+int spool_append(struct spool *spool, struct bytes chunk, struct failure *failure);
 int spool_convert(struct spool *spool, struct failure *failure);
 /* Replaces the buffer's contents with the next part of the snapshot, which lacks its SHA-256. The
  * buffer is empty at the end. */
 int spool_read(struct spool *spool, struct buffer *buffer, struct failure *failure);
+/* Call it often between the other calls. If the disk is short of space, it frees the files, and the
+ * next call fails with ERROR_NO_SPACE. */
+void spool_guard(struct spool *spool);
 void spool_close(struct spool *spool);

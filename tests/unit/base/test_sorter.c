@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -40,14 +41,12 @@ static int add_items(struct sorter *sorter, struct failure *failure) {
     return r;
 }
 
-static void assert_sorts(const char *directory, size_t memory) {
-    _cleanup_(sorter_freep) struct sorter *sorter = sorter_new(directory, memory);
+static void assert_sorted(struct sorter *sorter) {
     uint32_t number, previous = 0;
     struct failure failure;
     struct bytes key, value;
     char text[16];
 
-    assert_int_equal(add_items(sorter, &failure), 0);
     for (size_t i = 0; i < ITEMS; i++, previous = number) {
         int order;
 
@@ -63,6 +62,21 @@ static void assert_sorts(const char *directory, size_t memory) {
     assert_int_equal(sorter_next(sorter, &key, &value, &failure), ERROR_NOT_FOUND);
 }
 
+/* Frees the sorter. */
+static void assert_sorts_twice(struct sorter *sorter) {
+    struct failure failure;
+
+    assert_int_equal(add_items(sorter, &failure), 0);
+    assert_sorted(sorter);
+    assert_int_equal(sorter_rewind(sorter, &failure), 0);
+    assert_sorted(sorter);
+    sorter_free(sorter);
+}
+
+static void assert_sorts(const char *directory, size_t memory) {
+    assert_sorts_twice(sorter_new(directory, memory));
+}
+
 static void what_fits_in_memory_needs_no_directory(void **state) {
     (void)state;
     assert_sorts("/nonexistent", SORTER_MEMORY_DEFAULT);
@@ -73,6 +87,16 @@ static void runs_are_merged_stably_in_one_pass_or_many(void **state) {
     assert_sorts(temporary_directory(), 600 * 1000);
     assert_sorts(temporary_directory(), 250 * 1000);
     assert_sorts(temporary_directory(), 10 * 1000);
+}
+
+static void a_given_file_is_the_only_one_however_many_runs_there_are(void **state) {
+    struct failure failure;
+    int fd = temporary_open(temporary_directory(), &failure);
+
+    (void)state;
+    assert_true(fd >= 0);
+    assert_sorts_twice(sorter_new_with_file(fd, "/nonexistent", 10 * 1000));
+    assert_int_equal(close(fd), 0);
 }
 
 static void an_empty_sorter_returns_nothing(void **state) {
@@ -104,6 +128,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_fits_in_memory_needs_no_directory),
         cmocka_unit_test(runs_are_merged_stably_in_one_pass_or_many),
+        cmocka_unit_test(a_given_file_is_the_only_one_however_many_runs_there_are),
         cmocka_unit_test(an_empty_sorter_returns_nothing),
         cmocka_unit_test(a_failed_write_names_the_directory),
     };

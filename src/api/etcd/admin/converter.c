@@ -3,18 +3,24 @@
 #include "base/check.h"
 #include "offline/export/spool.h"
 
+enum { GUARD_EVERY_NS = 20 * 1000 * 1000 };
+
 struct converter {
     uv_thread_t thread;
-    uv_sem_t started, finished; /* each is posted once for a step */
+    uv_mutex_t lock; /* of has_step */
+    uv_cond_t started;
+    bool has_step;
+    uv_sem_t finished; /* is posted once for a step */
     uv_async_t wakeup;
     converter_done done; /* NULL: freed by its owner */
     void *data;
     bool is_busy;
     char *directory;
 
+    struct spool spool; /* belongs to the thread */
+
     /* These belong to the thread while a step runs. */
     enum converter_step step;
-    struct spool spool;
     struct buffer content;
     int result;
     struct failure failure;
@@ -36,12 +42,29 @@ static int run_step(struct converter *converter) {
     }
 }
 
+/* A slow client must not keep space that the node needs, so the disk is watched between steps. */
+static void wait_for_step(struct converter *converter) {
+    for (;;) {
+        bool has_step;
+
+        uv_mutex_lock(&converter->lock);
+        if (!converter->has_step)
+            (void)uv_cond_timedwait(&converter->started, &converter->lock, GUARD_EVERY_NS);
+        has_step = converter->has_step;
+        converter->has_step = false;
+        uv_mutex_unlock(&converter->lock);
+        if (has_step)
+            return;
+        spool_guard(&converter->spool);
+    }
+}
+
 static void run_thread(void *data) {
     struct converter *converter = data;
     bool is_last;
 
     do {
-        uv_sem_wait(&converter->started);
+        wait_for_step(converter);
         is_last = converter->step == CONVERTER_CLOSE;
         converter->result = run_step(converter);
         uv_sem_post(&converter->finished);
@@ -52,7 +75,8 @@ static void run_thread(void *data) {
 static void on_closed(uv_handle_t *handle) {
     struct converter *converter = handle->data;
 
-    uv_sem_destroy(&converter->started);
+    uv_mutex_destroy(&converter->lock);
+    uv_cond_destroy(&converter->started);
     uv_sem_destroy(&converter->finished);
     buffer_deinit(&converter->content);
     free(converter->directory);
@@ -64,7 +88,10 @@ void converter_start(struct converter *converter, enum converter_step step, stru
     converter->is_busy = true;
     converter->step = step;
     buffer_set(&converter->content, content);
-    uv_sem_post(&converter->started);
+    uv_mutex_lock(&converter->lock);
+    converter->has_step = true;
+    uv_cond_signal(&converter->started);
+    uv_mutex_unlock(&converter->lock);
 }
 
 static void on_wakeup(uv_async_t *wakeup) {
@@ -85,17 +112,18 @@ static void on_wakeup(uv_async_t *wakeup) {
 }
 
 struct converter *converter_new(uv_loop_t *loop, const char *directory, uint64_t reserve,
-                                const struct snapshot_header *header, converter_done done,
-                                void *data) {
+                                struct backup_header *header, converter_done done, void *data) {
     struct converter *converter = xmalloc(sizeof *converter);
 
     *converter = (struct converter){.done = done, .data = data, .directory = xstrdup(directory)};
     spool_init(&converter->spool, converter->directory, reserve, header);
-    check(uv_sem_init(&converter->started, 0) == 0 && uv_sem_init(&converter->finished, 0) == 0);
+    check(uv_mutex_init(&converter->lock) == 0 && uv_cond_init(&converter->started) == 0);
+    check(uv_sem_init(&converter->finished, 0) == 0);
     check(uv_async_init(loop, &converter->wakeup, on_wakeup) == 0);
     converter->wakeup.data = converter;
     if (uv_thread_create(&converter->thread, run_thread, converter) == 0)
         return converter;
+    spool_close(&converter->spool);
     uv_close((uv_handle_t *)&converter->wakeup, on_closed);
     return NULL;
 }

@@ -139,7 +139,11 @@ static void step_done(void *data, enum converter_step step, struct bytes content
     struct etcd_call *call = data;
     struct download *download = call->data;
 
-    if (failure && download->size > 0) {
+    if (failure && download->size > 0 && failure->code == ERROR_NO_SPACE) {
+        etcd_fail(
+            call, RPC_RESOURCE_EXHAUSTED,
+            "The snapshot was aborted: the node needs the disk space of its temporary files.");
+    } else if (failure && download->size > 0) {
         etcd_fail(call, RPC_DATA_LOSS, failure->message);
     } else if (failure) {
         give_up_etcd_format(download, LOG_WARNING, failure->message);
@@ -160,8 +164,9 @@ static void step_done(void *data, enum converter_step step, struct bytes content
     }
 }
 
-/* Starts a converter, unless the snapshot has to be in raftkv's format. */
-static int choose_format(struct etcd_call *call, const struct snapshot_header *header,
+/* Starts a converter, which takes over the header, unless the snapshot has to be in raftkv's
+ * format. */
+static int choose_format(struct etcd_call *call, struct backup_header *header,
                          struct failure *failure) {
     struct download *download = call->data;
     struct etcd *etcd = call->etcd;
@@ -199,7 +204,7 @@ static int begin_file(struct etcd_call *call, ProtobufCBinaryData encoded, struc
     header.taken = now <= BACKUP_TAKEN_MAX ? now : 0;
     header.stale = !download->confirmed;
     backup_writer_begin(&download->writer, &header, content);
-    r = choose_format(call, &header.snapshot, failure);
+    r = choose_format(call, &header, failure);
     backup_header_deinit(&header);
     return r;
 }
@@ -231,6 +236,11 @@ static void chunk_read(struct etcd_call *call, const Raftkv__V1__Response *respo
     download->token = backup->token;
     if (download->sequence++ == 0)
         r = begin_file(call, backup->header, &content, &failure);
+    if (r == 0 && download->converter) {
+        download->has_last_chunk = backup->last;
+        converter_start(download->converter, CONVERTER_APPEND, bytes_in(backup->chunk));
+        return;
+    }
     if (r == 0)
         r = backup_writer_chunk(&download->writer, backup->chunk.data, backup->chunk.len, &content,
                                 &failure);
@@ -238,11 +248,6 @@ static void chunk_read(struct etcd_call *call, const Raftkv__V1__Response *respo
         r = backup_writer_end(&download->writer, &content, &failure);
     if (r != 0) {
         etcd_fail(call, r == ERROR_BUSY ? RPC_UNAVAILABLE : RPC_DATA_LOSS, failure.message);
-        return;
-    }
-    if (download->converter) {
-        download->has_last_chunk = backup->last;
-        converter_start(download->converter, CONVERTER_APPEND, buffer_bytes(&content));
         return;
     }
     send_content(call, buffer_bytes(&content));
