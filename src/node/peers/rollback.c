@@ -214,7 +214,7 @@ static bool awaits_outdated_voter(const struct node *node) {
 
 /* Whether this node, a non-voter by its own member list, has missed its promotion. That is the case
  * if a surveyed node with the newest log lists exactly the surveyed nodes as voters, because those
- * include this node. */
+ * include this node. Its own list may be old, so it could otherwise miss a voter. */
 static bool has_missed_promotion(const struct survey *survey, const struct configuration *members) {
     for (size_t i = 0; i < survey->count; i++) {
         const struct standing *standing = &survey->voters[i].standing;
