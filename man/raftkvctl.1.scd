@@ -1311,7 +1311,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	or a recovery, the JSON output has their IDs in _replaces_, separated by commas.
 
 	_PATH_ may also be a snapshot of etcd, or _member/snap/db_ of a stopped member. It is converted in *$TMPDIR* or /var/tmp
-	as for a restore, with the same warnings.
+	as for a restore, with the same warnings. Without room there, *check*, *diff*, *import* and *revert* use memory for a file in
+	etcd's format.
 
 	If _PATH_ is the directory of an archive, verifies all its files, and lists the spans of revisions and times that can be
 	restored. If files are damaged or missing, it names them, lists the remaining spans, and fails with _InvalidArgument_.

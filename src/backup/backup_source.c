@@ -92,8 +92,13 @@ static int verify_in_place(struct backup_source *source, struct failure *failure
 static int open_etcd_file(struct backup_source *source, const struct backup_source_options *options,
                           struct failure *failure) {
     struct etcd_file *file = &source->etcd;
-    int r = is_whole_file(source) ? 0 : copy_to_temporary_file(source, failure);
+    struct stat found;
+    int r;
 
+    if (options->only_reads && fstat(source->keys.fd, &found) == 0)
+        source->context.temporary =
+            temporary_directory_or_memory(source->context.temporary, (uint64_t)found.st_size);
+    r = is_whole_file(source) ? 0 : copy_to_temporary_file(source, failure);
     if (r == 0)
         r = etcd_file_open(file, source->keys.fd, options->etcd_digest, &source->context, failure);
     source->kind = file->appendix ? BACKUP_SOURCE_BACKUP : BACKUP_SOURCE_ETCD;

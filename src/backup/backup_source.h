@@ -23,6 +23,9 @@ struct backup_source_options {
     /* Only verify the source. A backup in a pipe then needs no temporary copy. An archive is only
      * recognised, and is left to archive_check(). */
     bool only_verify;
+    /* The caller writes nothing to disk, so it may have no directory for temporary files. Those for
+     * a file in etcd's format are then kept in memory. */
+    bool only_reads;
     /* The point to restore from an archive; if empty, the archive's end. Other kinds of source fail
      * if it is set. */
     struct point until;

@@ -116,7 +116,8 @@ static int read_backup(struct backup_keys *keys, struct etcd_status *status,
 
 int snapshot_status(const char *file, enum status_format format,
                     const struct backup_context *context, struct failure *failure) {
-    const struct backup_source_options options = {.context = *context, .keep_etcd_file = true};
+    const struct backup_source_options options = {
+        .context = *context, .only_reads = true, .keep_etcd_file = true};
     _cleanup_(backup_source_close) struct backup_source source = {0};
     struct etcd_status status = {0};
     int r = backup_source_open(&source, file, &options, failure);

@@ -174,6 +174,35 @@ def test_raftkvs_commands_treat_it_as_a_backup(member, connect, directory):
         assert "damaged" in run(RAFTKV_ETCD, "snapshot", *words).stderr
 
 
+def test_commands_that_only_read_need_no_writable_directory(member, connect, directory):
+    """The keys are too long to be sorted without a temporary file."""
+    keys = fill(connect(member), b"k" * 4000, 8500, b"value")
+    file, nowhere = save(member), {"variables": {"TMPDIR": str(directory / "missing")}}
+    assert not is_of_raftkv(file)
+    status = [RAFTKV_ETCD, "snapshot", "status", file]
+    assert output(*status, **nowhere) == output(*status)
+    assert checked(file, **nowhere)["records"] == len(keys)
+    piped = output("sh", "-c", 'cat "$1" | "$0" -ojson check -', RAFTKVCTL, file, **nowhere)
+    assert json.loads(piped)["records"] == len(keys)
+    ctl, last = [RAFTKVCTL, f"--endpoints={member.client_address}"], "k" * 4000 + "0008499"
+    for words in ["revert", f"--source={file}", "--yes"], ["import", file]:
+        assert connect(member).call("DeleteRange", key=last.encode()).deleted == 1
+        assert "0008499" in run(*ctl, "diff", f"--prefix={last}", f"--source={file}", **nowhere).stdout
+        output(*ctl, *words, f"--prefix={last}", **nowhere)
+        assert connect(member).call("Range", key=last.encode()).count == 1
+
+
+@needs_mounts
+def test_a_comparison_needs_no_free_space(members, connect):
+    member, other = members[:2]
+    member.start()
+    fill(connect(member), b"key/", 30, os.urandom(100000))
+    with own_disk(other) as disk:
+        disk.fill(leave=MIB)
+        words = [RAFTKVCTL, f"--endpoints={member.client_address}", "diff", "--prefix=key/"]
+        output(*disk.inside, *words, f"--source={save(member)}", variables={"TMPDIR": str(other.data)})
+
+
 def test_it_holds_all_that_a_backup_holds(members, directory, make_node):
     """etcd's format has no fractions of TTLs, no sessions, and no unfinished range deletes."""
 

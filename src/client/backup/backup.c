@@ -496,6 +496,7 @@ int run_check(struct invocation *invocation, const struct arguments *arguments) 
     const struct backup_source_options options = {
         .context = {.warn = report_warning, .progress = show_read},
         .only_verify = true,
+        .only_reads = true,
     };
     _cleanup_(backup_source_close) struct backup_source source = {0};
     struct failure failure = {0};

@@ -208,6 +208,7 @@ int key_stream_open_source(struct key_stream *stream, struct invocation *invocat
                     .warn = report_warning,
                     .progress = show_progress,
                     .data = stream},
+        .only_reads = true,
         .until = point,
     };
     struct failure failure = {0};

@@ -236,6 +236,7 @@ static int import_backup(struct import *import, const char *directory, struct fa
         .context.keys_only = true,
         .context.warn = report_warning,
         .context.progress = show_backup_progress,
+        .only_reads = true,
         .until = arguments->until,
     };
     _cleanup_(backup_source_close) struct backup_source source = {0};
