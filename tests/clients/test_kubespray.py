@@ -3,15 +3,25 @@
 import json
 import os
 import shlex
-import shutil
 
 import pytest
+import yaml
 
 from documents import blocks, section
 from installers import Kubespray, Member
 from lib.etcd_command import RAFTKV_ETCD, READY
 from lib.real_etcd import ETCDUTL
 from lib.waiting import LIMIT, wait_until
+
+# What the play for a lost quorum does after it has saved the snapshot. $0 is the data directory.
+PLAY = """
+- name: Stop etcd
+  command: "true"
+- name: Delete the data
+  command: rm -r "$0"
+- name: Restore
+  command: '{{ bin_dir }}/etcdctl snapshot restore "$@" --data-dir "$0"'
+"""
 
 
 class Inventory(Kubespray):
@@ -97,22 +107,28 @@ def test_a_lost_quorum_is_recovered(cluster, programs, has_user):
         member.program.kill()
     cluster.reorder([survivor])
     cluster.etcdctl("snapshot", "save", "snapshot.db")
-    cluster.stop(survivor)
-    shutil.rmtree(survivor.data)
 
     [edit] = blocks(section(*cluster.guide), "sh")
     play = programs.directory / shlex.split(edit)[-1]
     play.parent.mkdir(parents=True)
-    play.write_text("{{ bin_dir }}/etcdctl snapshot restore")
-    if has_user:
-        programs.run("sh", "-c", edit)
-    words = play.read_text().replace("{{ bin_dir }}/etcdctl", str(ETCDUTL)).split()
-    command = [RAFTKV_ETCD if word == "/usr/bin/raftkv-etcd" else word for word in words]
-    programs.run(
-        *command, "snapshot.db", "--name", survivor.name, "--initial-cluster", cluster.initial_cluster,
-        "--initial-cluster-token", cluster.token, "--initial-advertise-peer-urls", survivor.peer_url,
-        "--data-dir", survivor.data,
-    )  # fmt: skip
+    play.write_text(PLAY)
+    programs.run("sh", "-c", edit)
+
+    def run_play(file, succeeds):
+        flags = [
+            file, "--name", survivor.name, "--initial-cluster", cluster.initial_cluster,
+            "--initial-cluster-token", cluster.token, "--initial-advertise-peer-urls", survivor.peer_url,
+        ]  # fmt: skip
+        script = "\n".join(task["command"] for task in yaml.safe_load(play.read_text()))
+        script = script.replace("{{ bin_dir }}/etcdctl", str(ETCDUTL)).replace("/tmp/snapshot.db", file)
+        script = script.replace("/usr/bin/raftkv-etcd", str(RAFTKV_ETCD))
+        programs.run("sh", "-ec", script, survivor.data, *flags, succeeds=succeeds)
+
+    cluster.stop(survivor)
+    (programs.directory / "damaged.db").write_bytes((programs.directory / "snapshot.db").read_bytes()[:-100])
+    run_play("damaged.db", succeeds=False)
+    assert (survivor.data / "raftkv/identity").exists()
+    run_play("snapshot.db", succeeds=True)
     if os.getuid() == 0:
         programs.run("chown", "-R", "65534:65534", survivor.data)
     cluster.start(survivor)

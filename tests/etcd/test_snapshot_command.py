@@ -201,6 +201,29 @@ def test_a_failed_restore_of_a_guide_leaves_the_data_in_place(directory, guide, 
     assert os.listdir(directory / "etcd") == ["member"]
 
 
+def test_the_restore_of_kubernetes_reads_raftkvs_format(old, members, connect, directory):
+    """A node sends that format if it has users or little free space."""
+    member, saved = members[0], directory / "saved.db"
+    member.settings |= {"data-dir": directory / "etcd", "raftkv-snapshot-format": "raftkv"}
+    restore(member, old.file, [member])
+    member.start()
+    etcdctl(member, "snapshot", "save", saved)
+    connect(member).call("Put", key=b"unsaved")
+    member.stop()
+    (directory / "manifests").mkdir()
+    (directory / "kube-apiserver.yaml").touch()
+    (directory / "etcd.yaml").write_text("".join(f"- {word}\n" for word in member.command()))
+    guide = "docs/guide/kubernetes.md"
+    flag = re.search(r"(?m)^flag\(\).*\n", section(guide, "## Move a kubeadm cluster"))[0]
+    script = flag + blocks(section(guide, "## Back up and restore"), "sh")[-1]
+    variables = {"snapshot": str(saved), "members": initial_cluster([member]), "manifests": "manifests"}
+    variables["PATH"] = f"{RAFTKV_ETCD.parent}:{ETCDUTL.parent}:{os.environ['PATH']}"
+    result = run("bash", "-c", script.replace("/var/lib", str(directory)), cwd=directory, variables=variables)
+    assert result.returncode == 0, result.stderr
+    member.start()
+    assert items(connect(member)) == old.items
+
+
 def test_etcd_starts_only_after_the_move_is_undone(old, members, connect, directory):
     member = members[0]
     member.settings["data-dir"] = top = directory / "etcd"

@@ -13,6 +13,7 @@ from hosts import Host
 from lib.cache import CACHE
 from lib.other_systems import from_conda_forge
 from lib.real_etcd import ETCDUTL
+from packages import Packages
 from roots import codename
 
 VERSION = "1.34"
@@ -114,12 +115,12 @@ class KubeletHost(Host):
         self.run("ln", "-s", "/dev/null", "/dev/kmsg")
         self.run("ip", "route", "add", "default", "dev", "host0")
         self.run("sh", "-c", f"ln -s {PROGRAMS}/kube* /usr/local/bin")
-        for name, file in ("etcdctl", ETCDUTL.with_name("etcdctl")), ("etcdutl", ETCDUTL):
-            self.copy_in(file, f"/usr/local/bin/{name}")
-            self.run("chmod", "+x", f"/usr/local/bin/{name}")
+        self.copy_in(ETCDUTL.with_name("etcdctl"), "/usr/local/bin/etcdctl")
+        self.run("chmod", "+x", "/usr/local/bin/etcdctl")
         for file in DOWNLOADS.glob("*.deb"):
             self.copy_in(file, f"/tmp/{file.name}")
         self.run("sh", "-c", "dpkg --force-confold --install /tmp/*.deb", limit=LIMIT)
+        Packages([*packages.files, packages.etcd]).install(self)  # for the restore
         etcd_image = self.directory / "raftkv-etcd.tar"
         subprocess.run([REPOSITORY / "scripts/image", packages.files[0].parent, etcd_image], check=True)
         for file in etcd_image, build_pause_image(self.directory / "pause"):
