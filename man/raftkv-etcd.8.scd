@@ -148,7 +148,8 @@ these are what the *etcdutl* of its version prints.
 
 *snapshot restore* prepares one member of a new cluster. Run it on each member, with the same file, *--initial-cluster* and
 *--initial-cluster-token*. Stop all members of the old cluster before you start the first new one. The cluster forms once a
-majority runs. Its members are those that were given to the restore, whatever the nodes' own flags say. Members that were
+majority runs. Its members are those that were given to the restore, whatever the nodes' own flags say, except that
+*--force-new-cluster* starts a member alone. Members that were
 restored differently never form a cluster together; they log an error and wait. When the cluster forms, each initial member
 closes its connections once, so requests that were waiting fail and must be repeated. A member that was restored as the only
 member of its cluster may be started with any name and URLs.
@@ -165,7 +166,8 @@ file _restore-unfinished_ in it, and the node does not start until a restore has
 	checksums of a raftkv backup are always checked.
 
 *--bump-revision*=_N_
-	Make new revisions at least _N_ higher than the file's. This is needed only if the system clock is wrong.
+	Make new revisions at least _N_ higher than the file's. This is needed only if the system clock is wrong. A warning says
+	if that puts the revisions ahead of the clock; a restore of another file, or with a smaller _N_, may then repeat them.
 
 *--continue-revisions*
 	Start just above the file's revision, as in *raftkvd*(8), and add any *--bump-revision*. Use this option on all members, and only

@@ -218,6 +218,16 @@ int data_directory_create(const struct translation *translation, struct failure 
     return 0;
 }
 
+void data_directory_warn_of_overlap(const struct revision_choice *start,
+                                    const struct backup_context *context) {
+    if (start->doubt != REVISION_NO_DOUBT)
+        backup_warn(context, "The system clock does not fit this data, so new revisions may "
+                             "overlap with those of another restore. See --bump-revision.");
+    if (start->is_bumped)
+        backup_warn(context, "--bump-revision has put the revisions ahead of the clock. A restore "
+                             "of another file, or with a smaller bump, may repeat them.");
+}
+
 /* ---- restores that have failed or were forgotten ---- */
 
 int data_directory_mark_restore(const struct settings *settings, struct failure *failure) {

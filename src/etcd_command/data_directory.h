@@ -2,11 +2,9 @@
  * (DataDirectory=) is a subdirectory of it. */
 #pragma once
 
+#include "backup/format/backup_context.h"
 #include "etcd_command/translation.h"
-
-#define CLOCK_DOUBT_WARNING                                                                        \
-    "The system clock does not fit this data, so new revisions may overlap with those of another " \
-    "restore. See --bump-revision."
+#include "offline/revision.h"
 
 /* Refuses a --data-dir or --wal-dir that holds etcd's data, and says how to move it. Also refuses a
  * --data-dir that is itself the data directory of a node, or in which etcd's tools have failed to
@@ -22,6 +20,10 @@ void data_directory_describe_restored(const struct settings *settings, const cha
 void data_directory_keep_etcd_out(const char *directory);
 /* Creates DataDirectory= and its parents unless they exist. Also keeps etcd out. */
 int data_directory_create(const struct translation *translation, struct failure *failure);
+
+/* Warns if another restore may have the same revisions as the one that starts at `start`. */
+void data_directory_warn_of_overlap(const struct revision_choice *start,
+                                    const struct backup_context *context);
 
 /* Creates and syncs a marker file that says that a restore has begun. The marker remains until
  * data_directory_unmark_restore() removes it. */

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/clock.h"
 #include "base/version.h"
 #include "daemon/arguments.h"
 #include "base/escape.h"
@@ -19,6 +20,8 @@
 #include "etcd_command/substitute.h"
 #include "etcd_command/table.h"
 #include "etcd_command/wildcards.h"
+#include "offline/offline.h"
+#include "store/fs/owner.h"
 
 /* ---- --help and --version ---- */
 
@@ -104,6 +107,21 @@ static int print_config(const struct settings *settings, const struct translatio
     return finish_output();
 }
 
+static int force_new_cluster(const struct settings *settings, const struct launch *launch,
+                             struct failure *failure) {
+    _cleanup_free_ char *directory = translate_data_directory(settings);
+    struct stored_member stored;
+    int r;
+
+    if (!data_directory_read(settings, &stored) || !stored.is_restored)
+        return launch_recover(launch, failure);
+    r = owner_try_to_become(directory, failure)
+            ?: offline_recover_initial(directory, launch->options.name, clock_us(CLOCK_REALTIME),
+                                       failure);
+    owner_return_to_root();
+    return r;
+}
+
 /* Returns only if the node cannot be started. */
 static int run_node(struct settings *settings, const struct translation *translation,
                     const struct launch *launch, struct restored_member *restored) {
@@ -119,7 +137,7 @@ static int run_node(struct settings *settings, const struct translation *transla
         return fail(&failure, EX_CONFIG);
     restored_member_deinit(restored);
     if (data_directory_create(translation, &failure) == 0 &&
-        (!translation->recovers || launch_recover(launch, &failure) == 0))
+        (!translation->recovers || force_new_cluster(settings, launch, &failure) == 0))
         launch_node(launch, NULL, &failure);
     return fail(&failure, EXIT_FAILURE);
 }

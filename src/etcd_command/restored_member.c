@@ -233,8 +233,7 @@ static int write_directory(const struct restored_member *restored, const char *m
     journal(
         LOG_NOTICE, "Converted %" PRIu64 " keys and %" PRIu64 " leases of revision %" PRIu64 ".",
         result.backup.records, source.etcd_contents.leases, result.backup.header.snapshot.index);
-    if (result.start.doubt != REVISION_NO_DOUBT)
-        warn(NULL, CLOCK_DOUBT_WARNING);
+    data_directory_warn_of_overlap(&result.start, &source.context);
     backup_summary_deinit(&result.backup);
     return 0;
 }

@@ -33,8 +33,7 @@ static void report(const struct restored *restored, const struct translation *tr
     if (strchr(translation->values[KEY_INITIAL_CLUSTER], ' '))
         puts("Restore the same file on the other members. Stop all old members before you start "
              "the first new one.");
-    if (restored->start.doubt != REVISION_NO_DOUBT)
-        backup_warn(&source->context, CLOCK_DOUBT_WARNING);
+    data_directory_warn_of_overlap(&restored->start, &source->context);
 }
 
 static int write_directory(const struct backup_source *source,

@@ -263,13 +263,15 @@ static int find_cluster(struct settings *settings, const struct entries *entries
 }
 
 static void stay_in_cluster(struct settings *settings, const struct entries *entries,
-                            struct translation *translation) {
+                            bool is_restored, struct translation *translation) {
     translation->recovers = settings_number(settings, "force-new-cluster");
     if (translation->recovers)
         settings_remark(settings, "force-new-cluster",
                         "this start removes all other members, and so does each start until the "
                         "setting is removed.");
-    else if (!is_new(settings) || set_initial_members(settings, entries, translation, NULL) != 0)
+    if (translation->recovers || is_restored)
+        return;
+    if (!is_new(settings) || set_initial_members(settings, entries, translation, NULL) != 0)
         set_join(entries, translation);
 }
 
@@ -302,12 +304,8 @@ int translate_member(struct settings *settings, const struct stored_member *stor
     translation_set(translation, KEY_ADVERTISE_PEERS, own.address);
     if (settings_has(settings, "listen-peer-urls"))
         review_listened(settings, &own);
-    if (stored && stored->is_restored) {
-        settings_ignore(settings, "force-new-cluster", "the restore has chosen the members");
-        return 0;
-    }
     if (stored) {
-        stay_in_cluster(settings, &entries, translation);
+        stay_in_cluster(settings, &entries, stored->is_restored, translation);
         return 0;
     }
     r = check_schemes(settings, &own, &entries, failure);

@@ -6,7 +6,7 @@
 
 struct translation {
     char *values[KEY_COUNT]; /* NULL: raftkvd's default */
-    bool recovers;           /* raftkvd --recover has to run first */
+    bool recovers;           /* the other members have to be removed first */
 };
 
 /* What is known from the data directory of a node that already belongs to a cluster. */

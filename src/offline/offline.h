@@ -120,3 +120,7 @@ struct initial_members {
  * ret->start is only this node's proposal. `now_us` is as in struct revision_options. */
 int offline_restore_initial(int backup, const char *path, const struct initial_members *cluster,
                             uint64_t now_us, struct restored *ret, struct failure *failure);
+/* Makes a node that has an initial state, and no cluster yet, the only initial member. It may then
+ * have any name and address. ERROR_BUSY: the node runs. */
+int offline_recover_initial(const char *path, const char *name, uint64_t now_us,
+                            struct failure *failure);

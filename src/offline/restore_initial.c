@@ -1,5 +1,6 @@
 /* Converts a backup to the initial state of one initial member of a new cluster. */
 #include <endian.h>
+#include <errno.h>
 #include <openssl/sha.h>
 #include <stdio.h>
 
@@ -39,7 +40,8 @@ static int describe(int backup, const struct initial_members *cluster, uint64_t 
     _cleanup_(backup_summary_deinit) struct backup_summary summary = {0};
     _cleanup_(digest_freep) EVP_MD_CTX *digest = EVP_MD_CTX_new();
     const struct snapshot_header *header = &summary.header.snapshot;
-    struct revision_options options = {.now_us = now_us, .continues = cluster->continues};
+    struct revision_options options = {
+        .now_us = now_us, .bump = cluster->revision_step, .continues = cluster->continues};
     struct reading reading = {digest, &options};
     const struct backup_visitor visitor = {
         .chunk = hash_chunk, .decoded = note_users, .data = &reading};
@@ -51,12 +53,11 @@ static int describe(int backup, const struct initial_members *cluster, uint64_t 
             ?: backup_read(backup, &visitor, NULL, NULL, &summary, failure);
     if (r != 0)
         return r;
-    options.minimum = header->index + cluster->revision_step;
     *ret_start = revision_choose(&options, header->index, summary.header.taken);
     ret->first_index = ret_start->revision;
     snprintf(ret->members, sizeof ret->members, "%s", cluster->members);
 
-    const uint64_t numbers[] = {htole64(header->term), htole64(options.minimum)};
+    const uint64_t numbers[] = {htole64(header->term), htole64(header->index + options.bump)};
     check(EVP_DigestUpdate(digest, numbers, sizeof numbers) == 1);
     check(EVP_DigestUpdate(digest, cluster->members, strlen(cluster->members) + 1) == 1);
     check(EVP_DigestUpdate(digest, cluster->token, strlen(cluster->token)) == 1);
@@ -102,4 +103,36 @@ int offline_restore_initial(int backup, const char *path, const struct initial_m
         (void)directory_undo_restore(&directory);
     directory_deinit(&directory);
     return r;
+}
+
+static int drop_other_members(const char *path, const char *name, uint64_t now_us) {
+    struct revision_options options = {.now_us = now_us};
+    struct initial_state initial;
+    struct initial_cluster list;
+    int r = initial_state_read(path, &initial);
+
+    if (r < 0)
+        return r;
+    check(initial_cluster_parse(initial.members, &list) == 0);
+    list.members[0] = *(initial_cluster_find(&list, name) ?: list.members);
+    list.count = 1;
+    initial_cluster_format(&list, initial.members);
+    /* The others may have formed the cluster and issued revisions since the restore. Small
+     * revisions are those of --continue-revisions, and stay small. */
+    options.minimum = initial.first_index;
+    options.continues = initial.first_index < RESTORED_REVISION_MIN;
+    initial.first_index = revision_choose(&options, 0, 0).revision;
+    return initial_state_write(path, &initial);
+}
+
+int offline_recover_initial(const char *path, const char *name, uint64_t now_us,
+                            struct failure *failure) {
+    struct directory directory;
+    int r = directory_open_damaged(&directory, path, NULL, failure);
+
+    if (r != 0)
+        return r;
+    r = directory.cluster_id == 0 ? drop_other_members(path, name, now_us) : -EBUSY;
+    directory_deinit(&directory);
+    return r < 0 ? offline_unwritten(path, r, failure) : 0;
 }

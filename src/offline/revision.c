@@ -48,10 +48,18 @@ struct revision_choice revision_choose(const struct revision_options *options, u
      * advances, so a second restore starts at a higher revision than the first. */
     bool age_known = at_backup > 0 && at_backup <= at_present;
     uint64_t elapsed = age_known ? at_present - at_backup : options->now_us % RESTORED_REVISION_MIN;
+    uint64_t bumped = revision + options->bump;
 
     if (options->continues)
-        return (struct revision_choice){.revision = MAX(last + 1, options->minimum)};
-    if (choice.doubt != REVISION_NO_DOUBT)
-        choice.revision = MAX(choice.revision, last + RESTORED_REVISION_MIN + elapsed);
+        return (struct revision_choice){.revision = MAX(MAX(last + 1, bumped), options->minimum)};
+    if (choice.doubt != REVISION_NO_DOUBT) {
+        bumped = MAX(bumped, last + RESTORED_REVISION_MIN) + elapsed;
+    } else {
+        /* A bumped revision must rise with the time too. It rises at half the clock's rate, so that
+         * the clock catches up, and the bump has no effect on data that is far behind it. */
+        bumped += (at_present - revision) / 2;
+        choice.is_bumped = bumped > at_present;
+    }
+    choice.revision = MAX(choice.revision, bumped);
     return choice;
 }

@@ -20,6 +20,8 @@ struct revision_options {
     /* The lowest first revision that the administrator allows, at most REVISION_MINIMUM_MAX; 0 if
      * there is no such limit. */
     uint64_t minimum;
+    /* The first revision is at least this far above the data's; at most REVISION_MINIMUM_MAX. */
+    uint64_t bump;
     /* Ignore the clock: the administrator knows that no higher revision is in use. */
     bool continues;
     /* The latest revision and time that the old cluster reached after the restored data, according
@@ -43,6 +45,9 @@ struct revision_choice {
     /* Unless this is REVISION_NO_DOUBT, `revision` is at least 2^40 above the data's revision, but
      * not necessarily above the revisions of other restores. */
     enum revision_doubt doubt;
+    /* The bump has put `revision` ahead of the clock. Until the clock has caught up, only a restore
+     * of the same data with the same bump is sure to start higher. */
+    bool is_bumped;
 };
 
 /* Chooses the new cluster's first revision. `revision` is that of the data. `taken` is as in struct

@@ -12,9 +12,11 @@ import pytest
 
 from admin_client import etcdctl
 from etcd_client import Grpc, fill
+from lib.backup_file import make_backup
 from lib.cluster import run
-from lib.etcd_command import Member, initial_cluster
+from lib.etcd_command import RAFTKV_ETCD, Member, initial_cluster
 from lib.newer_etcdutl import find_etcdutl
+from lib.protocol import snapshot
 from lib.real_etcd import ETCDUTL, RealEtcd, restore_member
 from lib.waiting import wait_until
 
@@ -117,7 +119,110 @@ def test_the_revision_is_bumped(old, members, connect):
     restore_member(member, old.file, [member], *options, tool=find_etcdutl())
     member.start()
     assert items(connect(member)) == old.items and "system clock" not in member.said()
-    assert 0 < connect(member).call("Put", key=b"new").header.revision - old.revision - 2**51 < 100
+    assert 0 < connect(member).call("Put", key=b"new").header.revision - old.revision - 2**51 < 2**46
+
+
+@pytest.mark.parametrize("tool", [find_etcdutl(), RAFTKV_ETCD], ids=["etcdutl", "raftkv-etcd"])
+def test_a_second_restore_with_a_bump_starts_above_the_first(member, connect, directory, tool):
+    """The revisions of the snapshot are close to the clock, so the bump decides."""
+    if not tool:
+        pytest.skip("needs etcdutl, which scripts/test etcd fetches")
+    member.start()
+    last = connect(member).call("Put", key=b"saved").header.revision + 10**9
+    etcdctl(member, "snapshot", "save", directory / "saved.db")
+    for _ in range(2):
+        member.stop()
+        member.remove_data()
+        options = f"--bump-revision={10**9}", "--mark-compacted"
+        said = restore_member(member, directory / "saved.db", [member], *options, tool=tool)
+        member.start()
+        revisions = [connect(member).call("Put", key=b"new").header.revision for _ in range(5)]
+        assert revisions[0] > last
+        last = revisions[-1]
+    assert "ahead of the clock" in said + member.said()
+
+
+@pytest.mark.skipif(not find_etcdutl(), reason="needs etcdutl, which scripts/test etcd fetches")
+def test_the_tools_of_two_versions_restore_the_same_data(member, members, connect, directory):
+    """etcdutl resets the snapshot's term, and the etcdctl 3.4 of Debian 12 keeps it."""
+    if "version: 3.4." not in run("/usr/bin/etcdctl", "version").stdout:
+        pytest.skip("needs etcdctl 3.4")
+    member.start()
+    assert connect(member).call("Put", key=b"new").header.raft_term > 1
+    before = items(connect(member))
+    etcdctl(member, "snapshot", "save", directory / "saved.db")
+    member.stop()
+    member.remove_data()
+    for each, tool in zip(members, ["/usr/bin/etcdctl", find_etcdutl()]):
+        restore_member(each, directory / "saved.db", members, tool=tool)
+        each.launch()
+    for each in members[:2]:
+        wait_until("it is ready or objects", lambda: each.is_ready() or "the same data" in each.said())
+        assert each.is_ready() and items(connect(each)) == before
+
+
+@pytest.mark.parametrize(
+    "tool, checksum",
+    [(ETCDUTL, 2899290729055158777), (RAFTKV_ETCD, 6712538667952767545)],
+    ids=["etcd", "raftkv-etcd"],
+)
+def test_restored_data_has_the_checksum_of_released_versions(members, directory, tool, checksum):
+    """Otherwise a member that is restored late could not join. The numbers are from 0.11.0 and etcdutl."""
+    member, backup, file = members[0], directory / "backup", directory / "exported.db"
+    key = snapshot.SnapshotRecord(key=b"key", create_revision=2, modify_revision=2, version=1)
+    backup.write_bytes(make_backup([key], 30, 7))
+    run(RAFTKV_ETCD, "snapshot", "export", backup, file, check=True)
+    listed = "--initial-cluster=default=http://localhost:2380,b=http://127.0.0.1:1"
+    run(tool, "snapshot", "restore", file, "--data-dir", member.data, listed, check=True)
+    assert "was restored for the members" in member.fails_to_start()[1]
+    assert f"data={checksum}\n" in (member.data / "raftkv/initial/cluster").read_text()
+
+
+@pytest.mark.parametrize("tool", [ETCDUTL, RAFTKV_ETCD], ids=["etcd", "raftkv-etcd"])
+@pytest.mark.parametrize("has_waited", [False, True])
+def test_force_new_cluster_starts_a_restored_member_alone(old, members, connect, tool, has_waited):
+    first, second, _ = members
+    restore_member(first, old.file, members, tool=tool)
+    if has_waited:
+        first.launch_until_it_says("Waiting for a majority")
+        first.stop()
+    first.settings["initial-cluster"] = initial_cluster(members)
+    for forced in "true", None:
+        first.settings["force-new-cluster"] = forced
+        first.start()
+        assert items(connect(first)) == old.items
+        assert len(connect(first).call("MemberList").members) == 1
+        if forced:
+            first.kill()
+    connect(first).call("MemberAdd", peerURLs=[second.peer_url])
+    second.settings |= {"initial-cluster": initial_cluster(members[:2]), "initial-cluster-state": "existing"}
+    second.start()
+    assert items(connect(second)) == old.items
+
+
+def test_a_forced_member_starts_above_the_cluster_that_the_others_have_formed(old, members, connect):
+    late, *others = members
+    for member in members:
+        restore_member(member, old.file, members, tool=RAFTKV_ETCD)
+    for member in others:
+        member.launch()
+    for member in others:
+        wait_until("it is ready", member.is_ready)
+    lost = connect(others[0]).call("Put", key=b"lost").header.revision
+    for member in others:
+        member.kill()
+    late.settings["force-new-cluster"] = "true"
+    late.start()
+    assert connect(late).call("Put", key=b"new").header.revision > lost
+
+
+def test_force_new_cluster_changes_nothing_while_the_member_runs(old, members):
+    first = members[0]
+    restore_member(first, old.file, members)
+    first.launch_until_it_says("Waiting for a majority")
+    listed = (first.data / "raftkv/initial/cluster").read_text()
+    assert "in use by another process" in run(*first.command(), "--force-new-cluster").stderr
+    assert (first.data / "raftkv/initial/cluster").read_text() == listed
 
 
 def test_the_log_may_be_in_a_directory_of_its_own(old, members, connect, directory):
@@ -133,6 +238,7 @@ def test_the_log_may_be_in_a_directory_of_its_own(old, members, connect, directo
 @pytest.mark.skipif(os.getuid() != 0, reason="needs root")
 @pytest.mark.parametrize("given_away", [".", "member"])
 def test_root_converts_as_the_owner(old, member, connect, given_away):
+    member.settings["force-new-cluster"] = "true"  # which writes a file too
     member.data.chmod(0o755)
     run("chown", "-R", f"{NOBODY}:{NOBODY}", member.data / given_away, check=True)
     member.start(ASAN_OPTIONS="detect_leaks=0")  # the leak check cannot trace a process with two user IDs

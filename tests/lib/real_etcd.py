@@ -16,11 +16,12 @@ ETCDUTL = Path(PROGRAM).with_name("etcdutl" if Path(PROGRAM).with_name("etcdutl"
 
 
 def restore_member(member, file, members, *options, tool=ETCDUTL):
-    """Restores a snapshot with etcd's own tool, for a member of raftkv-etcd."""
+    """Restores a snapshot with etcd's own tool, for a member of raftkv-etcd. Returns its messages."""
     flags = ["--name", member.name, "--data-dir", member.data, "--initial-cluster", initial_cluster(members)]
     flags += ["--initial-advertise-peer-urls", member.peer_url]
     result = run(tool, "snapshot", "restore", file, *flags, *options)
     assert result.returncode == 0, result.stderr
+    return result.stderr
 
 
 class RealEtcd:

@@ -106,7 +106,8 @@ int etcd_file_convert(const struct etcd_file *file, int output,
     /* With the bump, the revision of raftkv's own snapshot would seem to be ahead of the clock. */
     header.snapshot.index = file->is_restored ? keys.unbumped : keys.revision;
     contents.bump = keys.revision - header.snapshot.index;
-    header.snapshot.term = MAX(file->term, 1);
+    /* Members must convert to the same data. etcdutl resets the term, but etcdctl 3.4 keeps it. */
+    header.snapshot.term = file->is_restored ? 1 : MAX(file->term, 1);
     r = file->appendix ? etcd_appendix_read_header(file, &header, failure) : 0;
     if (r != 0)
         return r;

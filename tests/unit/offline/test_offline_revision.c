@@ -138,6 +138,40 @@ static void a_minimum_never_lowers_the_revision(void **fixture) {
     assert_int_equal(revision_choose(&options, 9, 0).revision, REVISION_MINIMUM_MAX);
 }
 
+static void a_bumped_restore_starts_above_the_earlier_ones(void **fixture) {
+    const uint64_t bumps[] = {1000000000, REVISION_MINIMUM_MAX};
+    const uint64_t times[] = {NOW, NOW + 2 * YEAR};
+
+    (void)fixture;
+    for (size_t i = 0; i < 8; i++) {
+        const uint64_t then = times[i & 1], lead = i & 2 ? 2 * YEAR : 0;
+        const uint64_t last = start(then + lead, 1000, 0, REVISION_NO_DOUBT);
+        struct revision_options options = {.bump = bumps[i / 4]};
+        uint64_t before = last + options.bump;
+
+        for (uint64_t age = 60; age < 3 * DAY; age += 60) {
+            struct revision_choice choice;
+
+            options.now_us = (then + age) * 1000000;
+            choice = revision_choose(&options, last, then);
+            assert_in_range(choice.revision, before + 60 * 9000, LIMIT);
+            assert_int_equal(choice.is_bumped || choice.doubt != REVISION_NO_DOUBT,
+                             choice.revision > start(then + age, 1, 0, REVISION_NO_DOUBT));
+            before = choice.revision;
+        }
+    }
+}
+
+/* Otherwise a later restore without the bump would start lower. */
+static void a_bump_has_no_effect_on_data_that_is_far_behind_the_clock(void **fixture) {
+    const struct revision_options options = {.now_us = NOW * 1000000, .bump = 1000000000};
+    const uint64_t last = start(NOW - DAY, 1000, 0, REVISION_NO_DOUBT);
+
+    (void)fixture;
+    assert_int_equal(revision_choose(&options, last, 0).revision,
+                     start(NOW, last, 0, REVISION_NO_DOUBT));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_later_restore_of_any_backup_starts_above_all_earlier_clusters),
@@ -149,6 +183,8 @@ int main(void) {
         cmocka_unit_test(a_restore_starts_above_the_restores_of_earlier_releases),
         cmocka_unit_test(revisions_can_continue_just_above_the_data),
         cmocka_unit_test(a_minimum_never_lowers_the_revision),
+        cmocka_unit_test(a_bumped_restore_starts_above_the_earlier_ones),
+        cmocka_unit_test(a_bump_has_no_effect_on_data_that_is_far_behind_the_clock),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
