@@ -43,11 +43,11 @@ static bool is_grpc(const struct http_stream *stream) {
 /*
  * Every call is a POST, and a browser adds the header Origin to a POST even for the same origin. A
  * web page cannot suppress that header, so this check also defeats DNS rebinding, and needs no list
- * of host names. The other two headers identify browsers that omit Origin from forms.
+ * of host names. Sec-Fetch-Site identifies browsers that omit Origin from forms. Referer proves
+ * nothing: a page can suppress it, and Perl's HTTP library sends it.
  */
 static bool is_from_browser(const struct http_stream *stream) {
-    return http_request_header(stream, "origin") || http_request_header(stream, "sec-fetch-site") ||
-           http_request_header(stream, "referer");
+    return http_request_header(stream, "origin") || http_request_header(stream, "sec-fetch-site");
 }
 
 /* Sends a refusal of the HTTP server as an RPC error. A temporary refusal gets Unavailable, the
@@ -76,7 +76,7 @@ static void on_request(void *data, struct http_stream *stream) {
 
     if (is_from_browser(stream)) {
         gateway_refuse(stream, RPC_PERMISSION_DENIED,
-                       "Requests from web pages are refused. Send no Origin, Referer or "
+                       "Requests from web pages are refused. Send no Origin or "
                        "Sec-Fetch-Site header.");
     } else if (!route && grpc) {
         snprintf(text, sizeof text,

@@ -196,12 +196,13 @@ def test_web_pages_are_refused(server, client):
         ("POST", {"Origin": "https://page.example", "Content-Type": "text/plain"}, 403),
         ("POST", {"Origin": "null"}, 403),
         ("POST", {"Origin": "http://rebound.example", "Host": "rebound.example"}, 403),
-        ("POST", {"Referer": "http://page.example/form"}, 403),
+        ("POST", {"Origin": "http://page.example", "Referer": "http://page.example/form"}, 403),
         ("POST", {"Sec-Fetch-Site": "same-origin"}, 403),
         ("OPTIONS", {"Origin": "https://page.example"}, 403),
         ("GET", {"Connection": "Upgrade", "Upgrade": "websocket"}, 405),
         ("GET", {"X-HTTP-Method-Override": "POST"}, 405),
         ("POST", {"Sec-Fetch-Mode": "cors"}, 200),  # as Node.js sends it
+        ("POST", {"Referer": "http://127.0.0.1/v3/echo"}, 200),  # as Perl's Net::Etcd sends it
     ]:
         assert server.request(method, "/v3/echo", "{}", headers)[0] == status, headers
     assert client.call("/test/echo", headers=[("origin", "https://test")])[":status"] == "403"
