@@ -1,21 +1,26 @@
 #include "client/setup/new_node.h"
 
+#include <pwd.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/address.h"
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/store_text.h"
 #include "base/text_join.h"
 #include "client/certificates/new_authority.h"
 #include "client/dbus/bus.h"
 #include "client/transport/machine.h"
 #include "client/setup/origin.h"
+#include "client/setup/program.h"
 #include "client/setup/removal.h"
 #include "client/setup/units.h"
 #include "config/local_nodes.h"
 #include "config/parser.h"
 #include "tls/user.h"
 
+#define DAEMON_USER "raftkv"
 #define DEFAULT_PEER_ADDRESS "127.0.0.1:4712"
 
 void new_node_deinit(struct new_node *node) {
@@ -139,6 +144,39 @@ static bool is_running_with_file(const struct new_node *node) {
     return response || (node->survey.data != DATA_NONE && new_node_is_on_bus(node));
 }
 
+static bool is_roots(const char *path) {
+    struct stat status;
+
+    return lstat(path, &status) == 0 && status.st_uid == 0;
+}
+
+bool new_node_create_data_directory(const struct new_node *node) {
+    _cleanup_free_ char *path = xasprintf(CONFIG_DATA_DIRECTORY "/%s", node->task->name);
+
+    if (geteuid() != 0 || strcmp(node->options.data_directory, path) != 0)
+        return false;
+    if (mkdir(CONFIG_DATA_DIRECTORY, 0755) == 0 && chmod(CONFIG_DATA_DIRECTORY, 0755) == 0)
+        (void)sync_directory_at(AT_FDCWD, CONFIG_DATA_DIRECTORY "/..");
+    /* Below another user's directory, raftkvd creates it as that user. */
+    if (is_roots(CONFIG_DATA_DIRECTORY "/.") && mkdir(path, 0700) == 0)
+        (void)sync_directory_at(AT_FDCWD, CONFIG_DATA_DIRECTORY);
+    return is_roots(path);
+}
+
+/* Does what the unit's StateDirectory= does. A directory that a node has used keeps its owner,
+ * because that node may still be running. */
+static int provide_data_directory(const struct new_node *node) {
+    const char *path = node->options.data_directory;
+    _cleanup_free_ char *identity = xasprintf("%s/" DIRECTORY_IDENTITY, path);
+    bool is_restored = node->task->command == SETUP_RESTORE && (node->plan.steps & STEP_WRITE_DATA);
+
+    if ((path_exists(identity) && !is_restored) || !new_node_create_data_directory(node) ||
+        !getpwnam(DAEMON_USER))
+        return 0;
+    return program_run(node->task, (const char *[]){"chown", "-R", DAEMON_USER ":", path, NULL},
+                       NULL);
+}
+
 int new_node_start(struct new_node *node) {
     struct task *task = node->task;
     _cleanup_free_ char *unit = xasprintf("raftkv@%s.service", task->name);
@@ -153,7 +191,7 @@ int new_node_start(struct new_node *node) {
         return 0;
     task_report(task, "The node was not started, because %s", task->failure.message);
     task->awaits = xasprintf("raftkvd %s", task->name);
-    return 0;
+    return provide_data_directory(node);
 }
 
 /* ---- the plan ---- */

@@ -78,6 +78,9 @@ int new_node_configure(struct new_node *node, const struct inheritance *inherita
 /* Starts the node's systemd unit. Without systemd, the user must start the node. In that case, the
  * function sets task->awaits to the command to run, unless the node is already running. */
 int new_node_start(struct new_node *node);
+/* Creates the node's data directory, if it is the default one. Returns whether it is, and belongs
+ * to root. Errors are left to raftkvd, which reports them when it opens the directory. */
+bool new_node_create_data_directory(const struct new_node *node);
 
 /* Returns a new transport to the node, which uses the TLS files in `directory`. */
 struct transport *new_node_connect(const struct new_node *node, const char *directory);

@@ -572,6 +572,7 @@ int restore_data(const struct restore *restore) {
         *next++ = "--continue-revisions";
     if (task->arguments->restore_minimum != 0)
         *next = minimum;
+    new_node_create_data_directory(node);
     r = program_find_daemon(task, &daemon);
     words[0] = daemon;
     if (r == 0)
