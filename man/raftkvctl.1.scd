@@ -1320,7 +1320,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 ## Certificates
 
 *certificate* _ACTION_ [_ARGUMENT_...]
-	Manages keys and certificates for mutual TLS. Only *renew*, *list*, *revoke*, *update-crl* and *rotate* may connect to a node. The actions are:
+	Manages keys and certificates for mutual TLS. Only *user*, *sign*, *renew*, *list*, *revoke*, *update-crl* and *rotate* may connect to
+	a node. The actions are:
 
 	*authority* [_NAME_]
 		Create a certificate authority (CA).
@@ -1329,7 +1330,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		Create a key and certificate for a node.
 
 	*user* _NAME_
-		Create a key and certificate for a user.
+		Create a key and certificate for a user. With a CA from *init*, this and *sign* ask the cluster for the user's last
+		revocation. If they cannot, they warn, and the certificate may be refused.
 
 	*request* *node*|*user* _NAME_
 		Create a key if there is none, and print a certificate signing request.

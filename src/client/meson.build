@@ -21,6 +21,7 @@ lib_client = static_library(
     'certificates/local_cluster.c',
     'certificates/new_authority.c',
     'certificates/renewal.c',
+    'certificates/signing.c',
     'commands/access.c',
     'commands/commands.c',
     'commands/diff.c',

@@ -20,7 +20,7 @@ struct signing_order {
     const char *addresses; /* of a node: hosts, separated by commas; may be NULL */
     struct bytes request;  /* the certificate request, of which only the public key is used */
     /* If this order repeats an earlier one, the time of the first order, in seconds since 1970.
-     * That keeps the repetition from undoing a revocation. 0 means the current time. */
+     * That keeps the repetition from undoing a revocation. 0: right after revoked_at(). */
     int64_t first_issued;
     uint64_t invitation; /* the ID of a user's invitation; see struct certificate_id */
 };

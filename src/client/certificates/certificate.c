@@ -6,8 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "client/certificates/issuer.h"
 #include "client/certificates/renewal.h"
+#include "client/certificates/signing.h"
 #include "client/core/option_rules.h"
 #include "config/setup_options.h"
 #include "tls/certificates/signer.h"
@@ -124,25 +124,25 @@ static int64_t lifetime_for(const struct arguments *arguments, const struct subj
 
 /* Signs and saves a certificate. `old` is the certificate to renew, or NULL if the key is new. A
  * new key is saved as late as possible, because it makes the previous certificate useless. */
-static int sign_and_save(struct certificate_task *task, struct issuer *issuer,
-                         const struct subject *identity, const char *directory, EVP_PKEY *key,
-                         const X509 *old) {
+static int sign_and_save(struct certificate_task *task, const struct subject *identity,
+                         const char *directory, EVP_PKEY *key, const X509 *old) {
+    _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
     _cleanup_(certificate_free) X509 *certificate = NULL;
     int64_t lifetime = lifetime_for(task->arguments, identity, directory);
     const struct terms terms =
         old ? certificate_terms(old, lifetime) : (struct terms){.lifetime = lifetime};
     bool replace = old || task->arguments->force;
-    int r = issuer_sign(issuer, identity, key, &terms, &certificate, &task->failure);
+    int r = sign_after_revocations(&issuer, authority_directory(task->arguments), identity, key,
+                                   terms, &certificate, &task->failure);
 
     if (r == 0)
-        r = save_trust(task, directory, identity->kind, &issuer->trust);
+        r = save_trust(task, directory, identity->kind, &issuer.trust);
     if (r == 0 && !old)
         r = certificate_key_save(task, directory, FILE_KEY, identity->kind, key);
     return r != 0 ? r : save_chain(task, directory, identity, certificate, NULL, replace);
 }
 
 static int make_for(struct certificate_task *task, enum certificate_kind kind) {
-    _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
     _cleanup_(subject_deinit) struct subject identity = {0};
     _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
     _cleanup_free_ char *directory = NULL;
@@ -151,8 +151,6 @@ static int make_for(struct certificate_task *task, enum certificate_kind kind) {
 
     if (r == 0)
         r = certificate_task_directory(task, &identity, &directory);
-    if (r == 0)
-        r = issuer_open(&issuer, authority_directory(arguments), &task->failure);
     if (r == 0 && !arguments->force)
         r = certificate_file_refuse(directory, FILE_CERTIFICATE, &task->failure)
                 ?: certificate_file_refuse(directory, FILE_KEY, &task->failure);
@@ -160,7 +158,7 @@ static int make_for(struct certificate_task *task, enum certificate_kind kind) {
         r = certificate_key_new(&key, &task->failure);
     if (r != 0)
         return r;
-    return sign_and_save(task, &issuer, &identity, directory, key, NULL);
+    return sign_and_save(task, &identity, directory, key, NULL);
 }
 
 static int make_node(struct certificate_task *task) {
@@ -175,7 +173,6 @@ static int make_user(struct certificate_task *task) {
  * key on disk match at all times. */
 static int renew(struct certificate_task *task) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary old = {0};
-    _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
     _cleanup_(subject_deinit) struct subject owner = {0};
     _cleanup_(certificate_free) X509 *certificate = NULL;
     _cleanup_free_ char *directory = NULL, *path = NULL;
@@ -204,14 +201,11 @@ static int renew(struct certificate_task *task) {
     r = subject_check(&old.identity, &task->failure);
     if (r != 0)
         return in_file(path, r, &task->failure);
-    r = issuer_open(&issuer, authority_directory(task->arguments), &task->failure);
-    if (r != 0)
-        return r;
-    if (arguments_have_any(task->arguments, OPTIONS(OPTIONS_ROUTE)))
+    r = sign_and_save(task, &old.identity, directory, X509_get0_pubkey(certificate), certificate);
+    if (r == 0 && arguments_have_any(task->arguments, OPTIONS(OPTIONS_ROUTE)))
         warning("Connection options have no effect, because the CA on this "
                 "machine renews this certificate.");
-    return sign_and_save(task, &issuer, &old.identity, directory, X509_get0_pubkey(certificate),
-                         certificate);
+    return r;
 }
 
 /* ---- show ---- */

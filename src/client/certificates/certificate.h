@@ -1,6 +1,6 @@
 /*
- * certificates: the command certificate and the files that it manages. Only renewing, listing
- * and revoking connect to a node. May use settings, core, dbus, transport, output,
+ * certificates: the command certificate and the files that it manages. Only signing, renewing,
+ * listing and revoking connect to a node. May use settings, core, dbus, transport, output,
  * src/tls/certificates, src/config and src/tls.
  */
 #pragma once

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "client/certificates/certificate.h"
-#include "client/certificates/issuer.h"
+#include "client/certificates/signing.h"
 
 /* Creates a certificate request. An existing key is reused, so the request renews that key's
  * certificate. */
@@ -68,11 +68,11 @@ int certificate_sign(struct certificate_task *task) {
     certificate_summarize_request(request, &summary);
     r = subject_check(&summary.identity, &task->failure);
     if (r == 0)
-        r = issuer_open(&issuer, authority_directory(task->arguments), &task->failure);
-    if (r == 0)
-        r = issuer_sign(&issuer, &summary.identity, X509_REQ_get0_pubkey(request),
-                        &(struct terms){.lifetime = certificate_lifetime(task->arguments)},
-                        &certificate, &task->failure);
+        r = sign_after_revocations(
+            &issuer, authority_directory(task->arguments), &summary.identity,
+            X509_REQ_get0_pubkey(request),
+            (struct terms){.lifetime = certificate_lifetime(task->arguments)}, &certificate,
+            &task->failure);
     if (r != 0)
         return r;
     certificate_to_pem(certificate, &text);

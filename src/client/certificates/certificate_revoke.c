@@ -204,7 +204,7 @@ static int revoke_in_crl(struct revocation *revocation) {
     const struct crl_change change = {
         .certificates = revocation->selected,
         .holder = revocation->holder.name ? &revocation->holder : NULL,
-        .issued_until = revocation->record.last_issued,
+        .issued_until = MAX(revocation->record.last_issued, revocation->record.revoked_until + 1),
     };
     int r = issuer_revoke(issuer, &change, failure) ?: check_old_certificates(issuer, failure);
 
@@ -233,7 +233,9 @@ static int revoke_one(struct local_cluster *cluster, const char *user,
     body.user = name;
     body.certificate = &certificate;
     r = local_cluster_update(cluster, &body);
-    if (r == 0)
+    if (r == 0 && certificate.invitation == 0)
+        notice("Revoked the certificate of %s.", name);
+    else if (r == 0)
         notice("Revoked the certificate of %s%s that was first issued at %s.", name, origin,
                certificate_time((int64_t)certificate.issued).text);
     return r;
@@ -303,9 +305,14 @@ static int revoke_user(struct revocation *revocation) {
     struct local_cluster *cluster = &revocation->cluster;
     Raftkv__V1__UpdateCertificatesRequest body;
     int64_t until = MAX(time(NULL), revocation->record.last_issued);
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
     const Raftkv__V1__User *user;
+    struct failure ignored;
     int r;
 
+    /* The CRL may have a revocation that the cluster lacks. Reading it needs no key of the CA. */
+    (void)crls_load(revocation->issuer.directory, &crls, &ignored);
+    until = MAX(until, crls_name_revoked_at(crls, &revocation->holder) + 1);
     for (int i = 0; i < sk_X509_num(revocation->selected); i++)
         until =
             MAX(until, certificate_terms(sk_X509_value(revocation->selected, i), 0).first_issued);

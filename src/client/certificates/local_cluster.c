@@ -149,14 +149,16 @@ struct holder_record local_cluster_look_up(struct local_cluster *cluster,
                                            const struct subject *holder) {
     bool is_node = holder->kind == CERTIFICATE_NODE;
     struct holder_record record = {0};
+    const Raftkv__V1__User *user;
 
     if (!cluster->transport)
         return record;
-    if (is_node)
-        record.state = find_member(cluster, holder);
+    user = is_node ? NULL : user_find(cluster->access->access, holder->name);
+    if (user)
+        record =
+            (struct holder_record){HOLDER_KNOWN, .revoked_until = (int64_t)user->revoked_until};
     else
-        record.state =
-            user_find(cluster->access->access, holder->name) ? HOLDER_KNOWN : HOLDER_UNKNOWN;
+        record.state = is_node ? find_member(cluster, holder) : HOLDER_UNKNOWN;
     for (size_t i = 0; i < cluster->invitations->invitations->n_invitations; i++) {
         const Raftkv__V1__Invitation *invitation =
             cluster->invitations->invitations->invitations[i];
@@ -165,7 +167,7 @@ struct holder_record local_cluster_look_up(struct local_cluster *cluster,
 
         if (is_own)
             record.state = HOLDER_KNOWN;
-        /* When a node joins, root may get a certificate with the same time of issue. */
+        /* In a join with 0.11.0, root may get a certificate with the node's time of issue. */
         if (is_own || (for_node && !is_node && strcmp(holder->name, ADMINISTRATOR) == 0))
             record.last_issued = MAX(record.last_issued, (int64_t)invitation->used);
     }

@@ -1,4 +1,4 @@
-/* local_cluster: the cluster of this machine's node, for the commands that revoke certificates. */
+/* local_cluster: the cluster of this machine's node, for signing and revoking certificates. */
 #pragma once
 
 #include "client/transport/route.h"
@@ -31,6 +31,7 @@ struct holder_record {
     enum holder_state state;
     /* The time at which an invitation for this name was last used to get a certificate, or 0. */
     int64_t last_issued;
+    int64_t revoked_until; /* as in User; 0 for a node */
 };
 
 struct holder_record local_cluster_look_up(struct local_cluster *cluster,

@@ -1,18 +1,16 @@
 #include "client/setup/credentials.h"
 
 #include <errno.h>
-#include <sys/param.h>
 
 #include "base/address.h"
 #include "base/utf8.h"
 #include "base/without_const.h"
-#include "client/certificates/issuer.h"
 #include "client/certificates/renewal.h"
+#include "client/certificates/signing.h"
 #include "client/transport/machine.h"
 #include "client/setup/old_certificate.h"
 #include "client/setup/units.h"
 #include "client/transport/invitation.h"
-#include "tls/certificates/crl.h"
 
 bool credentials_exist(const char *directory) {
     return certificate_file_refuse(directory, FILE_CERTIFICATE, NULL) != 0 ||
@@ -101,15 +99,20 @@ int credentials_issue(struct task *task, const char *directory, const struct sub
                       EVP_PKEY *key, int64_t lifetime) {
     _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
     _cleanup_(certificate_free) X509 *certificate = NULL;
-    struct terms terms = {
-        .lifetime = lifetime, .renewable = true, .first_issued = task->first_issued};
-    int r = issuer_open(&issuer, authority_directory(task->arguments), &task->failure);
+    const char *authority = authority_directory(task->arguments);
+    const struct terms terms = {.lifetime = lifetime,
+                                .renewable = true,
+                                .last_revocation =
+                                    identity->kind == CERTIFICATE_USER ? task->admin_revoked : 0};
+    int r;
 
-    if (terms.first_issued > 0 && issuer_crl(&issuer))
-        terms.first_issued =
-            MAX(terms.first_issued, crl_name_revoked_at(issuer_crl(&issuer), identity) + 1);
-    if (r == 0)
-        r = issuer_sign(&issuer, identity, key, &terms, &certificate, &task->failure);
+    /* Only a join has a running cluster to ask. */
+    if (task->command == SETUP_JOIN)
+        r = sign_after_revocations(&issuer, authority, identity, key, terms, &certificate,
+                                   &task->failure);
+    else
+        r = issuer_open(&issuer, authority, &task->failure)
+                ?: issuer_sign(&issuer, identity, key, &terms, &certificate, &task->failure);
     return r != 0 ? r : save(task, directory, identity->kind, key, certificate, &issuer.trust);
 }
 

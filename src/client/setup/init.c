@@ -125,15 +125,8 @@ static int write_files(struct new_node *node, const char *own_directory,
     struct task *task = node->task;
     int64_t lifetime = (int64_t)((inheritance->lifetime_ms ?: node->options.lifetime_ms) / 1000);
     bool rehearses = node->plan.steps & STEP_REHEARSE;
-    bool starts_empty = !node->survey.has_other_node &&
-                        (node->survey.data == DATA_NONE || node->survey.data_is_new);
-    uint64_t admin_revoked = 0;
     int r = marker_create(task, &node->marker, CERTIFICATE_NODE);
 
-    /* If all revocations are known, the earliest time that escapes them will do. A cluster that
-     * starts empty has none. */
-    if (task->arguments->restore ? restore_knows_revocations(node, &admin_revoked) : starts_empty)
-        task->first_issued = WALL_CLOCK_EARLIEST;
     if (r == 0 && task->arguments->restore)
         r = restore_prepare_files(node);
     if (r == 0)
@@ -145,8 +138,6 @@ static int write_files(struct new_node *node, const char *own_directory,
     if (r == 0)
         r = credentials_issue(task, node->marker.directory, &node->identity, node->marker.key,
                               lifetime);
-    if (admin_revoked >= WALL_CLOCK_EARLIEST)
-        task->first_issued = (int64_t)admin_revoked + 1;
     if (r == 0)
         r = credentials_issue_administrator(task, own_directory, lifetime);
     if (r == 0)

@@ -1,7 +1,6 @@
 /* Implements join for a node. It sets up the node's certificate, a copy of the CA, the
  * configuration and the systemd unit, and makes the node a voter. */
 #include <inttypes.h>
-#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/address.h"
@@ -207,14 +206,9 @@ static int add_voter(struct task *task, const struct invitation_token *token) {
     return r;
 }
 
-/* Root's certificate gets the time of issue of the node's, which is from the leader's clock. */
 static int certify_root(struct new_node *node, const char *directory) {
     int64_t lifetime = (int64_t)(node->options.lifetime_ms / 1000);
-    _cleanup_(certificate_free) X509 *of_node = NULL;
-    struct failure ignored;
 
-    if (certificate_load(node->marker.directory, &of_node, &ignored) == 0)
-        node->task->first_issued = MIN(certificate_terms(of_node, 0).first_issued, time(NULL));
     return credentials_issue_administrator(node->task, directory, lifetime)
                ?: credentials_keep_renewed(node->task, directory);
 }

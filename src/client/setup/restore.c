@@ -524,16 +524,14 @@ static int install_authority(struct task *task, const struct authority *authorit
     return r;
 }
 
-bool restore_knows_revocations(const struct new_node *node, uint64_t *ret_admin_until) {
-    return !node->task->arguments->saved_authority && has_note(node, CREATES_AUTHORITY) &&
-           store_text_get_number(node->marker.notes, ADMIN_REVOKED, ret_admin_until) == 0;
-}
-
 int restore_prepare_files(struct new_node *node) {
     _cleanup_(authority_deinit) struct authority authority = {0};
     struct task *task = node->task;
+    uint64_t revoked = 0;
     int r = load_authority(task, &authority);
 
+    (void)store_text_get_number(node->marker.notes ?: "", ADMIN_REVOKED, &revoked);
+    task->admin_revoked = (int64_t)revoked;
     /* Update the notes in the marker, because the interrupted run may have had another source. */
     if (r == 0 && node->survey.unfinished == SETUP_RESTORE && (node->plan.steps & STEP_WRITE_DATA))
         r = marker_save(task, &node->marker);

@@ -46,12 +46,9 @@ void restore_begin(const struct restore *restore);
 /* Fills `inheritance` with the backup's settings. If NAME.conf does not exist yet, it also adds the
  * backup's etcd and metrics ports to the node's addresses. */
 void restore_inherit_settings(const struct restore *restore, struct inheritance *inheritance);
-/* Whether the restore creates a new CA, for which no other machine can have a CRL. If so, only the
- * backup's revocations apply, and *ret_admin_until gets the time up to which admin is revoked. */
-bool restore_knows_revocations(const struct new_node *node, uint64_t *ret_admin_until);
 /* Prepares the machine for a restore. It moves the node's old data away (former.h), and also its
  * TLS files if they belong to another CA. Then it installs the CA from --authority=, if the plan
- * says so. */
+ * says so. It also sets task->admin_revoked. */
 int restore_prepare_files(struct new_node *node);
 /* Runs "raftkvd --restore=" to write the node's data. */
 int restore_data(const struct restore *restore);

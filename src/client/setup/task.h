@@ -32,11 +32,8 @@ struct task {
     /* All risks (hazards.h) that were found when task_refuse() stopped the command, including mere
      * warnings. task_end() lists them. Empty if the command was not refused. */
     hazard_set refused;
-    bool has_changed; /* the task has changed something; task_report() sets this */
-    /* The time of issue for the certificates that this machine signs, or 0 for now. No other
-     * machine has a record of them, so a revocation by name would miss them if they got their time
-     * from a clock that is ahead. */
-    int64_t first_issued;
+    bool has_changed;      /* the task has changed something; task_report() sets this */
+    int64_t admin_revoked; /* in a restore: User.revoked_until of admin in the backup */
     int lock;
     /* Names of systemd units, from dependents_find(). The task disables or restarts the
      * `dependents`. It only tells the user about the `other_clients`. */

@@ -4,6 +4,7 @@
 
 #include "base/address.h"
 #include "base/check.h"
+#include "base/cluster/signer.h"
 #include "proto/user_certificates.h"
 #include "service/auth/audit.h"
 #include "service/auth/auth.h"
@@ -194,6 +195,12 @@ static Certificate requested_certificate(const struct call *call, uint64_t now) 
     return certificate;
 }
 
+/* The cluster may have lost a revocation that the CRL still has, as in a restore. Certificates that
+ * were signed after it count as issued one second later. */
+static uint64_t after_crl(const struct signer *signer, const char *user) {
+    return signer ? (uint64_t)signer->revoked_at(signer, false, user) + 1 : 0;
+}
+
 static void execute_update(struct call *call) {
     const Raftkv__V1__UpdateCertificatesRequest *body = call->request->update_certificates;
     const struct kv_user *old = kv_find_user(call->service->access, body->user);
@@ -218,7 +225,8 @@ static void execute_update(struct call *call) {
         list[i] = user.certificates[i];
     user.certificates = list;
     if (!body->certificate) {
-        revoke_all(&user, MAX(body->revoke_until, now));
+        revoke_all(&user,
+                   MAX(MAX(body->revoke_until, now), after_crl(call->service->signer, body->user)));
         user_record_replace(call, &user);
         return;
     }

@@ -121,10 +121,12 @@ int certificate_new(const struct subject *identity, EVP_PKEY *key,
                     struct failure *failure);
 
 struct terms {
-    int64_t lifetime;     /* seconds */
-    bool renewable;       /* nodes renew the certificate at its holder's request */
-    bool is_dated_back;   /* a CA whose start date does not tell when it was created */
-    int64_t first_issued; /* when the key got its first certificate for this name; 0: now */
+    int64_t lifetime;   /* seconds */
+    bool renewable;     /* nodes renew the certificate at its holder's request */
+    bool is_dated_back; /* a CA whose start date does not tell when it was created */
+    /* The time of first issue (serial.h). 0: one second after the name's last revocation, which is
+     * the later of `last_revocation` and that in the CRLs. */
+    int64_t first_issued, last_revocation;
     /* The ID of a user's invitation, stored as the subject's serialNumber; 0: none. */
     uint64_t invitation;
 };

@@ -20,6 +20,17 @@ int64_t crl_name_revoked_at(X509_CRL *crl, const struct subject *identity) {
     return date_of_entry(crl, serial_of_name(identity));
 }
 
+int64_t crls_name_revoked_at(STACK_OF(X509_CRL) * crls, const struct subject *identity) {
+    int64_t latest = 0;
+
+    for (int i = 0; i < sk_X509_CRL_num(crls); i++) {
+        int64_t date = crl_name_revoked_at(sk_X509_CRL_value(crls, i), identity);
+
+        latest = date > latest ? date : latest;
+    }
+    return latest;
+}
+
 bool crl_has_serial(X509_CRL *crl, const uint8_t serial[static CERTIFICATE_SERIAL_SIZE]) {
     return date_of_entry(crl, serial_from_bytes(serial)) > 0;
 }

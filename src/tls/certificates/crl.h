@@ -11,6 +11,8 @@ bool crl_lists(X509_CRL *crl, X509 *certificate);
 bool crls_list(STACK_OF(X509_CRL) * crls, X509 *certificate);
 /* When the certificates of this name were last revoked; 0: never. */
 int64_t crl_name_revoked_at(X509_CRL *crl, const struct subject *identity);
+/* The latest crl_name_revoked_at() of the CRLs. The list may be NULL. */
+int64_t crls_name_revoked_at(STACK_OF(X509_CRL) * crls, const struct subject *identity);
 /* Whether the CRL claims to come from this CA, by name and key identifier. */
 bool crl_names_issuer(X509_CRL *crl, X509 *authority);
 bool crl_is_signed_by(X509_CRL *crl, X509 *authority);

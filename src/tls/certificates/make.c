@@ -280,27 +280,17 @@ int64_t authority_created_at(const X509 *authority) {
     return certificate_start(authority) + (is_exact ? 0 : CLOCKS_DIFFER_S);
 }
 
-/* Returns `time`, raised if necessary to one second after the last revocation of the name. */
-static int64_t after_revocation(X509_CRL *crl, const struct subject *identity, int64_t time) {
-    int64_t revoked = crl_name_revoked_at(crl, identity);
-
-    return time > revoked ? time : revoked + 1;
-}
-
 int certificate_issue(const struct subject *identity, EVP_PKEY *key,
                       const struct authority *authority, STACK_OF(X509_CRL) * crls,
                       const struct terms *terms, X509 **ret, struct failure *failure) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
-    struct terms dated = *terms;
+    struct terms ordered = *terms;
     int r;
 
-    if (terms->first_issued == 0) {
-        dated.first_issued = time(NULL);
-        for (int i = 0; i < sk_X509_CRL_num(crls); i++)
-            dated.first_issued =
-                after_revocation(sk_X509_CRL_value(crls, i), identity, dated.first_issued);
-    }
-    r = create(identity, key, authority, &dated, &certificate, failure);
+    if (terms->first_issued == 0)
+        ordered.first_issued =
+            MAX(terms->last_revocation, crls_name_revoked_at(crls, identity)) + 1;
+    r = create(identity, key, authority, &ordered, &certificate, failure);
     if (r != 0)
         return r;
     if (crls_list(crls, certificate))
@@ -361,9 +351,10 @@ static bool set_entries(X509_CRL *crl, X509_CRL *previous, const struct crl_chan
              !set_entry(crl, serial_of_key(certificate), now, change->is_replicated)))
             return false;
     }
-    if (holder && !set_entry(crl, serial_of_name(holder),
-                             after_revocation(crl, holder, MAX(change->issued_until, now)),
-                             change->is_replicated))
+    if (holder &&
+        !set_entry(crl, serial_of_name(holder),
+                   MAX(MAX(change->issued_until, now), crl_name_revoked_at(crl, holder) + 1),
+                   change->is_replicated))
         return false;
     return X509_CRL_sort(crl);
 }

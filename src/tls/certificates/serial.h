@@ -2,11 +2,16 @@
  * serial: serial numbers that let a CRL reject certificates which its author has never seen.
  *
  * Any node with a copy of the CA issues and renews certificates, and keeps no record. So the serial
- * number of a certificate holds the time at which its key was first certified, which renewals keep.
+ * number of a certificate holds a time of first issue, which renewals keep.
  * A CRL has two more kinds of entry, whose serial numbers belong to no certificate:
  *
  * - An entry for a name rejects that name's certificates if first issued up to the entry's date.
  * - An entry for a key rejects that key's renewable certificates.
+ *
+ * That time only orders a certificate and a revocation. It comes from a clock only if the cluster
+ * records it, as for an invitation. Otherwise it is the name's last known revocation plus one,
+ * which the next revocation covers whatever the clocks show. A revocation also reaches at least to
+ * the present, because releases before 0.12.0 always take the time from the clock.
  *
  * Other programs see an ordinary CRL. Free the returned serial numbers with ASN1_INTEGER_free().
  */

@@ -80,15 +80,8 @@ static int inspect(const struct signer *signer, struct bytes text,
 static int64_t revoked_at(const struct signer *signer, bool of_node, const char *name) {
     const struct subject identity = {of_node ? CERTIFICATE_NODE : CERTIFICATE_USER,
                                      .name = without_const(name)};
-    const struct loaded *loaded = loaded_of(signer);
-    int64_t latest = 0;
 
-    for (int i = 0; i < sk_X509_CRL_num(loaded->crls); i++) {
-        int64_t date = crl_name_revoked_at(sk_X509_CRL_value(loaded->crls, i), &identity);
-
-        latest = date > latest ? date : latest;
-    }
-    return latest;
+    return crls_name_revoked_at(loaded_of(signer)->crls, &identity);
 }
 
 static bool lists(const struct signer *signer, const uint8_t serial[CERTIFICATE_SERIAL_SIZE]) {

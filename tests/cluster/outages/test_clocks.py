@@ -107,15 +107,22 @@ def test_a_cluster_from_a_clock_that_was_ahead_serves_and_revokes(network, error
     assert re.search(r"at or before (\S+)Z", said)[1] <= time.strftime("%FT%T", time.gmtime())
 
 
+@pytest.mark.parametrize("keeps_ca", [False, True])
 @pytest.mark.parametrize("was_revoked", [pytest.param(False, marks=LONG), True])
-def test_another_member_revokes_what_a_restore_signed_with_the_clock_ahead(network, directory, was_revoked):
+def test_another_member_revokes_what_a_restore_signed_with_the_clock_ahead(
+    network, directory, was_revoked, keeps_ca
+):
     [old], first, second = form_cluster(network, 1), network.add(), network.add()
+    saved = shutil.copytree(old.etc / "authority", directory / "saved")
     if was_revoked:
         old.ok("certificate", "revoke", "user", "admin")
     old.ok("backup", directory / "backup")
     stop(old)
-    clock = give_clock(first, error=72 * YEAR)
-    set_up(first, "init", f"--restore={directory}/backup", "--copy")
+    clock = give_clock(first, error=YEAR if keeps_ca else 72 * YEAR)
+    restore = "init", f"--restore={directory}/backup", "--copy", *[f"--authority={saved}"] * keeps_ca
+    first.ok(*restore)
+    first.launch(first.name)
+    assert first.ok(*restore)["finished"]
     clock.set(0)
     wait_until("root works", lambda: first.ctl("whoami").returncode == 0 and admits(first, first))
     set_up(second, "join", first.ok("invite", second.name)["token"])
