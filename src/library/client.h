@@ -300,6 +300,8 @@ struct raftkv_client {
 
     /* The search for a node. */
     bool seeks_leader;          /* the current or last node could not confirm a leader */
+    bool seeks_good_line;       /* with seeks_leader: the current node works, but on a slow line */
+    uint64_t compare_at;        /* when a good line may next be sought */
     uint32_t jitter_percent;    /* a random factor for the delay between connection attempts */
     struct endpoint *preferred; /* an endpoint to dial at once, or NULL */
     uint64_t attempts;          /* the number of connection attempts so far */

@@ -3,7 +3,7 @@
  * and accepts requests, but cannot confirm that it has a leader.
  *
  * The timeouts below are short enough for search.c to find another node within 3 s of the failure.
- * A slow line extends them (line.h).
+ * A slow line extends them (line.h), but only until another node answers on a good line.
  */
 #include <linux/sockios.h>
 #include <sys/ioctl.h>
@@ -12,8 +12,9 @@
 #include "library/client.h"
 
 enum {
-    ANSWER_MS = 500,   /* a request triggers a leader check if unanswered for this long */
-    SILENCE_MS = 1500, /* so does this much silence on a connection with only watches */
+    ANSWER_MS = 500,        /* a request triggers a leader check if unanswered for this long */
+    SILENCE_MS = 1500,      /* so does this much silence on a connection with only watches */
+    COMPARE_MS = 30 * 1000, /* between two searches for a good line */
 };
 
 /* The bytes in the socket that are unread (SIOCINQ) or unacknowledged (SIOCOUTQ). */
@@ -58,6 +59,7 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     } else if (candidates_count(client) > 1) {
         /* The node answers, but has no leader. It keeps its calls until a better node is found. */
         client->seeks_leader = true;
+        client->seeks_good_line = false;
         candidates_forget_failures(client);
     }
 }
@@ -70,25 +72,47 @@ static void ask(struct connection *connection, uint64_t now) {
     connection_flush(connection);
 }
 
+/* Lets the other nodes compete with one whose line is slow. They may have been down or unknown when
+ * the client chose it. `due` is when the client would have left a silent node on a good line. */
+static void seek_good_line(struct connection *connection, uint64_t due, uint64_t now) {
+    struct raftkv_client *client = connection->client;
+
+    if (client->current != connection || client->seeks_leader || candidates_count(client) <= 1 ||
+        line_transfers_until(&connection->line) > now)
+        return;
+    due = MAX(due, client->compare_at);
+    loop_wake(&client->loop, due);
+    if (due > now)
+        return;
+    client->seeks_leader = client->seeks_good_line = true;
+    client->compare_at = now + COMPARE_MS;
+    candidates_forget_failures(client);
+}
+
 void connection_check(struct connection *connection, uint64_t now) {
     const struct raftkv_pending *oldest;
     uint64_t due, allowance = line_allowance(&connection->line);
 
     if (!LIST_EMPTY(&connection->client->sessions) && line_is_held_up(&connection->line, now))
         client_divert_renewals(connection);
-    if (connection->abandoned || connection->on_trial || connection->check_started)
+    if (connection->abandoned || connection->on_trial)
         return;
     oldest = TAILQ_FIRST(&connection->sent);
     if (!oldest && connection->blocked)
         oldest = TAILQ_FIRST(&connection->output);
-    if (connection->check_due)
-        due = now;
-    else if (oldest)
-        due = MAX(oldest->sent_at, connection->checked_at) + ANSWER_MS + allowance;
+    if (oldest)
+        due = MAX(oldest->sent_at, connection->checked_at) + ANSWER_MS;
     else if (!TAILQ_EMPTY(&connection->watches))
-        due = MAX(connection->heard, connection->checked_at) + SILENCE_MS + allowance;
+        due = MAX(connection->heard, connection->checked_at) + SILENCE_MS;
+    else if (connection->check_due)
+        due = now;
     else
         return;
+    if (allowance > 0)
+        seek_good_line(connection, due + LEADER_QUESTION_MS, now);
+    if (connection->check_started)
+        return;
+    due = connection->check_due ? now : due + allowance;
     if (due <= now)
         ask(connection, now);
     else

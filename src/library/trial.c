@@ -33,7 +33,7 @@ static void end(struct connection *connection) {
 void trials_stop(struct raftkv_client *client) {
     struct connection *connection;
 
-    client->seeks_leader = false;
+    client->seeks_leader = client->seeks_good_line = false;
     client->preferred = NULL;
     client->attempt_at = client->refresh_at = 0;
     CANDIDATES_EACH (candidate, client) {
@@ -54,6 +54,7 @@ static void adopt(struct connection *connection, bool is_good) {
         trials_stop(client);
     candidates_put_last(connection);
     client->current = connection;
+    client->seeks_good_line = false;
     connection->abandoned = false;
     connection->kept_until = 0;
     connection->checked_at = loop_now();
@@ -71,6 +72,12 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
     connection->trial.lacks_leader = !leader_is_confirmed(failure);
     if (connection->trial.lacks_leader && connection->client->current)
         return;
+    /* This node has answered first, so no other one is on a good line either. */
+    if (connection->client->current && connection->client->seeks_good_line &&
+        line_allowance(&connection->line) > 0) {
+        trials_stop(connection->client);
+        return;
+    }
     connection->abandoned = false;
     client_evacuate(connection->client, line_allowance(&connection->line));
     adopt(connection, leader_is_confirmed(failure));

@@ -1,0 +1,75 @@
+"""While any address answers promptly, a client does not stay with a slow or frozen one. The client is given
+only a proxy, and learns the node's own address from the list of members."""
+
+import signal
+import time
+
+import pytest
+
+from lib import python_package
+from lib.lines import Line, Quality
+from lib.proxy import Proxy
+from lib.waiting import SANITIZED, wait_until
+
+pytestmark = pytest.mark.skipif(SANITIZED, reason="python3 lacks the sanitizer's runtime")
+
+READER = """
+    import sys
+    store = raftkv.Client(timeout=%d)
+    while sys.stdin.readline():
+        print(store.get("key") or "done")
+"""
+
+
+def start_read(reader):
+    print(file=reader.stdin, flush=True)
+
+
+def read(reader):
+    start_read(reader)
+    assert reader.stdout.readline() == "done\n"
+
+
+def read_until_it_has_left(reader, proxy, before_each=lambda: None):
+    def has_left():
+        before_each()
+        read(reader)
+        return not proxy.sockets
+
+    wait_until("the client has left the slow line", has_left)
+
+
+@pytest.mark.parametrize("step", [0.15, 2.5], ids=["gradually", "at-once"])
+def test_a_client_leaves_a_member_that_grows_slow(make_cluster, step):
+    line, [node] = Line(), make_cluster(1).nodes
+    with line.leading_out(node.client_port) as proxy:
+        with python_package.program(READER % 60, proxy.address) as reader:
+            read(reader)
+            assert proxy.sockets
+            read_until_it_has_left(
+                reader, proxy, lambda: line.set(Quality(min(line.quality.round_trip + step, 2.5)))
+            )
+
+
+def test_a_client_leaves_a_member_that_was_slow_before_it_knew_the_others(secured):
+    secured.start(1)
+    with Line(Quality(2)).leading_out(secured.cluster.nodes[0].client_port) as proxy:
+        with python_package.program(READER % 60, proxy.address, RAFTKV_TLS=str(secured.user)) as reader:
+            read_until_it_has_left(reader, proxy)
+
+
+def test_the_busy_time_of_a_program_does_not_delay_its_failover(make_cluster):
+    [node] = make_cluster(1).nodes
+    with Proxy(node.client_port) as proxy, python_package.program(READER % 13, proxy.address) as reader:
+        read(reader)
+        time.sleep(1)  # after that, the client asks for the members along with its next request
+        proxy.allow(0)
+        start_read(reader)
+        wait_until("the request is sent", lambda: not proxy.passes.is_set(), interval=0.001)
+        reader.send_signal(signal.SIGSTOP)
+        proxy.allow()
+        time.sleep(5)  # the program is busy, and its answers wait
+        reader.send_signal(signal.SIGCONT)
+        assert reader.stdout.readline() == "done\n"
+        proxy.passes.clear()
+        read(reader)
