@@ -148,6 +148,9 @@ static void note_sender(struct member *member, uint64_t from, const struct raft_
 
     if (message->type == RAFT_APPEND_ENTRIES &&
         message->append_entries.term >= member->raft.current_term) {
+        if (from != member->heard_from)
+            member->former_leader_heard = member->leader_heard;
+        member->heard_from = from;
         member->leader_heard = member_now(member);
         libraft_restore_election_timer(&member->raft);
         note_leader_known(member);

@@ -175,6 +175,9 @@ struct member_statistics {
 void member_get_statistics(const struct member *member, struct member_statistics *ret);
 /* Leader only: a majority of the voters has answered its last heartbeats and rounds. */
 bool member_hears_majority(const struct member *member);
+/* Whether this member has not heard for an election timeout from `id`, which is its leader or the
+ * one before. */
+bool member_leader_is_silent(const struct member *member, uint64_t id);
 /* The committed configuration (applied here). */
 const struct configuration *member_configuration(const struct member *member);
 /* The index of the newest configuration, committed or not. */

@@ -323,6 +323,8 @@ struct member {
     uint64_t expelled_index;     /* of the configuration of which it was told, in this run or an
                                     earlier one; counts until a later one is known */
     uint64_t leader_heard;       /* host time of the last message from the leader (hazard L22) */
+    uint64_t heard_from;         /* the member that sent that message */
+    uint64_t former_leader_heard; /* like leader_heard, for the leader before that member */
     uint64_t timeout_not_before; /* hazard L18 */
     uint64_t election_not_before; /* see member_delay_election() */
     enum member_state state;

@@ -24,6 +24,12 @@ static bool leader_is_recent(const struct member *member) {
            member_now(member) - member->leader_heard < 2 * member->election_timeout;
 }
 
+bool member_leader_is_silent(const struct member *member, uint64_t id) {
+    uint64_t heard = id == member->heard_from ? member->leader_heard : member->former_leader_heard;
+
+    return member_now(member) - heard >= member->election_timeout;
+}
+
 uint64_t member_newest_configuration_index(const struct member *member) {
     const struct raft *raft = &member->raft;
     uint64_t newest = member->committed.index;

@@ -194,11 +194,16 @@ static void doubt(struct forward *forward) {
     const struct forwards *forwards = &call->service->forwards;
     struct host *host = call->service->host;
     uint64_t round_trip = MIN(forwards->answer_ms[0], forwards->answer_ms[1]);
-    /* On a slow line, the response cannot arrive sooner than a round trip after the request. */
-    uint64_t due = MAX(host->now(host), forward->sent_at + round_trip);
+    uint64_t due = host->now(host);
 
-    if (forward->lost_at == 0)
-        forward->lost_at = due + (call->operation ? OPERATION_DOUBT_MS : DOUBT_MS);
+    if (forward->lost_at != 0)
+        return;
+    /* On a slow line, the response cannot arrive sooner than a round trip after the request. That
+     * figure includes the leader's own delays, so a leader that hangs must not get this time. */
+    if (call->phase != &phase_forwarded ||
+        !member_leader_is_silent(call->service->member, forward->member))
+        due = MAX(due, forward->sent_at + round_trip);
+    forward->lost_at = due + (call->operation ? OPERATION_DOUBT_MS : DOUBT_MS);
 }
 
 void service_member_reconnects(struct service *service, uint64_t member) {

@@ -126,6 +126,11 @@ bool member_hears_majority(const struct member *member) {
     return !world.hears_nobody;
 }
 
+bool member_leader_is_silent(const struct member *member, uint64_t id) {
+    (void)member;
+    return id == world.silent_leader;
+}
+
 bool member_progress(const struct member *member, uint64_t id, uint64_t *ret_match,
                      uint64_t *ret_last_contact) {
     (void)member;

@@ -54,6 +54,7 @@ struct world {
     uint16_t free_mib;
     bool transfer_is_ready, transfers_delayed;
     struct node_facts facts;
+    uint64_t silent_leader;
     bool hears_nobody; /* the leader: no majority answers its heartbeats */
     uint32_t leader_protocol, common_protocol;
 

@@ -466,6 +466,40 @@ static void an_old_leader_may_still_answer_a_write(void **state) {
     caller_clear(&caller);
 }
 
+/* Returns whether a write is given up within a second of a change of leader, after the old leader
+ * has taken 4 s for each answer. */
+static bool gives_up_a_slow_leader_soon(void) {
+    struct caller callers[3] = {0};
+    bool has_given_up;
+
+    follow(NODE_B);
+    for (size_t i = 0; i < 2; i++) {
+        ask(&callers[i], put_request("key", "value"));
+        pass(4000);
+        answer_question_with_put(NODE_B, question(i)->forward_id, 31 + i);
+    }
+    ask(&callers[2], put_request("key", "value"));
+    follow(NODE_C);
+    pass(1000);
+    has_given_up = callers[2].answers > 0;
+    pass(5000);
+    assert_true(assert_error(&callers[2], ERROR_UNAVAILABLE)->outcome_unknown);
+    for (size_t i = 0; i < 3; i++)
+        caller_clear(&callers[i]);
+    return has_given_up;
+}
+
+static void a_slow_leader_that_hands_over_gets_time_to_answer(void **state) {
+    (void)state;
+    assert_false(gives_up_a_slow_leader_soon());
+}
+
+static void a_slow_leader_that_hangs_is_given_up_as_soon_as_a_fast_one(void **state) {
+    (void)state;
+    world.silent_leader = NODE_B;
+    assert_true(gives_up_a_slow_leader_soon());
+}
+
 static void answers_from_the_wrong_member_or_to_no_question_are_ignored(void **state) {
     struct caller caller = {0};
     uint64_t id;
@@ -581,6 +615,8 @@ int main(void) {
         TEST(a_leader_that_is_back_is_asked_again),
         TEST(what_a_former_run_of_the_leader_has_not_answered_is_unknown),
         TEST(an_old_leader_may_still_answer_a_write),
+        TEST(a_slow_leader_that_hands_over_gets_time_to_answer),
+        TEST(a_slow_leader_that_hangs_is_given_up_as_soon_as_a_fast_one),
         TEST(answers_from_the_wrong_member_or_to_no_question_are_ignored),
         TEST(an_answer_of_another_kind_is_not_believed),
         TEST(a_missing_answer_is_not_believed),
