@@ -479,7 +479,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	  restores that key.
 	- The key's old lease cannot be used, and without a lease the key would never expire. A lease can be used if it still exists,
 	  and either it is yours or you are an administrator. A lease from another cluster can be used only if this cluster has
-	  inherited it in a restore or recovery. To get the key back anyway, take the value from *diff*, and *put* it.
+	  inherited it in a restore or recovery. To get the key back anyway, add *--ttl*=.
 
 	Up to 500 keys and about 4 MiB are written atomically. A larger revert takes several transactions, in key order, so clients see
 	the intermediate states. A transaction that fails for lack of space is retried at the end. *revert* first copies the old values,
@@ -515,6 +515,10 @@ Put "--" before an argument that starts with "-", unless it is a number.
 
 	*--only-deleted*
 		Only restore keys that are missing.
+
+	*--ttl*=_SECONDS_
+		Also write the keys whose lease has ended, including those that have expired, and delete them again after this time. Those of
+		one transaction share a new lease. The keys of locks and elections are never brought back.
 
 	*--dry-run*
 		List what would be done to each key, and write nothing. The JSON output has _actions_ (with _key_ and _action_) and

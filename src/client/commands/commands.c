@@ -238,11 +238,11 @@ const struct command commands[] = {
      "--exclude, so that they are as at --to, which is a revision or a time. With --source, the "
      "old keys come from a backup or an archive. Shows a summary and asks before it writes, and "
      "prints how to undo the result.\n\n"
-     "Keys that are written after the summary, and keys whose lease has ended, are skipped and "
-     "named; the exit status is then 7. Up to 500 keys and about 4 MiB are written atomically. An "
-     "interrupted revert can be repeated.",
+     "Keys that are written after the summary are skipped and named; the exit status is then 7. So "
+     "are keys whose lease has ended, unless --ttl is given. Up to 500 keys and about 4 MiB are "
+     "written atomically. An interrupted revert can be repeated.",
      OPTIONS(OPTION_PREFIX, OPTION_MATCH, OPTION_EXCLUDE, OPTION_TO_POINT, OPTION_SOURCE,
-             OPTION_ONLY_DELETED, OPTION_DRY_RUN, OPTION_YES),
+             OPTION_ONLY_DELETED, OPTION_REVERT_TTL, OPTION_DRY_RUN, OPTION_YES),
      0, 1, run_revert, GROUP_KEYS,
      .examples = "raftkvctl revert --prefix=app/ --to='10 min ago'\n"
                  "raftkvctl revert app/colour --to=1000 --yes\n"

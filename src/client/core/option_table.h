@@ -175,6 +175,8 @@ OPTION(OPTION_LEASE, uint64_t, lease, parse_number, "lease", "ID", "Attach the k
 OPTION(OPTION_KEY_TTL, uint64_t, key_ttl_ms, parse_ttl, "ttl", "SECONDS",
        "Delete the key after this time, unless the put is repeated", .exact = true,
        .repeat = REPEAT_OVERRIDES)
+OPTION(OPTION_REVERT_TTL, uint64_t, revert_ttl_ms, parse_ttl, "ttl", "SECONDS",
+       "Bring back keys whose lease has ended, with this time to live", .exact = true)
 OPTION(OPTION_TTL, uint64_t, ttl_ms, parse_ttl, "ttl", "SECONDS",
        "Time to live of the holder's lease (default: 10), or of an invitation (default: 1d)",
        .repeat = REPEAT_OVERRIDES)

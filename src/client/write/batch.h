@@ -26,6 +26,7 @@ enum batch_state {
 struct batch_item {
     struct bytes key, value;
     uint64_t lease;
+    bool needs_lease; /* the old lease has ended, and a revert grants another one */
     bool deletes;
     uint64_t expected; /* the modify revision that the key must have; 0: it must be missing */
 

@@ -15,12 +15,37 @@ static char *describe_command(const struct write_plan *plan, const struct argume
     _cleanup_free_ char *selection = selection_words(arguments);
     _cleanup_free_ char *source =
         path ? text_shell_word((const uint8_t *)path, strlen(path)) : NULL;
-    char to[48] = "";
+    char to[48] = "", ttl[48] = "";
 
     if (plan->has_points)
         snprintf(to, sizeof to, " --to=%" PRIu64, plan->to_revision);
-    return xasprintf("raftkvctl revert%s%s%s%s %s", source ? " --source=" : "", source ?: "", to,
-                     arguments->only_deleted ? " --only-deleted" : "", selection);
+    if (arguments->revert_ttl_ms > 0)
+        snprintf(ttl, sizeof ttl, " --ttl=%" PRIu64 "ms", arguments->revert_ttl_ms);
+    return xasprintf("raftkvctl revert%s%s%s%s%s %s", source ? " --source=" : "", source ?: "", to,
+                     ttl, arguments->only_deleted ? " --only-deleted" : "", selection);
+}
+
+/* The keys of a batch share one new lease. A put with a TTL of its own cannot be part of a larger
+ * transaction. */
+static int write_with_new_lease(struct batch *batch, const struct write_plan *plan) {
+    Raftkv__V1__GrantLeaseRequest body = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
+    _cleanup_(response_free) Response *granted = NULL;
+
+    body.ttl_ms = plan->invocation->arguments->revert_ttl_ms;
+    for (struct batch_item *item = batch->items; item < batch->items + batch->count; item++) {
+        int status = 0;
+
+        if (!item->needs_lease)
+            continue;
+        invocation_restart_timeout(plan->invocation);
+        if (!granted)
+            status = invocation_call(plan->invocation, REQUEST_OF(GRANT_LEASE, grant_lease, &body),
+                                     &granted);
+        if (status != 0)
+            return status;
+        item->lease = granted->grant_lease->lease;
+    }
+    return batch_write(batch);
 }
 
 int run_revert(struct invocation *invocation, const struct arguments *arguments) {
@@ -39,7 +64,14 @@ int run_revert(struct invocation *invocation, const struct arguments *arguments)
     status = write_plan_make_revert(&plan, invocation);
     heading = xasprintf("Back to revision %" PRIu64, plan.to_revision);
     finish = describe_command(&plan, arguments);
-    return plan_run(
-        &plan, status,
-        &(struct plan_options){.heading = heading, .activity = "reverting", .finish = finish});
+    status = plan_run(&plan, status,
+                      &(struct plan_options){.heading = heading,
+                                             .activity = "reverting",
+                                             .finish = finish,
+                                             .write = write_with_new_lease});
+    fflush(invocation->output.file);
+    if (plan.keys_needing_ttl > 0)
+        warning("To bring back the keys whose lease has ended, give them a new time to live, as in "
+                "--ttl=1h.");
+    return status;
 }

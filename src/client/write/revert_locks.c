@@ -26,13 +26,21 @@ static bool is_lease(struct bytes text, uint64_t lease) {
            bytes_compare(text, text_bytes(hex)) == 0;
 }
 
-void broken_locks_add(struct broken_locks *locks, const Raftkv__V1__KeyValue *item) {
+struct bytes lock_name_of(const Raftkv__V1__KeyValue *item) {
     const uint8_t *slash = item->lease > 0 ? memrchr(item->key.data, '/', item->key.len) : NULL;
     const struct bytes name = {item->key.data, slash ? (size_t)(slash - item->key.data) : 0};
 
     if (name.size == 0 ||
         (own_folder(name).size == 0 &&
          !is_lease((struct bytes){slash + 1, item->key.len - name.size - 1}, item->lease)))
+        return (struct bytes){0};
+    return name;
+}
+
+void broken_locks_add(struct broken_locks *locks, const Raftkv__V1__KeyValue *item) {
+    const struct bytes name = lock_name_of(item);
+
+    if (name.size == 0)
         return;
     for (size_t i = 0; i < locks->count; i++)
         if (bytes_compare(buffer_bytes(&locks->names[i]), name) == 0)

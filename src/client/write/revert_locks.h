@@ -13,6 +13,9 @@ struct broken_locks {
     bool has_more;
 };
 
+/* Returns the part of the key that names a lock or an election, if the key belongs to a client that
+ * holds it or waits for it. Otherwise returns empty bytes. */
+struct bytes lock_name_of(const Raftkv__V1__KeyValue *item);
 /* Call it for each key that a revert deletes or detaches from its lease. If the key belongs to a
  * client that holds or waits for a lock, adds that lock to `locks`. */
 void broken_locks_add(struct broken_locks *locks, const Raftkv__V1__KeyValue *item);

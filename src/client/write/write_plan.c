@@ -12,7 +12,7 @@
 
 /* A plan stores each step as this header, followed by the value to write. */
 struct step_header {
-    uint64_t action, lease, expected;
+    uint64_t action, lease, expected, needs_lease;
 };
 
 enum { KNOWN_LEASES = 1021 };
@@ -87,7 +87,8 @@ static int check_lease(struct planner *planner, const Raftkv__V1__KeyValue *old,
 }
 
 static int store_step(struct write_plan *plan, struct sorter *store, const struct plan_step *step) {
-    const struct step_header header = {step->action, step->item.lease, step->item.expected};
+    const struct step_header header = {step->action, step->item.lease, step->item.expected,
+                                       step->item.needs_lease};
     struct failure failure = {0};
 
     plan->record.size = 0;
@@ -196,8 +197,13 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
     status = is_left_alone ? 0 : check_lease(planner, old, &usable);
     if (status != 0)
         return status;
+    /* The key of a lock stays away. Its holder is gone, and the key would block all others. */
+    if (!usable && !is_left_alone && lock_name_of(old).size == 0) {
+        usable = step.item.needs_lease = planner->plan->invocation->arguments->revert_ttl_ms > 0;
+        planner->plan->keys_needing_ttl += !usable;
+    }
     step.action = usable ? write_plan_action_of(planner->plan, &step.item) : ACTION_SKIP_LEASE;
-    if (usable && current && current->lease != step.item.lease)
+    if (usable && current && (current->lease != step.item.lease || step.item.needs_lease))
         broken_locks_add(&planner->plan->locks, current);
     if (unfinished_folder_size(step.item.key) > 0)
         note_marker(planner->plan, old, current);
@@ -269,6 +275,7 @@ int write_plan_next(struct write_plan *plan, struct plan_step *ret) {
         .item = {.key = key,
                  .value = {record.data + sizeof header, record.size - sizeof header},
                  .lease = header.lease,
+                 .needs_lease = header.needs_lease,
                  .deletes = header.action == ACTION_DELETE,
                  .expected = header.expected},
     };

@@ -34,6 +34,7 @@ struct write_plan {
     bool pushes;
     uint64_t preview_revision;   /* the revision at which the current keys were read */
     uint64_t keys_without_lease; /* how many selected keys had no lease at `preview_revision` */
+    uint64_t keys_needing_ttl;   /* how many skipped keys a revert with --ttl= would write */
     struct action_counts counts;
     uint64_t steps;
     /* The number of writes and their total size, as arguments for batch_holds(). */

@@ -173,11 +173,39 @@ def test_later_writes_and_ended_leases_are_skipped_and_named(ctl, client):
         client.call("revoke_lease", lease=leases[b"s/ends"])
         question.answer()
         output, errors = question.result(INCOMPLETE)
-    assert not errors and "reverted 2 keys, skipped 6" in output
+    assert "--ttl=" in errors and errors.count("\n") == 1 and "reverted 2 keys, skipped 6" in output
     assert re.findall(r"s/(\w+)  \(its lease", output) == ["ended", "ends"]
     assert re.findall(r"s/(\w+)  \(it was written", output) == ["brief", "changed", "created", "extra"]
     assert stored(client) == {**later, b"s/lives": b"old", b"s/plain": b"old"}
     assert client.call("get", key=b"s/lives").item.lease == leases[b"s/lives"]
+
+
+def test_a_new_ttl_brings_back_all_keys_whose_lease_has_ended_except_locks(ctl, client):
+    ended, lives = grant(client), grant(client)
+    locks = [b"locks/job/holder", b"elections/chief/1", b"t/mutex/%x" % ended, b"t/mutex/%d" % ended]
+    many = dict.fromkeys((b"t/many/%d" % number for number in range(600)), b"old")
+    put_all(client, dict.fromkeys(locks, b"") | many, lease=ended)
+    for key in b"t/deleted", b"t/overwritten":
+        client.put(key, b"old", ttl_ms=3600_000)
+    client.put(b"t/lives", b"old", lease=lives)
+    point = client.put(b"t/plain", b"old").revision
+    client.call("revoke_lease", lease=ended)
+    delete_prefix(client, b"t/")
+    client.put(b"t/overwritten", b"wrong")
+    wait_until("the keys' leases have ended", lambda: all(
+        lease.ttl_ms != 3600_000 for lease in client.call("leases").leases))  # fmt: skip
+
+    words = "revert", "--match=*", f"--to={point}"
+    assert "--ttl=" in ctl(*words, "--dry-run").stderr
+    result = ctl(*words, "--ttl=2h", "--yes", status=INCOMPLETE)
+    assert "reverted 604 keys, skipped 4" in result.stdout and "--ttl=" not in result.stderr
+    ttls = {lease.id: lease.ttl_ms for lease in client.call("leases").leases} | {0: 0}
+    back = {item.key: (item.value, ttls[item.lease]) for item in client.list_all(b"")}
+    assert back == {
+        **dict.fromkeys([*many, b"t/deleted", b"t/overwritten"], (b"old", 7200_000)),
+        b"t/lives": (b"old", 600_000),
+        b"t/plain": (b"old", 0),
+    }
 
 
 def test_a_key_does_not_return_to_a_new_lease_with_the_same_id(ctl, client):
