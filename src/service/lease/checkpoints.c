@@ -135,11 +135,6 @@ bool checkpoints_have_applied(const struct leases *leases, uint64_t item) {
     return leases->checkpoints.applied >= item;
 }
 
-static bool review_is_due(const struct leases *leases) {
-    return leases->checkpoints.handover == HANDOVER_SAVING ||
-           leases->time >= leases->checkpoints.review_at;
-}
-
 /* Saves the expiries of the idle leases, or of all leases during a handover. Returns whether it has
  * finished. */
 static bool review(struct leases *leases) {
@@ -199,6 +194,7 @@ static void update_handover(struct service *service) {
     } else if (checkpoints->handover == HANDOVER_NONE) {
         checkpoints->handover = HANDOVER_SAVING;
         checkpoints->handover_until = now + HANDOVER_MAX_MS;
+        checkpoints->review_at = 0;
     } else if (now >= checkpoints->handover_until) {
         checkpoints->handover = HANDOVER_DONE;
     }
@@ -295,21 +291,32 @@ static bool clock_needs_saving(const struct leases *leases) {
     return checkpoints->saved > 0 && leases->time > last + period;
 }
 
-static bool can_propose(const struct service *service) {
+static bool waits_for_retry(const struct service *service) {
+    return service->host->now(service->host) < service->leases->checkpoints.retry_at;
+}
+
+/* A periodic review does not wait for the checkpoints in flight. On a slow disk, steady puts with a
+ * TTL keep some in flight all the time. */
+static bool review_is_due(const struct service *service) {
+    const struct checkpoints *checkpoints = &service->leases->checkpoints;
+    bool is_time = service->leases->time >= checkpoints->review_at;
+
+    if (list_empty(&checkpoints->in_flight))
+        return (is_time || checkpoints->handover == HANDOVER_SAVING) && may_save(service);
+    return is_time && queue_length(checkpoints) < ITEMS_MAX && may_save(service);
+}
+
+static bool has_work(const struct service *service) {
     const struct checkpoints *checkpoints = &service->leases->checkpoints;
 
-    return list_empty(&checkpoints->in_flight) &&
-           service->host->now(service->host) >= checkpoints->retry_at;
+    return (review_is_due(service) ||
+            (queue_length(checkpoints) > 0 && list_empty(&checkpoints->in_flight))) &&
+           !waits_for_retry(service);
 }
 
 bool checkpoints_are_due(const struct service *service) {
-    const struct leases *leases = service->leases;
-
-    if (is_leaving(service) != (leases->checkpoints.handover != HANDOVER_NONE))
-        return true;
-    return (queue_length(&leases->checkpoints) > 0 ||
-            (review_is_due(leases) && may_save(service))) &&
-           can_propose(service);
+    return is_leaving(service) != (service->leases->checkpoints.handover != HANDOVER_NONE) ||
+           has_work(service);
 }
 
 void checkpoints_advance(struct service *service) {
@@ -317,12 +324,12 @@ void checkpoints_advance(struct service *service) {
     bool reviewed, completes_handover;
 
     update_handover(service);
-    if (!can_propose(service))
+    if (!has_work(service))
         return;
-    reviewed = review_is_due(leases) && may_save(service) && review(leases);
+    reviewed = review_is_due(service) && review(leases);
     completes_handover = reviewed && leases->checkpoints.handover == HANDOVER_SAVING;
-    if (queue_length(&leases->checkpoints) > 0 || completes_handover ||
-        (reviewed && clock_needs_saving(leases)))
+    if (queue_length(&leases->checkpoints) > leases->checkpoints.proposed || completes_handover ||
+        (reviewed && list_empty(&leases->checkpoints.in_flight) && clock_needs_saving(leases)))
         propose(service, completes_handover);
 }
 
