@@ -91,8 +91,10 @@ struct request_handler {
     void (*confirmed)(struct call *call);
     const struct reader *reader;
     /* Called once after each write_propose(), before applied(), and even if the call has ended.
-     * `result` is NULL if the command was not applied, or if that is not known. */
-    void (*settled)(struct call *call, const struct kv_result *result);
+     * `result` is NULL if the command was not applied, or if that is not known. `failure` is NULL
+     * unless the proposal has failed. */
+    void (*settled)(struct call *call, const struct failure *failure,
+                    const struct kv_result *result);
     /* Called when the command from write_propose() has been applied, successfully or not. */
     void (*applied)(struct call *call, const struct kv_result *result);
     /* Called on the node that forwarded the request, with the leader's response unless that is an

@@ -53,16 +53,17 @@ static void applied(struct call *call, const struct kv_result *result) {
         call->handler->applied(call, result);
 }
 
-static void settle(struct call *call, const struct kv_result *result) {
+static void settle(struct call *call, const struct failure *failure,
+                   const struct kv_result *result) {
     if (call->service && call->handler->settled)
-        call->handler->settled(call, result);
+        call->handler->settled(call, failure, result);
 }
 
 static void written(struct proposal *proposal, const struct failure *failure, const void *result) {
     struct call *call = container_of(proposal, struct call, proposal);
 
     author_forget(&call->author);
-    settle(call, result);
+    settle(call, failure, result);
     check(call->service || call->ended);
     if (call->turn.work > 0 && call->service)
         write_queue_completed(call, result);
@@ -128,7 +129,7 @@ static bool members_know_options(struct call *call) {
         return true;
     protocol = request_newest_option(call->request).log_protocol;
     if (!service_members_speak(call->service, protocol))
-        settle(call, NULL);
+        settle(call, NULL, NULL);
     return call_require_protocol(call, protocol, "the options of this request");
 }
 
@@ -154,7 +155,7 @@ void write_propose_deferred(struct call *call, uint8_t *data, size_t size, enum 
         kv_encode_quota(data_limit_of(call), &data, &size);
     if (size > ENTRY_SIZE_MAX) {
         free(data);
-        settle(call, NULL);
+        settle(call, NULL, NULL);
         call_fail_with(call, ERROR_TOO_LARGE,
                        "The write needs a log entry of %zu bytes; the limit is %d.", size,
                        ENTRY_SIZE_MAX);

@@ -1,6 +1,7 @@
 #include "service/lease/key_leases.h"
 
 #include <endian.h>
+#include <errno.h>
 #include <openssl/sha.h>
 #include <string.h>
 
@@ -10,6 +11,7 @@
 #include "service/auth/rights.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
+#include "service/core/route.h"
 #include "service/lease/checkpoints.h"
 #include "service/lease/expiry.h"
 #include "service/lease/lease.h"
@@ -20,8 +22,8 @@ enum { REUSED_IDS = 4 };
 
 /* ---- IDs ---- */
 
-/* Never returns 0. The hash is cryptographic, so that a user cannot make many keys compete for the
- * same IDs. */
+/* Returns at least 2^32. The hash is cryptographic, so that a user cannot make many keys compete
+ * for the same IDs. */
 static uint64_t hash_key(struct bytes key, uint64_t ttl_ms, uint64_t user) {
     const uint64_t numbers[] = {htole64(ttl_ms), htole64(user)};
     uint8_t text[sizeof numbers + KEY_SIZE_MAX], digest[SHA256_DIGEST_LENGTH];
@@ -40,33 +42,98 @@ static uint64_t id_of(uint64_t hash, uint64_t number) {
     return KEY_LEASE_FIRST + (uint32_t)(hash + number * (hash >> 32));
 }
 
+/* ---- leases of earlier terms ---- */
+
+/* Keys can share an ID by chance, so a lease is reused only if its `key_hash` matches. A new leader
+ * finds that hash when a put first needs it, because reading the keys of all leases takes seconds.
+ */
 struct key_search {
-    const struct kv_lease *lease;
-    size_t keys;
-    uint64_t hash;
+    uint64_t lease, granted, ttl_ms, user;
+    uint64_t hash; /* the result; 0: the lease's own key has left it */
+};
+
+struct key_search_job {
+    struct job job;
+    struct service *service; /* NULL if the results are no longer needed */
+    struct state *state;
+    int result;
+    size_t count;
+    struct key_search searches[];
 };
 
 static bool test_key(void *data, struct bytes key) {
     struct key_search *search = data;
-    uint64_t hash = hash_key(key, search->lease->ttl_ms, search->lease->user);
+    uint64_t hash = hash_key(key, search->ttl_ms, search->user);
 
-    search->keys++;
     for (uint64_t i = 0; i < REUSED_IDS; i++)
-        if (id_of(hash, i) == search->lease->id)
+        if (id_of(hash, i) == search->lease)
             search->hash = hash;
     return search->hash == 0;
 }
 
-int key_leases_find_hash(struct state *state, const struct kv_lease *lease, size_t *keys,
-                         uint64_t *ret_hash) {
-    struct key_search search = {.lease = lease};
-    int r = lease->is_key_lease ? kv_walk_lease_keys(state, lease->id, test_key, &search) : 0;
+static void search_work(struct job *base) {
+    struct key_search_job *job = container_of(base, struct key_search_job, job);
 
-    if (r != 0)
-        return r;
-    *keys += search.keys;
-    *ret_hash = search.hash;
-    return 0;
+    for (size_t i = 0; job->result == 0 && i < job->count; i++)
+        job->result =
+            kv_walk_lease_keys(job->state, job->searches[i].lease, test_key, &job->searches[i]);
+}
+
+static void search_done(struct job *base) {
+    _cleanup_free_ struct key_search_job *job = container_of(base, struct key_search_job, job);
+    struct service *service = job->service;
+
+    if (!service)
+        return;
+    service->leases->search_job = NULL;
+    if (job->result != 0) {
+        if (job->result != -ENOSPC) /* the next step of the lease clock searches again */
+            service->node->state_failed(service->node->data, job->result);
+        return;
+    }
+    for (size_t i = 0; i < job->count; i++) {
+        struct lease *lease = leases_find(service, job->searches[i].lease);
+
+        if (lease && lease->granted == job->searches[i].granted &&
+            lease->key_hash == KEY_HASH_SOUGHT)
+            lease->key_hash = job->searches[i].hash;
+    }
+    buffer_consume(&service->leases->searches, job->count * sizeof *job->searches);
+    key_leases_search(service);
+    LIST_DRAIN (struct call, call, &service->leases->unready, link)
+        route_call(call);
+}
+
+void key_leases_search(struct service *service) {
+    struct leases *leases = service->leases;
+    struct key_search_job *job;
+
+    if (leases->search_job || leases->searches.size == 0)
+        return;
+    job = leases->search_job = xcalloc(1, sizeof *job + leases->searches.size);
+    job->job = (struct job){.run = search_work, .done = search_done};
+    job->service = service;
+    job->state = service->state;
+    job->count = leases->searches.size / sizeof *job->searches;
+    memcpy(job->searches, leases->searches.data, leases->searches.size);
+    service->host->submit(service->host, LANE_STATE, &job->job);
+}
+
+/* Returns false if the call waits for the lease's hash instead. It is then routed again. */
+static bool knows_hash(struct call *call, struct lease *lease) {
+    static const struct phase phase = {.name = "waiting for the key's lease to be read"};
+    const struct key_search search = {lease->id, lease->granted, lease->ttl_ms, lease->user, 0};
+    struct leases *leases = call->service->leases;
+
+    if (lease->key_hash == KEY_HASH_UNKNOWN) {
+        lease->key_hash = KEY_HASH_SOUGHT;
+        buffer_append(&leases->searches, &search, sizeof search);
+    }
+    if (lease->key_hash != KEY_HASH_SOUGHT)
+        return true;
+    call_wait(call, &phase, &leases->unready);
+    key_leases_search(call->service);
+    return false;
 }
 
 /* ---- grants ---- */
@@ -132,8 +199,13 @@ static struct lease *propose_grant(struct call *call, uint64_t hash, uint64_t tt
 }
 
 void key_leases_reset(struct service *service) {
-    LIST_DRAIN (struct key_grant, grant, &service->leases->key_grants, link)
+    struct leases *leases = service->leases;
+
+    LIST_DRAIN (struct key_grant, grant, &leases->key_grants, link)
         grant->service = NULL;
+    if (leases->search_job)
+        TAKE(leases->search_job)->service = NULL;
+    buffer_deinit(&leases->searches);
 }
 
 void key_leases_fail_missing(struct call *call) {
@@ -152,7 +224,7 @@ static bool may_reuse(const struct leases *leases, const struct lease *lease, bo
     return !is_conditional || !checkpoints_is_idle(leases, lease);
 }
 
-/* Returns NULL if the call has failed. */
+/* Returns NULL if the call has failed or waits instead. */
 static struct lease *choose_lease(struct call *call, const Raftkv__V1__PutRequest *put) {
     struct service *service = call->service;
     uint64_t user = rights_lease_owner(service->access, &call->caller.asker);
@@ -162,6 +234,8 @@ static struct lease *choose_lease(struct call *call, const Raftkv__V1__PutReques
     for (uint64_t i = 0; i < REUSED_IDS; i++) {
         struct lease *lease = leases_find(service, id_of(hash, i));
 
+        if (lease && !knows_hash(call, lease))
+            return NULL;
         if (!lease || lease->key_hash != hash ||
             !may_reuse(service->leases, lease, put_is_conditional(call->request)))
             continue;
@@ -261,6 +335,16 @@ static bool has_put_key(const struct call *call, const struct kv_result *result)
            result->transaction->succeeded;
 }
 
+/* Whether the put was refused only for lack of space. It then renews its lease all the same, so
+ * that a full disk does not expire the keys of running programs. A proposal is refused before its
+ * condition is evaluated, and that may be false. */
+static bool lacks_only_space(const struct call *call, const struct failure *failure,
+                             const struct kv_result *result) {
+    if (failure)
+        return failure->code == ERROR_NO_SPACE && !put_is_conditional(call->request);
+    return result && result->revision == call->proposal.index && result->code == ERROR_NO_SPACE;
+}
+
 static void settle_put(struct service *service, struct lease *lease, bool renews) {
     struct leases *leases = service->leases;
 
@@ -275,7 +359,8 @@ static void settle_put(struct service *service, struct lease *lease, bool renews
     expiry_update(leases, lease);
 }
 
-void key_leases_settle(struct call *call, const struct kv_result *result) {
+void key_leases_settle(struct call *call, const struct failure *failure,
+                       const struct kv_result *result) {
     struct key_lease_hold *hold = call->state;
     struct lease *lease;
 
@@ -284,7 +369,8 @@ void key_leases_settle(struct call *call, const struct kv_result *result) {
     if (hold->lease == 0)
         any_named_lease(call, release_named);
     else if ((lease = find_held(call, hold->lease)))
-        settle_put(call->service, lease, has_put_key(call, result));
+        settle_put(call->service, lease,
+                   has_put_key(call, result) || lacks_only_space(call, failure, result));
     *hold = (struct key_lease_hold){0};
 }
 

@@ -3,7 +3,7 @@
  *
  * The log has no command for such a put. The leader chooses a lease, proposes its grant if it is
  * new, and directly after it proposes the put with that lease. It renews the lease when the put has
- * succeeded, and ends the lease when it has no keys left.
+ * succeeded or has lacked only space, and ends the lease when it has no keys left.
  *
  * The command that ends a lease deletes the keys that the lease has by then. So the leader counts
  * the writes in flight that may attach a key, and proposes no such end while there are any.
@@ -22,7 +22,8 @@ struct key_lease_hold {
  * with a TTL, or to 0 if it has none. Returns false if the call has failed or waits instead. */
 bool key_leases_hold(struct call *call, uint64_t *ret_lease);
 /* The hook `settled` of the requests that can put keys. */
-void key_leases_settle(struct call *call, const struct kv_result *result);
+void key_leases_settle(struct call *call, const struct failure *failure,
+                       const struct kv_result *result);
 /* Answers a put with a TTL whose lease the state machine has not granted. */
 void key_leases_fail_missing(struct call *call);
 
@@ -33,9 +34,7 @@ void key_leases_fail_missing(struct call *call);
 bool key_leases_withdraw(struct call *call, uint64_t id);
 /* Follows which leases have keys. */
 void key_leases_applied(struct service *service, const struct kv_result *result);
-/* Finds the `key_hash` of a stored lease, or 0 if its key has left it, and adds the number of
- * examined keys to *keys. On the state lane. */
-int key_leases_find_hash(struct state *state, const struct kv_lease *lease, size_t *keys,
-                         uint64_t *ret_hash);
-/* Abandons the grants in flight. */
+/* Starts to read the keys of the leases for which puts wait, unless that has been started. */
+void key_leases_search(struct service *service);
+/* Abandons the grants and the search in flight. */
 void key_leases_reset(struct service *service);

@@ -56,8 +56,7 @@ static void add_granted(struct service *service, const struct kv_result *result)
     expiry_add(leases, lease);
 }
 
-static struct lease *find_or_inherit(struct service *service, const struct kv_lease *stored,
-                                     uint64_t key_hash) {
+static struct lease *find_or_inherit(struct service *service, const struct kv_lease *stored) {
     struct leases *leases = service->leases;
     struct lease *lease = leases_find(service, stored->id);
 
@@ -66,7 +65,7 @@ static struct lease *find_or_inherit(struct service *service, const struct kv_le
     lease = leases_add(leases, stored->id, stored->ttl_ms, stored->user);
     lease->granted = stored->granted;
     lease->is_vacant = stored->is_key_lease && stored->keys == 0;
-    lease->key_hash = key_hash;
+    lease->key_hash = stored->is_key_lease ? KEY_HASH_UNKNOWN : 0;
     checkpoints_inherit(service, lease, stored);
     expiry_add(leases, lease);
     return lease;
@@ -165,7 +164,6 @@ struct leases_page {
     bool is_first_reading; /* of this term */
     struct kv_lease leases[PAGE_LEASES];
     bool unrenewable[PAGE_LEASES];
-    uint64_t key_hashes[PAGE_LEASES];
 };
 
 static int examine_keys(struct leases_page *page, const struct kv_access *access) {
@@ -175,11 +173,8 @@ static int examine_keys(struct leases_page *page, const struct kv_access *access
     for (i = 0; r == 0 && i < page->count && keys < PAGE_KEYS; i++) {
         const struct kv_lease *lease = &page->leases[i];
 
-        if (!kv_access_is_open(access))
-            r = lease_check_keys(page->state, access, lease->id, lease->user, &keys,
-                                 &page->unrenewable[i]);
-        if (r == 0 && page->is_first_reading)
-            r = key_leases_find_hash(page->state, lease, &keys, &page->key_hashes[i]);
+        r = lease_check_keys(page->state, access, lease->id, lease->user, &keys,
+                             &page->unrenewable[i]);
     }
     page->more |= i < page->count;
     page->count = i;
@@ -196,7 +191,7 @@ static void page_work(struct job *job) {
         page->result = kv_read_lease_clock(page->state, &page->clock);
     if (page->result == 0)
         page->result = kv_get_access(page->state, &access);
-    if (page->result == 0)
+    if (page->result == 0 && !page->is_first_reading && !kv_access_is_open(access))
         page->result = examine_keys(page, access);
     kv_access_unref(access);
 }
@@ -212,8 +207,9 @@ static void take_page(struct service *service, const struct leases_page *page) {
     if (page->from == 0)
         leases->read_bytes = 0;
     for (size_t i = 0; i < page->count; i++) {
-        find_or_inherit(service, &page->leases[i], page->key_hashes[i])->unrenewable =
-            page->unrenewable[i];
+        find_or_inherit(service, &page->leases[i])->unrenewable = page->unrenewable[i];
+        /* The first reading checks no keys, because all renewals wait for it. */
+        leases->outdated |= page->is_first_reading && page->leases[i].user > 0;
         leases->read_bytes += page->leases[i].bytes;
     }
     if (page->more || leases->outdated) {
@@ -295,6 +291,7 @@ static void step(struct service *service, uint64_t now) {
     leases->step_at = now + STEP_MS;
     if ((!leases->known || leases->outdated) && !leases->page)
         read_page(service);
+    key_leases_search(service);
     leases->due = leases->stepped;
     leases->stepped = leases->known ? leases->time : 0;
 }

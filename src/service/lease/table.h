@@ -32,6 +32,9 @@ struct lease {
     uint64_t key_hash;  /* of the key, TTL and user for which it may be reused; 0: none */
 };
 
+/* The values of `key_hash` for a lease of an earlier term whose keys have not been read yet. */
+enum { KEY_HASH_UNKNOWN = 1, KEY_HASH_SOUGHT };
+
 /* The state of a call that renews leases. */
 struct renewal {
     uint64_t term;    /* the term in which the renewal arrived */
@@ -81,7 +84,7 @@ struct leases {
     /* The total size of the keys and values attached to the leases in the pages read so far. */
     uint64_t read_bytes;
     struct leases_page *page; /* the page of leases that is being read, or NULL */
-    bool outdated;            /* users or roles have changed since the first page was read */
+    bool outdated;            /* the keys of all leases must be checked, from the first page on */
 
     uint64_t time;       /* the lease clock, in ms */
     uint64_t resumed_at; /* the lease clock at the start of this term */
@@ -95,10 +98,12 @@ struct leases {
     struct deadlines expiries; /* of the leases that are not ending */
     struct list ends;          /* proposals in flight */
     size_t end_count;
-    struct list key_grants; /* proposals in flight */
+    struct list key_grants;            /* proposals in flight */
+    struct buffer searches;            /* of struct key_search: the leases with KEY_HASH_SOUGHT */
+    struct key_search_job *search_job; /* for the first of those, or NULL */
     struct checkpoints checkpoints;
 
-    struct list unready;      /* calls that wait until all leases are known */
+    struct list unready;      /* calls that wait until all leases, or a key_hash, are known */
     struct list renewing;     /* renewals that wait for an end or a checkpoint */
     uint64_t renewed, lapsed; /* counted since the node started */
 };

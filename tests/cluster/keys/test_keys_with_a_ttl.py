@@ -1,17 +1,22 @@
 """Puts with a TTL, through each interface: when the key expires, and that no leases are left behind."""
 
+import os
+import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
 import pytest
 
-from lib import python_package
+from lib import figures, python_package
 from lib.bus import BusError
 from lib.client import Refused
-from lib.cluster import RAFTKVCTL, run
+from lib.cluster import RAFTKV_BENCH, RAFTKVCTL, environment, run
 from lib.ctl import Ctl
-from lib.waiting import LIMIT, wait_until
+from lib.locks import Program, endpoints
+from lib.small_disks import needs_mounts, own_disk
+from lib.values import MIB
+from lib.waiting import LIMIT, SANITIZED, wait_until
 
 TOKEN = "raftkv-token-" + "7" * 64
 HOUR = 3600
@@ -186,6 +191,66 @@ def test_a_put_renews_the_same_lease_after_a_restart_even_if_it_has_other_keys(s
     assert Ctl(*site.login("admin")).json("get", "app/seen")["lease"] == lease
 
 
+def test_keys_whose_leases_would_have_the_same_id_share_none_after_a_restart(make_cluster):
+    [node], keys = make_cluster(1).nodes, (b"key/79754", b"key/162659")
+
+    def put(key):
+        with node.client() as client:
+            client.put(key, b"", ttl_ms=HOUR * 1000)
+            return client.call("get", key=key).item.lease
+
+    first = put(keys[0])
+    node.stop()
+    node.start()
+    second = put(keys[1])
+    node.stop()
+    node.start()
+    assert [put(keys[1]), put(keys[0])] == [second, first] and first != second
+    with node.client() as client:
+        client.call("revoke_lease", lease=first)
+        client.call("revoke_lease", lease=second)
+    assert put(keys[1]) == first, "the keys do not collide"
+
+
+def check_that_only_lack_of_space_lets_a_refused_put_renew(site, value):
+    def remaining():
+        return site.leases()[lease].remaining_ms
+
+    def put(user, *words):
+        return run(RAFTKVCTL, *site.login(user), "put", "app/seen", value, f"--ttl={HOUR}", *words).stderr
+
+    lease = site.lease_of("app/seen")
+    before = site.age(lease)
+    wait_until("it is renewed", lambda: "NoSpace" in put("shop") and remaining() > before)
+    before = site.age(lease)
+    assert put("shop", "--if-value=down") and put("other") and remaining() <= before
+    site.admin.call("remove_role", name="app")
+    assert "PermissionDenied" in put("shop") and remaining() <= before
+
+
+def test_a_put_beyond_the_quota_renews_the_ttl(make_cluster):
+    with ExitStack() as stack:
+        site = Site(make_cluster(1, ["[Raft]", "QuotaBytes=1M"]), stack)
+        put_by_raftkvctl(site, "shop")("app/seen", HOUR)
+        site.admin.put(b"filler", bytes(MIB - 1000))
+        check_that_only_lack_of_space_lets_a_refused_put_renew(site, 2000 * "x")
+
+
+@needs_mounts
+def test_a_put_on_a_full_disk_renews_the_ttl(make_cluster):
+    cluster = make_cluster(0)
+    node = cluster.make_node(bootstrap=True)
+    with ExitStack() as stack:
+        disk = stack.enter_context(own_disk(node))
+        node.start()
+        cluster.nodes.append(cluster.outsiders.pop())
+        site = Site(cluster, stack)
+        put_by_raftkvctl(site, "shop")("app/seen", HOUR)
+        disk.fill(leave=16 * MIB)
+        wait_until("the disk counts as full", lambda: node.status().alarm == "no-space")
+        check_that_only_lack_of_space_lets_a_refused_put_renew(site, "up")
+
+
 def test_no_client_can_take_the_id_of_a_keys_lease(site):
     site.admin.put(b"app/seen", b"", ttl_ms=HOUR * 1000)
     [lease] = site.leases()
@@ -307,3 +372,28 @@ def test_clients_do_not_repeat_a_grant_at_the_limit_of_leases(site):
     assert new_refusals() == 1
     assert "limit of 1000 leases" in run(RAFTKVCTL, *site.login("roleless"), "lease", "grant", "60").stderr
     assert new_refusals() == 1
+
+
+@pytest.mark.long
+@pytest.mark.skipif(SANITIZED, reason="the sanitizers slow down the loading of the leases")
+def test_a_transfer_costs_no_lock_among_a_million_leases(make_cluster, directory):
+    cluster = make_cluster(3)
+    bench = [RAFTKV_BENCH, "get", endpoints(cluster), "--ttl=86400", "--keys=990000", "--value-size=20"]
+    bench += ["--clients=1000", "--pipeline=500", "--seconds=0.5", "--warmup=0"]
+    subprocess.run(bench, env=environment(), check=True, timeout=3000)
+    words = RAFTKVCTL, endpoints(cluster), "lock", "job", "--", "sh", "-c", "echo; read line < done"
+    os.mkfifo(directory / "done")
+    with Program(directory, "lock", *words) as holder:
+        holder.lines(1)
+        for _ in range(3):
+            cluster.change("transfer_leadership", name=cluster.followers()[0].name)
+            leader, began = cluster.leader(), time.monotonic()
+            with leader.client() as client:
+                client.call("leases", limit=1)
+            figures.record("a million leases are loaded", True, seconds=round(time.monotonic() - began, 1))
+            ctl = Ctl(f"--endpoints={leader.client_address}")
+            goal = ctl.json("stats")["leases.renewed"] + 4
+            wait_until("the lock is renewed", lambda: ctl.json("stats")["leases.renewed"] >= goal, interval=1)
+        assert holder.process.poll() is None, holder.said()
+        (directory / "done").write_text("\n")
+        assert holder.wait() == 0

@@ -241,6 +241,18 @@ static void contend(void) {
     }
 }
 
+static void repeat_a_put_after_a_transfer(void) {
+    uint64_t ttl_ms = 3600 * 1000, lease;
+
+    scenario_complete(put_with_ttl(0, ttl_ms));
+    lease = model_at(0, model_last())->lease;
+    transfer_leadership();
+    scenario_pass(2 * SECOND);
+    scenario_wait_for(is_serving, 30, "the members do not agree");
+    scenario_complete(put_with_ttl(0, ttl_ms));
+    must(model_at(0, model_last())->lease == lease, "a new leader does not reuse the lease");
+}
+
 void scenario_run(void) {
     model_set_lease_rules(&(struct model_lease_rules){.applied = note_command});
     scenario_form_cluster(VOTERS, NULL);
@@ -248,6 +260,7 @@ void scenario_run(void) {
     story.session = story.leases[0].id;
     for (unsigned key = 0; key < KEYS; key++)
         story.usual_ttls_ms[key] = any_ttl_ms();
+    repeat_a_put_after_a_transfer();
     contend();
     for (unsigned step = 0; step < STEPS; step++) {
         scenario_start_those_due();

@@ -1,4 +1,5 @@
 /* What the leader does about leases: the time that they get, renewals, and their ends. */
+#include <stdio.h>
 #include <string.h>
 
 #include "tests/support/worlds/service_world.h"
@@ -557,6 +558,82 @@ static void a_restored_cluster_ignores_saved_expiries(void **state) {
     assert_ends_after(LEASE_TTL);
 }
 
+static Raftkv__V1__Request *put_with_ttl(unsigned number) {
+    char key[16];
+    Raftkv__V1__Request *request;
+
+    snprintf(key, sizeof key, "key%u", number);
+    request = put_request(key, "value");
+    request->put->ttl_ms = 3600 * 1000;
+    return request;
+}
+
+static void commit_all(void) {
+    while (world.proposed_count > 0)
+        commit_proposal();
+}
+
+static void have_keys_with_a_ttl(unsigned count) {
+    world.common_protocol = PROTOCOL_MAX;
+    become_leader();
+    for (unsigned i = 0; i < count; i++) {
+        struct caller caller = {0};
+
+        ask(&caller, put_with_ttl(i));
+        commit_all();
+        caller_clear(&caller);
+    }
+}
+
+/* Each put clears a saved expiry, and the disk is so slow that the next put arrives first. */
+static void steady_puts_do_not_keep_an_idle_lease_from_being_saved(void **state) {
+    enum { KEYS = 50 };
+    struct caller callers[KEYS] = {0};
+    struct kv_lease idle;
+    uint8_t *data;
+    size_t size;
+
+    (void)state;
+    have_keys_with_a_ttl(KEYS);
+    run_for(32 * 1000);
+    kv_encode_grant_lease(LEASE_TTL, 1, &data, &size);
+    have_command(data, size);
+    for (unsigned i = 0; i < KEYS; i++) {
+        size_t earlier = world.proposed_count;
+
+        ask(&callers[i], put_with_ttl(i));
+        while (earlier-- > 0)
+            commit_proposal();
+        pass(LEASE_TTL * 9 / 10 / KEYS);
+    }
+    assert_int_equal(kv_read_leases(world.state, 1, 1, &idle, &size), 0);
+    assert_int_equal(idle.id, 1);
+    assert_true(idle.expires_at > 0);
+    commit_all();
+    for (unsigned i = 0; i < KEYS; i++)
+        caller_clear(&callers[i]);
+}
+
+static void a_new_leader_reads_the_keys_of_a_lease_only_for_a_put_that_needs_it(void **state) {
+    struct caller callers[3] = {0};
+
+    (void)state;
+    have_keys_with_a_ttl(3);
+    change_leader(0);
+    commit_all();
+    for (unsigned i = 0; i < 3; i++)
+        ask(&callers[i], put_with_ttl(i));
+    assert_int_equal(world.proposed_count, 0);
+    assert_int_equal(run_jobs(), 1);
+    run_jobs();                                /* the other two share a job */
+    assert_int_equal(world.proposed_count, 3); /* the puts, and no grant */
+    commit_all();
+    for (unsigned i = 0; i < 3; i++) {
+        assert_body(&callers[i], RAFTKV__V1__RESPONSE__BODY_PUT);
+        caller_clear(&callers[i]);
+    }
+}
+
 static void nothing_is_saved_on_full_disks(void **state) {
     (void)state;
     lead_with_checkpoints();
@@ -602,6 +679,8 @@ int main(void) {
         TEST(an_owner_that_renews_rarely_waits_for_one_checkpoint_only),
         TEST(a_renewal_waits_for_a_save_in_flight_to_be_cleared),
         TEST(a_restored_cluster_ignores_saved_expiries),
+        TEST(steady_puts_do_not_keep_an_idle_lease_from_being_saved),
+        TEST(a_new_leader_reads_the_keys_of_a_lease_only_for_a_put_that_needs_it),
         TEST(nothing_is_saved_on_full_disks),
     };
 
