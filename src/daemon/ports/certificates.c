@@ -9,6 +9,7 @@
 #include "base/journal.h"
 #include "base/memory.h"
 #include "config/parser.h"
+#include "daemon/systemd/credentials.h"
 #include "metrics/statistics.h"
 #include "service/cluster/revocations.h"
 #include "tls/expiry.h"
@@ -243,7 +244,8 @@ static int prepare(const struct options *options, const struct certificates *cur
 }
 
 bool certificates_can_be_checked(void) {
-    const char *credentials = getenv("CREDENTIALS_DIRECTORY");
+    ARENA_ON_STACK(paths, 256);
+    const char *credentials = credentials_reach(&paths, getenv("CREDENTIALS_DIRECTORY"));
 
     if (!credentials || access(credentials, R_OK | X_OK) == 0)
         return true;

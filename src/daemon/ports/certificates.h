@@ -29,8 +29,8 @@ struct certificates {
     int64_t expiries[TLS_CRL + 1];
 };
 
-/* Returns false, and logs that, if $CREDENTIALS_DIRECTORY is set but inaccessible. systemd hides
- * the credentials from the commands of ExecReload=. */
+/* Returns false, and logs that, if $CREDENTIALS_DIRECTORY is set but inaccessible, even through
+ * the running node. That happens to the commands of ExecReload= with PrivateUsers=. */
 bool certificates_can_be_checked(void);
 
 /*

@@ -9,6 +9,7 @@
 #include "base/crc32c.h"
 #include "base/file.h"
 #include "base/journal.h"
+#include "daemon/systemd/credentials.h"
 #include "store/fs/owner.h"
 #include "tls/tls.h"
 
@@ -133,7 +134,8 @@ static int find_files(const struct options *options, const char *file, bool of_n
                       struct arena *paths, struct tls_files *files, struct failure *failure) {
     _cleanup_free_ char *copy = xstrdup(file);
     struct search search = {.paths = paths,
-                            .credentials = getenv("CREDENTIALS_DIRECTORY"),
+                            .credentials =
+                                credentials_reach(paths, getenv("CREDENTIALS_DIRECTORY")),
                             .directory = join(paths, dirname(copy), options->name)};
     enum presence certificate =
         find(&search, of_node ? "tls.crt" : "etcd.crt", &files->certificate);
@@ -202,6 +204,10 @@ int tls_side_load(const struct options *options, const char *file, enum tls_side
         return 0;
     }
     files.previous = previous;
+    files.certificate = credentials_reach(&paths, files.certificate);
+    files.key = credentials_reach(&paths, files.key);
+    files.authority = credentials_reach(&paths, files.authority);
+    files.crl = credentials_reach(&paths, files.crl);
     /* etcd's installers make the keys readable only for the user who starts the service. */
     owner_act_as_root(options->etcd_rules);
     r = tls_credentials_load(ret, &files, failure);
