@@ -1,6 +1,7 @@
 #include "daemon/reload.h"
 
 #include "base/journal.h"
+#include "base/starts_with.h"
 #include "daemon/source_record.h"
 
 struct tally {
@@ -43,9 +44,15 @@ bool reload_options(struct options *options, const char *file, option_report rep
     options_take_over(options, &newer, say_change, &tally);
     journal_field(&done, "RAFTKV_TAKEN_OVER=%u", tally.taken_over);
     journal_field(&done, "RAFTKV_WAITING=%u", tally.waiting);
-    journal_with(LOG_INFO, done.fields,
-                 "The configuration was read again: %u changes applied, %u need a restart.",
-                 tally.taken_over, tally.waiting);
+    /* raftkv-etcd passes a copy of its settings in memory, which never changes. */
+    if (starts_with(file, "/proc/self/fd/"))
+        journal_with(LOG_NOTICE, done.fields,
+                     "Each TLS file was read again, but no setting. A changed setting takes effect "
+                     "only when the node is restarted.");
+    else
+        journal_with(LOG_INFO, done.fields,
+                     "The configuration was read again: %u changes applied, %u need a restart.",
+                     tally.taken_over, tally.waiting);
     return true;
 }
 
