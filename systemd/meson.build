@@ -52,6 +52,14 @@ foreach name : ['raftkv-singleton@.service', 'raftkv-guard@.service', 'raftkv-pu
 endforeach
 install_data('raftkv-singleton-generator', install_dir: generator_directory, install_mode: 'rwxr-xr-x')
 install_data('raftkv-try-restart', install_dir: get_option('libexecdir'), install_mode: 'rwxr-xr-x')
+foreach name, unit : {'raftkv-restart@.service': 'raftkv@%i.service', 'raftkv-etcd-restart.service': 'raftkv-etcd.service'}
+  configure_file(
+    input: 'raftkv-restart.service.in',
+    output: name,
+    configuration: {'LIBEXECDIR': get_option('prefix') / get_option('libexecdir'), 'UNIT': unit},
+    install_dir: unit_directory,
+  )
+endforeach
 install_data('needrestart.conf', 'needrestart-nodes.conf', rename: ['raftkv.conf', 'raftkv-nodes.conf'],
   install_dir: get_option('sysconfdir') / 'needrestart/conf.d')
 rotate_unit = configure_file(

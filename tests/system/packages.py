@@ -18,12 +18,12 @@ class Packages:
         directory = self.files[0].parent
         return Packages([next(directory.glob(f"{name}_*.deb")) for name in ("libraftkv0", "python3-raftkv")])
 
-    def install(self, host):
+    def install(self, host, **options):
         """apt finds the dependencies in its cache. Returns all that it has printed."""
         for file in self.files:
             host.copy_in(file, f"/tmp/{file.name}")
         paths = [f"/tmp/{file.name}" for file in self.files]
-        return host.run("sh", "-c", 'apt-get -y --allow-downgrades install "$@" 2>&1', "sh", *paths)
+        return host.run("sh", "-c", 'apt-get -y --allow-downgrades install "$@" 2>&1', "sh", *paths, **options)
 
 
 def in_directory(directory):

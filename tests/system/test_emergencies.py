@@ -51,7 +51,7 @@ def play(site, directory, *options):
         python.chmod(0o755)
         lines += ["[shop]" if name == "web" else "[raftkv]", f"{name} ansible_python_interpreter={python}"]
     (directory / "inventory").write_text("\n".join(lines))
-    [text] = blocks(document("docs/guide/ansible.md"), "yaml")
+    text = blocks(document("docs/guide/ansible.md"), "yaml")[0]
     (directory / "play.yml").write_text(text)
     variables = {**os.environ, "ANSIBLE_PIPELINING": "1", "HOME": str(directory), "LC_ALL": "C.UTF-8"}
     result = subprocess.run(

@@ -121,7 +121,8 @@ def test_an_upgrade_restarts_the_running_nodes_of_a_host_one_after_the_other(mak
 
     with Load(cluster, host) as load:
         load.wait_for(10)
-        packages.install(host)
+        packages.install(host, limit=300)
+        wait_until("all are restarted", lambda: not host.run("systemctl", "list-units", "--no-legend", "raftkv-restart@*"))
         load.wait_for(10)
     load.assert_whole()
     wait_for_versions(cluster)
@@ -139,10 +140,13 @@ def test_an_upgrade_restarts_the_running_nodes_of_a_host_one_after_the_other(mak
 
 
 def needrestart_restarts(host, unit):
-    """Evaluates the rule as needrestart does for a unit that it wants to restart."""
-    rules = """do $_ for glob '/etc/needrestart/conf.d/raftkv*.conf';
-        print grep { $ARGV[0] =~ $_ && !$nrconf{override_rc}{$_} } keys %{$nrconf{override_rc}}"""
-    return not host.run("perl", "-e", rules, unit)
+    """Treats the unit as needrestart does one that it wants to restart."""
+    rules = """sub restart_cmd { qw(systemctl restart), @_ }
+        do $_ for glob '/etc/needrestart/conf.d/raftkv*.conf';
+        system restart_cmd(@ARGV) unless grep { $ARGV[0] =~ $_ && !$nrconf{override_rc}{$_} } keys %{$nrconf{override_rc}}"""
+    before = host.show(unit, "MainPID")
+    host.run("perl", "-e", rules, unit)
+    return host.show(unit, "MainPID") != before
 
 
 def assert_is_left_running(host, package, unit, reason):
@@ -181,7 +185,6 @@ def test_an_upgrade_leaves_a_node_running_that_would_not_start_again(make_host, 
     host.run("chmod", "600", drop_in)
     assert_is_left_running(host, "raftkv", invalid.unit, "Permission denied")
     host.run("rm", drop_in, "/etc/raftkv/valid.conf.d/new.conf")
-    restart_no_further_node_after_a_failure(host, invalid, valid)
     check_with_errors_in_the_unit(host, valid)
     check_in_other_sandboxes(host, valid)
 
@@ -202,7 +205,7 @@ def check_with_errors_in_the_unit(host, node):
     drop_in = f"/etc/systemd/system/{node.unit}.d/errors.conf"
     host.write(drop_in, "[Service]\nUser=unknown\n")
     host.run("systemctl", "daemon-reload")
-    assert_is_left_running(host, "raftkv", node.unit, "status=217/USER")
+    assert_is_left_running(host, "raftkv", node.unit, "User= has changed")
 
     files = "EnvironmentFile=-/etc/optional.env\nEnvironmentFile=/etc/a required.env"
     host.write(drop_in, f"[Service]\n{files}\n")
@@ -233,23 +236,6 @@ def check_in_other_sandboxes(host, node):
         host.write(drop_in, "[Node]\nListenMetrics=127.0.0.1:444\n")
         assert not needrestart_restarts(host, node.unit), sandbox
         host.run("rm", drop_in)
-
-
-def restart_no_further_node_after_a_failure(host, first, second):
-    drop_in, process = f"/etc/systemd/system/{first.unit}.d/unforeseen.conf", second.show("MainPID")
-    host.write(drop_in, "[Service]\nExecStartPre=test ! -e /etc/unforeseen\n")
-    host.run("systemctl", "daemon-reload")
-    first.systemctl("restart")
-    host.write("/etc/unforeseen", "")
-    said = host.complete("dpkg-reconfigure", "raftkv").stderr
-    failure = f"{first.unit} has failed to start again, and is down"
-    assert failure in said and second.show("MainPID") == process
-    wait_until("the journal has it", lambda: failure in host.journal("--priority=err", "-t", "raftkv"))
-    assert not needrestart_restarts(host, second.unit)
-    host.run("rm", drop_in)
-    host.run("systemctl", "daemon-reload")
-    first.systemctl("restart")
-    assert needrestart_restarts(host, second.unit)
 
 
 def test_a_unit_after_the_target_waits_for_the_nodes_at_boot(host):
@@ -369,7 +355,9 @@ def test_raftkv_etcd_runs_as_a_service_with_its_environment_file(make_host, pack
     host.write(drop_in, f"[Service]\nLoadCredential=settings:/etc/etcd.yaml\n{command}\n")
     host.run("systemctl", "daemon-reload")
     host.run("systemctl", "restart", unit)
-    assert_is_left_running(host, "raftkv-etcd", unit, "/settings --check-restart")
+    process = host.show(unit, "MainPID")
+    assert "is not checked" in host.complete("dpkg-reconfigure", "raftkv-etcd").stderr
+    assert host.show(unit, "MainPID") not in (process, "0")
     host.run("rm", drop_in)
     host.write("/etc/default/raftkv-etcd", 'ETCD_NAME="etcd-1"\n')
 

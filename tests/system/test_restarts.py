@@ -10,6 +10,7 @@ from packages import Packages
 from roots import pristine_root, suites
 
 UNIT = "raftkv@db.service"
+JOB = "raftkv-restart@db.service"
 UNITS = "/etc/systemd/system"
 SETTINGS = "/etc/raftkv/db.conf.d/new.conf"
 INVALID = "[Node]\nListenMetrics=192.0.2.1:4713\n"
@@ -48,13 +49,13 @@ def start_with(host, *settings):
     host.run("systemctl", "restart", UNIT)
 
 
-def refusal(host):
-    return host.complete("/usr/libexec/raftkv-try-restart", "--ask", UNIT, ok=(1,)).stderr
+def messages(host):
+    return host.complete("/usr/libexec/raftkv-try-restart", UNIT).stderr
 
 
 def restarts(host, *command):
     before = host.show(UNIT, "MainPID")
-    host.run(*command or ("sh", "/var/lib/dpkg/info/raftkv.postinst", "configure", "0.10.0"))
+    host.run(*command or ("sh", "/var/lib/dpkg/info/raftkv.postinst", "configure", "0.11.0"))
     assert host.show(UNIT, "ActiveState") == "active"
     return host.show(UNIT, "MainPID") != before
 
@@ -87,49 +88,13 @@ def test_a_data_directory_that_has_become_read_only_fails_the_check(host):
 def test_the_check_counts_for_another_path_of_the_program(host, program):
     start_with(host, "ExecStart=", f"ExecStart={program} %i")
     host.write(SETTINGS, INVALID)
-    assert not restarts(host) and "Cannot listen" in refusal(host)
+    assert not restarts(host) and "Cannot listen" in messages(host)
 
 
-@pytest.mark.parametrize(
-    "command",
-    [
-        "ExecStart=\nExecStart=/usr/local/sbin/raftkvd %i",
-        "ExecStart=\nExecStart=raftkd %i",
-        "ExecStart=\nExecStart=/usr/sbin/raftkvd --confg=/etc/raftkv/db.conf %i",
-        "ExecStart=\nExecStart=/root/wrapper /usr/sbin/raftkvd %i",  # which the sandbox hides
-        "ExecStart=/usr/sbin/raftkvd %i",  # a second one
-        "ExecCondition=false",
-        " ExecStartPre = false",
-        "ExecStartPost=false",
-        "Type=forking",
-        "[Unit]\nConditionPathIsMountPoint=/srv/data",
-        "[Unit]\nAssertPathExists=/srv/data",
-        "[Unit]\nRequisite=rescue.target",
-    ],
-)
-def test_an_upgrade_is_never_the_first_to_try_what_only_a_start_uses(host, command):
-    host.run("install", "/usr/bin/env", "/root/wrapper")
-    change_unit(host, command)
-    assert not restarts(host)
-    assert f"{UNITS}/{UNIT}.d/new.conf has changed" in refusal(host)
-
-
-def test_a_copy_of_the_unit_is_untried_even_with_an_old_date(host):
-    host.run("cp", "--preserve", host.show(UNIT, "FragmentPath"), f"{UNITS}/{UNIT}")
-    assert not restarts(host)
-    host.run("systemctl", "restart", UNIT)
-    assert restarts(host)
-
-
-@pytest.mark.parametrize("command", ["ExecStart=\nExecStart={} /usr/sbin/raftkvd %i", "ExecStartPre={} true"])
-def test_the_program_of_a_start_command_must_still_be_executable(host, command):
-    host.run("install", "/usr/bin/env", "/opt/wrapper")
-    start_with(host, command.format("/opt/wrapper"), "ExecStartPre=-/opt/optional")
-    assert restarts(host)
-    for damage in ("chmod", "644"), ("rm",):
-        host.run(*damage, "/opt/wrapper")
-        assert not restarts(host)
-        assert "/opt/wrapper is missing or not executable" in refusal(host)
+def test_a_node_that_does_not_start_again_is_reported(host):
+    change_unit(host, "ExecCondition=false")
+    assert f"{UNIT} has failed to start again, and is down" in messages(host)
+    assert "is down" in host.journal("--identifier=raftkv", "--priority=err")
 
 
 def test_a_wrapper_from_the_units_search_path_is_accepted(host):
@@ -147,23 +112,11 @@ def test_a_check_counts_that_a_drop_in_adds_to_the_units_own(host):
     assert not restarts(host)
 
 
-@pytest.mark.parametrize(
-    "change",
-    [
-        "ExecStart=\nExecStart=raftkvd --config /etc/raftkv/raftkvd db",  # ends like the checked command
-        "ExecReload=\nExecReload=kill -HUP $MAINPID",
-    ],
-)
-def test_a_node_without_a_check_keeps_running_until_the_advised_line_is_added(host, change):
-    host.run("sh", "-ec", "cd /etc/raftkv; ln -sf db.conf raftkvd; ln -sfT db.conf.d raftkvd.d")
-    start_with(host, change)
-    assert not restarts(host)
-    file, lines, command = re.search(r"(?s)into\n(\S+):\n(.*)Then .*? with: (.*)", refusal(host)).groups()
-    host.write(file, lines)
+def test_a_node_with_other_arguments_is_still_checked(host):
+    start_with(host, "ExecStart=", "ExecStart=/usr/sbin/raftkvd --bus=none %i")
+    assert restarts(host)
     host.write(SETTINGS, INVALID)
-    assert not restarts(host, "sh", "-c", command)
-    host.run("rm", SETTINGS)
-    assert restarts(host, "sh", "-c", command) and restarts(host)
+    assert not restarts(host)
 
 
 @pytest.mark.parametrize(
@@ -179,38 +132,37 @@ def test_the_check_does_not_give_the_data_to_another_user(host, running, pending
     assert not restarts(host) and host.run(*owner) == before
 
 
-def test_wrong_arguments_stop_no_node_that_was_started_before_systemd_read_them(host):
-    host.write(f"{UNITS}/{UNIT}.d/new.conf", "[Service]\nExecStart=\nExecStart=raftkvd --confg=x %i\n")
-    host.run("systemctl", "restart", UNIT)
-    assert not restarts(host)
-
-
 @pytest.mark.parametrize(
-    "command",
+    "change",
     [
-        "flock /var/lib/raftkv/%i /usr/sbin/raftkvd %i",
-        "/opt/bin/raftkvd %i",
-        "sh -c 'exec /usr/sbin/raftkvd \"$0\"' %i",
+        "ExecStart=\nExecStart=flock /var/lib/raftkv/%i /usr/sbin/raftkvd %i",
+        "ExecStart=\nExecStart=/opt/bin/raftkvd %i",
+        "ExecStart=\nExecStart=raftkvd --config /etc/raftkv/db.conf db",
+        "ExecReload=",
     ],
 )
-def test_a_node_whose_wrapper_prevents_the_check_is_restarted_with_a_warning(host, command):
+def test_a_node_whose_commands_prevent_the_check_is_restarted_with_a_warning(host, change):
     host.write("/opt/bin/raftkvd", '#!/bin/sh\n/usr/sbin/raftkvd "$@"\n')
     host.run("chmod", "755", "/opt/bin/raftkvd")
-    start_with(host, "NotifyAccess=all", "WatchdogSec=0", "ExecStart=", f"ExecStart={command}")
-    assert "is not checked" in host.complete("/usr/libexec/raftkv-try-restart", "--ask", UNIT).stderr
-    assert restarts(host)
+    start_with(host, "NotifyAccess=all", "WatchdogSec=0", change)
+    before = host.show(UNIT, "MainPID")
+    assert "is not checked" in messages(host)
+    assert host.show(UNIT, "MainPID") not in (before, "0")
 
 
-def test_a_node_with_credentials_is_checked_without_them(host):
-    host.run("mv", "/etc/raftkv/db/tls.key", "/root/db.key")
-    change_unit(host, "LoadCredential=tls.key:/root/db.key")
+@pytest.mark.parametrize("key", ["", f"/run/credentials/{UNIT}/tls.key"], ids=["found", "named"])
+def test_a_node_with_a_credential_has_its_other_files_checked(host, key):
+    """The source of the credential is in the usual place, but the node cannot read it there."""
+    host.run("cp", "-a", "/etc/raftkv/db", "/root/db")
+    host.run("chown", "root:root", "/etc/raftkv/db/tls.key")
+    host.write(SETTINGS, f"[TLS]\nKey={key}\n")
     try:
-        host.run("systemctl", "restart", UNIT)
+        start_with(host, "LoadCredential=tls.key:/etc/raftkv/db/tls.key")
         assert restarts(host)
-        host.write(SETTINGS, INVALID)
-        assert not restarts(host)
+        host.run("sh", "-ec", "cd /etc/raftkv/db; umask 077; cat tls.crt > new; mv new tls.crt")
+        assert not restarts(host) and "tls.crt: Permission denied" in messages(host)
     finally:
-        host.run("mv", "/root/db.key", "/etc/raftkv/db/tls.key")
+        host.run("sh", "-ec", "rm -r /etc/raftkv/db; mv /root/db /etc/raftkv")
 
 
 def test_a_node_whose_configuration_is_a_credential_is_restarted(host):
@@ -241,16 +193,24 @@ def test_raftkv_etcd_is_restarted_if_its_configuration_is_a_credential(host, pac
         before = host.show(unit, "MainPID")
         host.run("dpkg-reconfigure", "raftkv-etcd")
         assert host.show(unit, "MainPID") not in (before, "0")
+        host.run("systemctl", "reload-or-restart", unit)
+        wait_until("it asks for a restart", lambda: "the node is restarted" in host.journal("-u", unit))
+        assert "0 need a restart" not in host.journal("-u", unit)
     finally:
         host.run("systemctl", "stop", unit)
 
 
-def test_an_upgrade_does_not_wait_for_a_node_that_is_starting(host):
-    change_unit(host, "ExecStartPost=sleep infinity")
+def test_a_node_that_is_starting_is_restarted_once_it_can_be_checked(host):
+    change_unit(host, "ExecStartPost=sh -c 'until test -e /run/go; do sleep 0.2; done'")
     host.run("systemctl", "restart", "--no-block", UNIT)
     wait_until("it is starting", lambda: host.show(UNIT, "SubState") == "start-post")
-    assert "is still starting" in host.complete("dpkg-reconfigure", "raftkv").stderr
-    host.run("systemctl", "stop", UNIT)
+    before = host.show(UNIT, "MainPID")
+    host.run("systemctl", "start", "--no-block", JOB)
+    wait_until("the restart waits", lambda: "still starting" in host.show(JOB, "StatusText"))
+    assert f"{JOB} goes on waiting" in messages(host)
+    host.write("/run/go", "")
+    wait_until("the restart has ended", lambda: host.show(JOB, "ActiveState") == "inactive")
+    assert host.show(UNIT, "MainPID") not in (before, "0")
 
 
 def test_needrestart_checks_only_a_node_that_it_would_restart(host):
@@ -275,14 +235,16 @@ def test_needrestart_checks_only_a_node_that_it_would_restart(host):
     for seed in range(4):  # decides the order of the rules on Debian 12
         assert not restarts(host, "env", f"PERL_HASH_SEED={seed}", *automatic)
     host.run("rm", exclusion)
-    assert restarts(host, *automatic)
+    before = host.show(UNIT, "MainPID")
+    said = host.run("sh", "-c", 'exec "$@" 2>&1', "sh", *automatic)
+    assert f"raftkv-try-restart {UNIT}" in said and f"systemctl restart {UNIT}" not in said
+    assert host.show(UNIT, "MainPID") not in (before, "0")
 
 
-@pytest.mark.parametrize("heading", ["# Upgrades", "## Downgrades"])
-def test_the_recipe_fails_while_the_old_program_runs(host, heading):
+def test_the_recipe_for_a_downgrade_fails_while_the_old_program_runs(host):
     """A single node is never strictly healthy, and the package is installed already."""
-    [recipe] = blocks(section("docs/guide/upgrades.md", heading), "sh")[:1]
-    recipe = re.sub(r"_[\d.]+_", "_", recipe) if heading == "## Downgrades" else recipe
+    [recipe] = blocks(section("docs/guide/upgrades.md", "## Downgrades"), "sh")
+    recipe = re.sub(r"_[\d.]+_", "_", recipe)
     recipe = "cd /root; " + recipe.replace(" --strict", "").replace("install", "-y --reinstall install")
     host.write(SETTINGS, INVALID)
     assert "(deleted)" in host.fails("sh", "-c", recipe).output

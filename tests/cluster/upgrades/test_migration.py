@@ -15,7 +15,7 @@ from lib.client import Refused
 from lib.cluster import RAFTKVD, Node, make_directory, run
 from lib.faults import FAILING_DISK
 from lib.protocol import raftkv
-from lib.releases import LAST_0_1, REPOSITORY, build_release
+from lib.releases import LAST_0_1, build_release
 from lib.small_disks import needs_mounts, own_disk
 from lib.values import MIB
 from lib.waiting import LIMIT, wait_until
@@ -283,22 +283,3 @@ def test_a_lack_of_space_is_reported_before_anything_changes(node, original):
         node.start()
         assert node.contents() == original.contents
         node.stop()
-
-
-@pytest.mark.parametrize("outcome, restarted", [("follower", "a b"), ("Cannot migrate the state", "a")])
-def test_the_package_waits_for_a_migration_and_stops_at_a_failed_one(directory, outcome, restarted):
-    script = (REPOSITORY / "systemd/raftkv-try-restart").read_text().replace("/run/", f"{directory}/")
-    mocks = f"""
-        timeout() {{ [ "$4" = a ] || [ -e waited ] || exit 9; echo "$4" >> restarted; return 124; }}
-        sleep() {{ touch waited; }}
-        systemctl() {{
-            if [ "$3" = is-active ]; then [ '{outcome}' = follower ]
-            elif [ "$3" = --value ]; then echo 1
-            elif [ -e waited ]; then echo 'StatusText={outcome}'
-            else echo 'StatusText=migrating the state'; echo ActiveState=activating
-            fi
-        }}"""
-    script = script.replace("systemd-cat", "true")
-    result = run("sh", "-c", f"{mocks}\n{script}", "sh", "a", "b", cwd=directory)
-    assert result.returncode == (0 if outcome == "follower" else 1), result.stderr
-    assert (directory / "restarted").read_text().split() == restarted.split()

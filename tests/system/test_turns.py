@@ -1,0 +1,422 @@
+"""Upgrades that nobody watches restart the members in turn, and never cost a cluster its majority."""
+
+import os
+import re
+import shlex
+import subprocess
+import threading
+
+import pytest
+from documents import blocks, document, section
+
+from hosts import Host, wait_until
+from lib.releases import LATEST, build_release
+from packages import in_directory
+from roots import pristine_root, suites
+from singletons import UNITS, each, follow_text, form_cluster
+
+on_each_release = pytest.mark.parametrize("suite", suites())
+INSTALL, AWAIT_VERSION = blocks(document("docs/guide/upgrades.md"), "sh")[:2]
+REBOOTS = "docs/guide/reboots.md"
+SCRIPT = "/usr/libexec/raftkv-try-restart"
+TURN = "reboot/turn"
+TCP = 6  # the hosts have no /etc/protocols
+ROLLOUT = 400  # seconds; only a test that fails waits that long
+NOT_FOUND = 12
+
+
+class Site:
+    """Boots members, which have the new packages in /root."""
+
+    def __init__(self, work, packages):
+        self.work, self.packages, self.hosts = work, packages, []
+
+    def form(self, suite=None, count=3, released=False):
+        """Without a suite, the Debian releases alternate."""
+        installed = in_directory(build_release(LATEST, "packages")) if released else self.packages
+        for index in range(count):
+            root = pristine_root(suite or suites()[index % len(suites())])
+            self.hosts.append(Host(self.work, root, 212 + index))
+            self.hosts[-1].boot()
+
+        def prepare(host):
+            installed.install(host)
+            host.write("/etc/raftkv/conf.d/patient.conf", "[Raft]\nElectionTimeoutSec=3s\n")
+            for file in self.packages.files:
+                host.copy_in(file, f"/root/{file.name}")
+
+        each(prepare, self.hosts)
+        form_cluster(self.hosts)
+        if count >= 3:
+            wait_until_healthy(self.hosts[0])
+        return self.hosts
+
+
+@pytest.fixture
+def site(work, bare_hosts, packages):
+    site = Site(work, packages)
+    yield site
+    for host in site.hosts:
+        if host.is_on():
+            print(host.journal("--lines=40", "--output=short-precise", "--unit=raftkv*", "--unit=reboot*"))
+        host.scrap()
+
+
+def unit(host):
+    return f"raftkv@{host.name}.service"
+
+
+def job(host):
+    return f"raftkv-restart@{host.name}.service"
+
+
+def process(host):
+    return host.show(unit(host), "MainPID")
+
+
+def errors(host):
+    return host.journal("--identifier=raftkv", "--priority=err")
+
+
+def wait_until_healthy(host):
+    wait_until("the cluster is healthy", lambda: host.run("raftkvctl", "health", "--strict"))
+
+
+def before_each_start(hosts, command):
+    for host in hosts:
+        host.write(f"{UNITS}/{unit(host)}.d/local.conf", f"[Service]\nExecStartPre={command}\n")
+    each(lambda host: host.run("systemctl", "daemon-reload"), hosts)
+
+
+def upgrade(host):
+    """Returns the output. Installing a package over itself also runs the scripts of an upgrade."""
+    return host.run("sh", "-c", "dpkg --install /root/raftkv_*.deb 2>&1", limit=ROLLOUT)
+
+
+def upgrade_a_library(host):
+    """apt then calls needrestart, here in the automatic mode that is Ubuntu's default."""
+    host.run("sh", "-ec", "cd /usr/lib/*-linux-gnu*/; old=$(readlink libuv.so.1); cp $old new; mv new $old")
+    return host.run("sh", "-c", "needrestart -l -r a 2>&1", limit=ROLLOUT)
+
+
+def install(host, package):
+    command = f"NEEDRESTART_SUSPEND=1 apt-get -y --no-install-recommends install {package}"
+    host.run("sh", "-c", command, limit=ROLLOUT)
+
+
+def request_restart(host):
+    host.run("systemctl", "start", "--no-block", job(host))
+
+
+def waits_for(host, reason):
+    wait_until(f"it waits for {reason}", lambda: re.search(reason, host.show(job(host), "StatusText")))
+
+
+def runs_old_files(host):
+    pid = process(host)
+    return pid == "0" or re.search(r"/usr/.*\(deleted\)", host.run("cat", f"/proc/{pid}/maps"))
+
+
+def wait_for_the_rollout(hosts):
+    for host in hosts:
+        wait_until("it is done", lambda: host.show(job(host), "ActiveState") == "inactive", ROLLOUT)
+        assert not runs_old_files(host)
+    wait_until_healthy(hosts[0])
+
+
+def assert_took_turns(hosts):
+    """Each node was stopped some seconds after the one before it was ready. All hosts have one clock."""
+    stamps = ("ActiveExitTimestampMonotonic", "ActiveEnterTimestampMonotonic")
+    pauses = sorted([int(host.show(unit(host), stamp)) / 1e6 for stamp in stamps] for host in hosts)
+    assert pauses[0][0] > 0, "a node was not restarted"
+    for (_, up), (down, _) in zip(pauses, pauses[1:]):
+        assert up + 5 < down, pauses
+
+
+def assert_holds_back(hosts, patch, reason):
+    """The patch leaves these nodes running, and they still form a majority."""
+    before = each(process, hosts)
+    for host, said in zip(hosts, each(patch, hosts)):
+        assert f"{job(host)} goes on waiting" in said, said
+        waits_for(host, reason)
+    assert each(process, hosts) == before
+    hosts[0].run("raftkvctl", "--timeout=60", "put", "app/colour", "red")
+
+
+def break_and_repair(hosts, patch):
+    """A start command needs a file that is missing on all machines. It stands for any fault that shows only
+    at the next start. The other machines are patched while the first node is down."""
+    first, *others = hosts
+    before_each_start(hosts, "test -e /srv/mounted")
+    said = []
+    patching = threading.Thread(target=lambda: said.append(patch(first)))
+    patching.start()
+    wait_until("the first node is down", lambda: process(first) == "0", ROLLOUT)
+    assert_holds_back(others, patch, f"{first.name} does not answer")
+    patching.join()
+    assert f"{job(first)} goes on waiting" in said[0]
+    wait_until("the failure is logged", lambda: f"{unit(first)} is not back" in errors(first))
+    wait_until("the reason is logged", lambda: f"{first.name} does not answer" in errors(others[0]))
+    each(lambda host: host.write("/srv/mounted", ""), hosts)
+    wait_for_the_rollout(hosts)
+    assert_took_turns(hosts)
+
+
+def test_a_fault_that_all_machines_share_costs_one_node_until_it_is_repaired(site):
+    break_and_repair(site.form(), upgrade)
+
+
+def test_the_latest_release_is_upgraded_on_all_machines_at_once(site):
+    hosts = site.form(released=True)
+    waiting = subprocess.Popen(hosts[0].enter("timeout", ROLLOUT, "sh", "-c", AWAIT_VERSION))
+    command = "cd /root; " + INSTALL.replace("install", "-y install")
+    each(lambda host: host.run("sh", "-c", command, limit=ROLLOUT), hosts)
+    assert waiting.wait() == 0
+    assert not any(map(runs_old_files, hosts))
+    assert_took_turns(hosts)
+
+
+@pytest.mark.long
+@on_each_release
+def test_needrestart_stops_at_a_shared_fault_too(site, suite):
+    hosts = site.form(suite)
+    each(lambda host: install(host, "needrestart"), hosts)
+    break_and_repair(hosts, upgrade_a_library)
+
+
+@pytest.mark.long
+def test_a_shared_fault_costs_only_one_of_five_voters(site):
+    break_and_repair(site.form(count=5), upgrade)
+
+
+@pytest.mark.long
+@on_each_release
+def test_slow_starts_do_not_overlap_and_apt_does_not_wait_for_them(site, suite):
+    """apt calls needrestart after the package's script, which must not wait a second time."""
+    hosts = site.form(suite)
+    each(lambda host: install(host, "needrestart"), hosts)
+    before_each_start(hosts, "sleep 40")
+
+    def patch(host):
+        assert "goes on waiting" in upgrade(host)
+        began = host.show(job(host), "InvocationID")
+        host.run("needrestart", "-l", "-r", "a")
+        assert host.show(job(host), "InvocationID") == began
+
+    each(patch, hosts)
+    wait_for_the_rollout(hosts)
+    assert_took_turns(hosts)
+
+
+@pytest.mark.long
+@on_each_release
+def test_a_machine_that_is_off_holds_up_the_rollout_unless_it_is_a_non_voter(site, suite):
+    off, *others = site.form(suite, count=4)
+    others[-1].run("dpkg", "--remove", "raftkv-client")  # turns do not need it
+    off.shut_down()
+    assert_holds_back(others, upgrade, f"{off.name} does not answer")
+    others[0].run("timeout", "10", "sh", "-c", AWAIT_VERSION, ok=(124,))  # its version is unknown
+    others[0].run("raftkvctl", "demote-voter", off.name)
+    for host in others:
+        wait_until("it is restarted", lambda: host.show(job(host), "ActiveState") == "inactive", ROLLOUT)
+    assert_took_turns(others)
+
+
+def refuse_new_connections(host):
+    """As a new firewall that lacks a rule for the peer port, and lets established connections go on."""
+    rule = ("ip", "rule", "add", "ipproto", TCP, "dport", 4712)
+    for line in host.run("ss", "-Htn", "state", "established", "dport", "=", ":4712").splitlines():
+        host.run(*rule, "sport", line.split()[2].rpartition(":")[2], "priority", 100, "lookup", "main")
+    host.run(*rule, "priority", 200, "prohibit")
+
+
+@pytest.mark.long
+@on_each_release
+def test_a_node_that_cannot_rejoin_stops_the_rollout_but_does_not_wait_for_itself(site, suite):
+    first, *others = hosts = site.form(suite)
+    each(refuse_new_connections, hosts)
+    said = upgrade(first)
+    assert f"{job(first)} goes on waiting" in said
+    waits_for(first, "is not back after its restart: it has no leader")
+    assert_holds_back(others, upgrade, f"{first.name} does not answer")
+    upgrade(first)
+    wait_until("it is restarted without a turn", lambda: not runs_old_files(first))
+    each(lambda host: host.run("ip", "rule", "del", "priority", 200), hosts)
+    wait_for_the_rollout(hosts)
+
+
+@pytest.mark.long
+def test_a_node_that_is_the_only_ill_one_is_restarted(site):
+    """Its disk is full. The other nodes wait for it."""
+    ill, other, _ = site.form()
+    data = f"/var/lib/raftkv/{ill.name}"
+    ill.run("systemctl", "stop", unit(ill))
+    ill.run("sh", "-ec", f"cd {data}; mount -t tmpfs -o size=200m none {data}; cp -a . {data}")
+    ill.run("systemctl", "start", unit(ill))
+    ill.run("sh", "-c", f"cat /dev/zero > {data}/filler", ok=(1,))
+    status = "raftkvctl put a b; raftkvctl status"
+    wait_until("it has the alarm", lambda: "no-space" in other.run("sh", "-c", status))
+    before = process(other), process(ill)
+    each(request_restart, [other, ill])
+    wait_until("it is restarted", lambda: process(ill) != before[1], ROLLOUT)
+    waits_for(other, f"not all voters are well.*{ill.name}")
+    assert process(other) == before[0]
+
+
+@pytest.mark.long
+def test_nodes_that_a_fault_holds_back_outlast_an_outage_and_a_replacement(site):
+    """The script's times are shortened, so that a wrong restart and the daily error would come soon."""
+    lost, waiting, third = site.form()
+    waiting.run("sed", "-i", "s/PATIENCE_SECONDS=60/PATIENCE_SECONDS=3/; s/=86400/=5/", SCRIPT)
+
+    def keeps_waiting(reason):
+        wait_until("the error is repeated", lambda: errors(waiting).count(reason) >= 3)
+        assert process(waiting) == before
+
+    before = process(waiting)
+    lost.shut_down()
+    third.run("raftkvctl", "--timeout=60", "put", "app/colour", "red")
+    request_restart(waiting)
+    keeps_waiting(f"{lost.name} does not answer")
+    third.run("systemctl", "stop", unit(third))
+    keeps_waiting("it has no leader")
+    third.run("systemctl", "start", unit(third))
+    wait_until("it is removed", lambda: third.run("raftkvctl", "member", "remove", lost.name) or True)
+    keeps_waiting("fewer than three voters")
+
+
+@pytest.mark.long
+def test_the_check_runs_in_the_turn_and_a_node_that_fails_it_gives_the_turn_up(site):
+    first, second, _ = site.form()
+    first.run("raftkvctl", "put", TURN, "lost-machine 1 1")
+    before = process(first)
+    request_restart(first)
+    waits_for(first, "lost-machine has the turn")
+    first.write("/etc/raftkv/conf.d/new.conf", "[Node]\nListenMetrics=192.0.2.1:4713\n")
+    first.run("raftkvctl", "delete", TURN)
+    wait_until("it has given up", lambda: first.show(job(first), "ActiveState") == "inactive")
+    assert "Cannot listen on 192.0.2.1:4713" in errors(first) and process(first) == before
+    first.run("raftkvctl", "get", TURN, ok=(NOT_FOUND,))
+    before = process(second)
+    second.run("systemctl", "start", job(second))
+    assert process(second) != before
+
+
+@pytest.mark.long
+def test_a_node_that_has_lost_the_bus_for_a_moment_still_waits_for_its_turn(site):
+    first, second, _ = site.form()
+    second.run("raftkvctl", "put", TURN, "lost-machine 1 1")
+    before = process(first)
+    first.run("systemctl", "kill", "--signal=STOP", unit(first))
+    first.run("systemctl", "restart", "dbus")
+    request_restart(first)
+    waits_for(first, "does not answer on the bus")
+    first.run("systemctl", "kill", "--signal=CONT", unit(first))
+    waits_for(first, "lost-machine has the turn")
+    assert process(first) == before
+
+
+@pytest.mark.long
+def test_one_of_two_voters_is_restarted_at_once_and_the_upgrade_says_that_it_has_no_leader(site):
+    off, host = site.form(count=2)
+    off.shut_down()
+    said = upgrade(host)
+    assert not runs_old_files(host) and "is not back after its restart: it has no leader" in said, said
+
+
+@pytest.mark.long
+def test_a_reboot_and_a_restart_wait_for_each_other(site):
+    """The rebooting machine has the released copy of reboot-in-turn."""
+    restarting, rebooting, third = site.form()
+    released = in_directory(build_release(LATEST, "packages")).files[1]
+    rebooting.copy_in(released, "/root/released.deb")
+    follow_text(section(REBOOTS, "## Set it up"), [rebooting], {"all": [rebooting]})
+    rebooting.run("dpkg", "--extract", "/root/released.deb", "/old")
+    rebooting.run("install", "/old/usr/share/doc/raftkv-client/examples/reboot-in-turn", "/usr/local/sbin")
+    follow_text(section(REBOOTS, "## Automatic reboots"), [rebooting], {"all": [rebooting]})
+    before_each_start([restarting], "sh -c 'until test -e /srv/go; do sleep 1; done'")
+    request_restart(restarting)
+    wait_until("the node is down", lambda: process(restarting) == "0")
+    rebooting.write("/run/reboot-required", "")
+    message = f"{restarting.name} has the turn"
+    wait_until("the reboot waits", lambda: message in rebooting.journal("--unit=reboot-required"))
+    restarting.write("/srv/go", "")
+    wait_until("the reboot has the turn", lambda: rebooting.name in third.run("raftkvctl", "get", TURN))
+    before = process(third)
+    request_restart(third)
+    wait_until("the machine is down", lambda: not rebooting.is_on())
+    waits_for(third, f"{rebooting.name} does not answer")
+    assert process(third) == before
+    rebooting.boot()
+    wait_until("the node is restarted", lambda: process(third) != before)
+    assert rebooting.show("reboot-required.service", "ActiveState") == "inactive"
+
+
+@pytest.mark.long
+def test_a_machine_that_reboots_during_its_restart_does_not_keep_the_turn(site):
+    first, second, _ = site.form()
+    before_each_start([first], "test ! -e /run/broken")
+    first.write("/run/broken", "")
+    request_restart(first)
+    wait_until("the node is down", lambda: process(first) == "0")
+    first.power_off()
+    first.boot()
+    before = process(second)
+    second.run("systemctl", "start", job(second), limit=ROLLOUT)
+    assert process(second) != before
+
+
+REPOSITORY = """mkdir /srv/packages; cd /srv/packages; cp /root/raftkv*.deb .
+for file in *.deb; do
+    dpkg-deb --field $file
+    printf 'Filename: ./%s\\nSize: %s\\n' $file $(stat -c %s $file)
+    printf 'SHA256: %.64s\\n\\n' "$(sha256sum $file)"
+done > Packages
+rm -f /etc/apt/sources.list /etc/apt/sources.list.d/*
+echo 'deb [trusted=yes] copy:/srv/packages ./' > /etc/apt/sources.list
+echo 'Unattended-Upgrade::Origins-Pattern { "site=*"; };' > /etc/apt/apt.conf.d/51all
+apt-get update"""
+
+
+@pytest.mark.long
+def test_unattended_upgrades_installs_everywhere_at_once_and_the_reboot_waits_for_it(site):
+    hosts = site.form(suites()[0], released=True)
+    first = hosts[0]
+    for package in "unattended-upgrades", "needrestart":
+        each(lambda host: install(host, package), hosts)
+    each(lambda host: host.run("sh", "-ec", REPOSITORY), hosts)
+    each(lambda host: host.write("/etc/needrestart/conf.d/auto.conf", "$nrconf{restart} = 'a';\n"), hosts)
+    # A package asks for a reboot while apt is still at work. The reboot only records a package's state.
+    first.write("/etc/dpkg/dpkg.cfg.d/reboot", 'pre-invoke="touch /run/reboot-required"\n')
+    record = "dpkg-query -W -f '${Status} ${Version}' raftkv > /root/state"
+    first.write("/usr/local/sbin/reboot-in-turn", f"#!/bin/sh\n{record}\n")
+    first.run("chmod", "755", "/usr/local/sbin/reboot-in-turn")
+    follow_text(section(REBOOTS, "## Automatic reboots"), [first], {"all": [first]})
+    each(lambda host: host.run("unattended-upgrade", limit=ROLLOUT), hosts)
+    first.run("sh", "-c", AWAIT_VERSION, limit=ROLLOUT)
+    wait_for_the_rollout(hosts)
+    assert_took_turns(hosts)
+    version = site.packages.files[0].name.split("_")[1]
+    state = wait_until("it reboots", lambda: first.run("cat", "/root/state"))
+    assert state == f"install ok installed {version}"
+
+
+@pytest.mark.long
+def test_the_ansible_play_ends_when_all_members_run_the_new_version(site, tmp_path):
+    hosts = site.form(suites()[0], released=True)
+    [play] = blocks(section("docs/guide/ansible.md", "## Upgrade"), "yaml")
+    assert AWAIT_VERSION in play
+    lines = ["[raftkv]"]
+    for host in hosts:
+        python = tmp_path / host.name
+        python.write_text(f'#!/bin/sh\nexec {shlex.join(host.enter("python3"))} "$@"\n')
+        python.chmod(0o755)
+        lines.append(f"{host.name} ansible_python_interpreter={python}")
+    (tmp_path / "inventory").write_text("\n".join(lines))
+    (tmp_path / "play.yml").write_text(play)
+    variables = {**os.environ, "ANSIBLE_PIPELINING": "1", "HOME": str(tmp_path), "LC_ALL": "C.UTF-8"}
+    command = ["ansible-playbook", "--connection=local", "--inventory=inventory", "play.yml"]
+    result = subprocess.run(command, cwd=tmp_path, env=variables, input="", capture_output=True, text=True)
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert not any(map(runs_old_files, hosts))
+    assert_took_turns(hosts)
