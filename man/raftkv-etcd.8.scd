@@ -131,7 +131,7 @@ _/var/lib/raftkv-etcd_. The package does not enable it.
 # SNAPSHOTS
 
 *etcdctl snapshot save* gets a file in etcd's format, which is also a complete raftkv backup. The node converts it first, and needs free
-space of up to 1.2 times its size, plus 80 MiB of reserve, next to its data. Without that space, or with users or roles, the node sends
+space of about 1.2 times its size, plus 80 MiB of reserve, next to its data. Without that space, or with users or roles, the node sends
 raftkv's format and logs why. If the node needs the space during the download, the download fails.
 etcd's restore rounds TTLs up to seconds, ends sessions, and drops the snapshot's cluster and date.
 

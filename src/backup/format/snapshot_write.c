@@ -28,8 +28,10 @@ static void append(struct snapshot_writer *writer, const Raftkv__V1__SnapshotChu
 
 /* ---- records, which are so many that the general encoder would take a quarter of the time ---- */
 
-enum { CHUNK_RECORDS = 6, CHUNK_OLD_VERSIONS = 11 }; /* field numbers, as in snapshot.proto */
+/* Field numbers, as in snapshot.proto */
+enum { CHUNK_RECORDS = 6, CHUNK_SHARED = 8, CHUNK_OLD_VERSIONS = 11 };
 enum { KEY = 1, VALUE, CREATE_REVISION, MODIFY_REVISION, VERSION, LEASE, END };
+enum { NAME = 1, DATA };
 enum { FIELD_SIZE_MAX = 1 + VARINT_SIZE_MAX }; /* a field's tag, and its number or length */
 
 /* Returns the encoded size of a field's tag and `number`, which is the field's value or length. A
@@ -66,21 +68,22 @@ void snapshot_write_record(struct snapshot_writer *writer, const struct snapshot
     }
 }
 
-/* ---- other items, and the end of a chunk ---- */
-
+/* Each key with a lease has one. */
 void snapshot_write_shared(struct snapshot_writer *writer, const struct snapshot_shared *shared,
                            struct buffer *chunk) {
-    Raftkv__V1__SnapshotChunk message = RAFTKV__V1__SNAPSHOT_CHUNK__INIT;
-    Raftkv__V1__SharedRecord item = RAFTKV__V1__SHARED_RECORD__INIT, *items[] = {&item};
+    size_t bytes = shared->name.size + shared->data.size;
+    size_t size = bytes + field_size(shared->name.size) + field_size(shared->data.size);
+    uint8_t *start = buffer_reserve(chunk, FIELD_SIZE_MAX + size), *to;
 
-    item.name = bytes_field(shared->name.data, shared->name.size);
-    item.data = bytes_field(shared->data.data, shared->data.size);
-    message.n_shared = 1;
-    message.shared = items;
+    to = wire_put_size(start, CHUNK_SHARED, size);
+    to = put_bytes(to, NAME, shared->name.data, shared->name.size);
+    to = put_bytes(to, DATA, shared->data.data, shared->data.size);
+    count_item(writer, (size_t)(to - start), chunk);
     writer->shared_records++;
-    writer->shared_bytes += item.name.len + item.data.len;
-    append(writer, &message, chunk);
+    writer->shared_bytes += bytes;
 }
+
+/* ---- other items, and the end of a chunk ---- */
 
 void snapshot_write_changes(struct snapshot_writer *writer, const struct snapshot_changes *changes,
                             struct buffer *chunk) {

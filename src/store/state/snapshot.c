@@ -168,6 +168,7 @@ int snapshot_next(struct snapshot *snapshot, size_t max_bytes, struct buffer *re
 
     check(max_bytes > 0 && max_bytes <= SNAPSHOT_CHUNK_BYTES_MAX);
     check(snapshot->section <= snapshot->last_section);
+    buffer_reserve(ret_chunk, max_bytes + max_bytes / 4); /* growing would copy it */
     while (snapshot->error == 0 && !filling.full && snapshot->section <= snapshot->last_section) {
         snapshot->error = fill(&filling);
         if (snapshot->error == 0 && !filling.full)

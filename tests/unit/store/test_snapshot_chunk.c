@@ -231,6 +231,29 @@ static void records_are_encoded_as_the_schema_says(void **state) {
     }
 }
 
+static void shared_records_are_encoded_as_the_schema_says(void **state) {
+    static const uint8_t name[300] = "name", data[20000] = "data";
+    Raftkv__V1__SnapshotChunk message = RAFTKV__V1__SNAPSHOT_CHUNK__INIT;
+    Raftkv__V1__SharedRecord item = RAFTKV__V1__SHARED_RECORD__INIT, *items[] = {&item};
+
+    (void)state;
+    message.shared = items;
+    message.n_shared = 1;
+    for (size_t size = 0; size < sizeof data; size++) {
+        const struct snapshot_shared record = {{name, size % sizeof name}, {data, size}};
+        _cleanup_(buffer_deinit) struct buffer chunk = BUFFER_NULL;
+        _cleanup_free_ uint8_t *expected = NULL;
+        size_t expected_size;
+
+        item.name = bytes_field(name, record.name.size);
+        item.data = bytes_field(data, size);
+        expected = pack(&message.base, 0, &expected_size);
+        snapshot_write_shared(&(struct snapshot_writer){0}, &record, &chunk);
+        assert_int_equal(chunk.size, expected_size);
+        assert_memory_equal(chunk.data, expected, expected_size);
+    }
+}
+
 static void the_fullest_chunk_is_decoded_without_copies(void **state) {
     _cleanup_(buffer_deinit) struct buffer bytes = BUFFER_NULL;
     _cleanup_(snapshot_chunk_deinit) struct snapshot_chunk chunk = {0};
@@ -257,6 +280,7 @@ int main(void) {
         cmocka_unit_test(a_history_must_be_in_order_and_within_its_span),
         cmocka_unit_test(protocol_5_allows_any_lease_id),
         cmocka_unit_test(records_are_encoded_as_the_schema_says),
+        cmocka_unit_test(shared_records_are_encoded_as_the_schema_says),
         cmocka_unit_test(the_fullest_chunk_is_decoded_without_copies),
     };
 
