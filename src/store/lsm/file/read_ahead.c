@@ -5,6 +5,7 @@
 #include "store/lsm/file/pages_internal.h"
 
 enum { WINDOW_SIZE_MAX = 64 * 1024, MEMORY_MAX = 32 * 1024 * 1024, POSITIONS_MAX = 1024 };
+enum { FEW_FILES = 16 };
 
 struct window {
     uint64_t file_number; /* 0: unused */
@@ -22,9 +23,7 @@ struct read_ahead {
 struct read_ahead *read_ahead_new(struct pages *pages, size_t files) {
     struct read_ahead *ahead;
 
-    /* No windows are needed if all value files can stay open. An eighth of the limit is left for
-     * key files. */
-    if (files <= pages->open_max - pages->open_max / 8)
+    if (files <= FEW_FILES)
         return NULL;
     ahead = xcalloc(1, sizeof *ahead + 2 * files * sizeof *ahead->windows);
     ahead->pages = pages;

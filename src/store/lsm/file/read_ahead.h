@@ -1,8 +1,8 @@
 /*
  * read_ahead: a window of content for each value file, for a reader that visits all keys in order.
- * Such a reader takes values from all files in turn, and reads each file in ascending order. If the
- * files cannot all be open at once, a reader without windows would open a file for nearly every
- * value.
+ * Such a reader takes values from all files in turn, and reads each file in ascending order.
+ * Without windows, it would search an index and read a page for nearly every value, and might
+ * open a file.
  */
 #pragma once
 
@@ -11,7 +11,7 @@
 
 struct read_ahead;
 
-/* Creates windows for at most `files` files. Returns NULL if that many can stay open anyway. */
+/* Creates windows for at most `files` files. Returns NULL if there are too few to gain. */
 struct read_ahead *read_ahead_new(struct pages *pages, size_t files);
 struct read_ahead *read_ahead_free(struct read_ahead *ahead);
 /* Reads a part of the file through its window, and may wait for the disk. Returns false if the
