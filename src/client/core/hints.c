@@ -104,7 +104,7 @@ static const struct hint of_tls[] = {
      "You need a new certificate. " REPLACE_CERTIFICATE},
     {.part = "the other side rejected our certificate",
      USE_CLIENT_PORT
-     "peer port. If it is, your certificate may not be valid yet, so check the clocks. If it was "
+     "peer port. Your certificate may also not be valid yet, so check the clocks. If it was "
      "issued while a clock was ahead, you need a new one, as from a new invitation."},
     {.part = "is not from the CA that the token names",
      "If the CA was replaced after the token was created, you need a new invitation."},
@@ -242,9 +242,9 @@ char *hint_for_prefix(const char *command, const char *key) {
         return xstrdup("");
     prefix = text_shell_word((const uint8_t *)key, length - (key[length - 1] == '*'));
     return xasprintf(
-        "raftkvctl: hint: %s For all keys with that prefix, use \"raftkvctl %s --prefix=%s\".\n",
+        "raftkvctl: hint: %s For all keys with that prefix, use \"raftkvctl %s %s%s\".\n",
         key[length - 1] == '*' ? "\"*\" is not a wildcard." : "The argument names a single key.",
-        command, prefix);
+        command, strcmp(command, "list") == 0 ? "" : "--prefix=", prefix);
 }
 
 static bool any_member_has(const Raftkv__V1__StatusResponse *status, enum alarm alarm) {

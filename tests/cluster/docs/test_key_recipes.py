@@ -29,9 +29,13 @@ SETTINGS = {
     ".env": (
         "PLAIN=a=b # a comment\n# OFF=1\n\nexport  DOUBLE=\"two # words\" # a comment\nSINGLE='$HOME'\n"
         "BRACES=${HOME}\nEMPTY=\nUNSET= # a comment\nCOLOUR=#fff\n  SPACED =\t2 \nlog.level=grün\n"
-        'LINES="two\nlines"\n',
+        'LINES="two\nlines"\n' + r"""PATH="C:\new\\"
+        SHARE='\\server\'
+        QUOTE="a\"b"
+        """,
         {"PLAIN": "a=b", "DOUBLE": "two # words", "SINGLE": "$HOME", "BRACES": "${HOME}", "EMPTY": "",
-         "UNSET": "", "COLOUR": "#fff", "SPACED": "2", "log.level": "grün", "LINES": "two\nlines"},
+         "UNSET": "", "COLOUR": "#fff", "SPACED": "2", "log.level": "grün", "LINES": "two\nlines",
+         "PATH": r"C:\new\\", "SHARE": "\\\\server\\", "QUOTE": 'a"b'},
     ),
 }  # fmt: skip
 MISTAKES = [
@@ -95,7 +99,7 @@ def test_a_wrong_file_gives_one_line_and_writes_nothing(cluster, tmp_path):
 def test_a_script_waits_for_a_key(cluster, tmp_path):
     node = cluster.nodes[0]
     [recipe] = blocks(section("docs/guide/watches.md", "## Wait for a key"), "sh")
-    late = run("sh", "-c", recipe.replace("timeout 60", "timeout 0.1"), variables=reaching(node))
+    late = run("sh", "-ec", recipe.replace(" 60 ", " 0.1 "), variables=reaching(node))
     assert (late.returncode, late.stdout) == (12, "") and "NotFound" in late.stderr
     traced = recipe.replace("sleep 1", f"touch {tmp_path}/waits; sleep 1")
     with Program(tmp_path, "script", "sh", "-c", traced, **reaching(node)) as script:
