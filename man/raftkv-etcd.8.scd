@@ -364,6 +364,12 @@ Most of these become a key of *raftkv.conf*(5). A number outside the key's range
 *--raftkv-snapshot-format*=etcd|raftkv
 	EtcdSnapshotFormat=; etcd has no such setting. Default: _etcd_.
 
+*--raftkv-state-cache-bytes*
+	StateCacheBytes=; etcd has no such setting.
+
+*--raftkv-trailing-bytes*
+	TrailingBytes=; etcd has no such setting.
+
 # SETTINGS WITHOUT EFFECT
 
 Each of these is logged once at the start if it is given.

@@ -93,6 +93,10 @@ const struct setting setting_table[] = {
      NULL},
     {"raftkv-snapshot-format", "etcd", SETTING_TEXT, HONOURED,
      "EtcdSnapshotFormat=; etcd has no such setting", 0, "etcd|raftkv"},
+    {"raftkv-state-cache-bytes", "0", SETTING_COUNT, HONOURED,
+     "StateCacheBytes=; etcd has no such setting", SETTING_BYTES, NULL},
+    {"raftkv-trailing-bytes", "0", SETTING_COUNT, HONOURED,
+     "TrailingBytes=; etcd has no such setting", SETTING_BYTES, NULL},
 
     {"wal-dir", "", SETTING_TEXT, NO_EFFECT, "the log is always in the data directory", 0, NULL},
     {"max-snapshots", "0", SETTING_COUNT, NO_EFFECT, OWN_FILES, 0, NULL},

@@ -29,6 +29,8 @@ static const struct number {
     {"watch-progress-notify-interval", KEY_ETCD_PROGRESS, 1},
     {"corrupt-check-time", KEY_VERIFY, 1},
     {"warning-unary-request-duration", KEY_SLOW_REQUEST, 1},
+    {"raftkv-state-cache-bytes", KEY_STATE_CACHE_BYTES, 1},
+    {"raftkv-trailing-bytes", KEY_TRAILING_BYTES, 1},
 };
 
 static uint64_t nearest_allowed(const struct option_key *key, uint64_t wanted) {

@@ -429,6 +429,10 @@ static void limits_are_converted_and_kept_in_range(void **state) {
     gives(FLAGS("--snapshot-count=1 --max-request-bytes=33554432 --quota-backend-bytes=-1"),
           "SnapshotEntries=10\n", "raftkv's minimum, 10,", "raftkv's maximum, 8M,",
           "HistoryBytes=1T\n");
+    gives(FLAGS("--raftkv-state-cache-bytes=268435456 --raftkv-trailing-bytes=4294967296"),
+          "StateCacheBytes=256M\n", "TrailingBytes=4G\n");
+    gives(FLAGS("--raftkv-state-cache-bytes=256 --raftkv-trailing-bytes=0"), "StateCacheBytes=1M\n",
+          "raftkv's minimum, 1M,", "!TrailingBytes");
     gives(FLAGS("--quota-backend-bytes=100"), "QuotaBytes=100\n", "HistoryBytes=1K\n",
           "!is used instead");
     gives(FLAGS("--heartbeat-interval=1000 --election-timeout=5000 --log-level=warn"),
