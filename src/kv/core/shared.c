@@ -14,17 +14,29 @@ void shared_add_name(struct buffer *names, struct bytes name) {
     buffer_append(names, name.data, name.size);
 }
 
-static bool add_name(void *names, struct bytes name, struct bytes content) {
+struct taking {
+    struct state *state;
+    struct buffer *names;
+    int result;
+};
+
+/* Deleting a record needs no lookup while the walk is visiting it. */
+static bool take_name(void *data, struct bytes name, struct bytes content) {
+    struct taking *taking = data;
+
     (void)content;
-    shared_add_name(names, name);
-    return true;
+    if (taking->names)
+        shared_add_name(taking->names, name);
+    taking->result = state_delete_shared(taking->state, name);
+    return taking->result == 0;
 }
 
-int shared_find(struct state *state, enum shared_kind kind, uint64_t lease, struct buffer *ret) {
+int shared_take(struct state *state, enum shared_kind kind, uint64_t lease, struct buffer *names) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
+    struct bytes prefix = shared_name(kind, lease, (struct bytes){0}, &memory);
+    struct taking taking = {.state = state, .names = names};
 
-    return state_walk_shared_prefix(state, shared_name(kind, lease, (struct bytes){0}, &memory),
-                                    add_name, ret);
+    return state_walk_shared_prefix(state, prefix, take_name, &taking) ?: taking.result;
 }
 
 bool shared_next_name(struct bytes *names, struct bytes *ret) {
@@ -37,15 +49,6 @@ bool shared_next_name(struct bytes *names, struct bytes *ret) {
     names->data += sizeof size + size;
     names->size -= sizeof size + size;
     return true;
-}
-
-int shared_delete(struct state *state, struct bytes names) {
-    struct bytes name;
-    int r = 0;
-
-    while (r >= 0 && shared_next_name(&names, &name))
-        r = state_delete_shared(state, name);
-    return r < 0 ? r : 0;
 }
 
 int shared_put_message(struct state *state, struct bytes name, const ProtobufCMessage *message) {

@@ -6,13 +6,11 @@
 #include "kv/core/range.h"
 #include "store/state/state.h"
 
-/* Appends to `ret` the names of the lease's shared records of this kind. Use shared_next_name() to
- * iterate over them. */
-int shared_find(struct state *state, enum shared_kind kind, uint64_t lease, struct buffer *ret);
+/* Deletes the lease's shared records of this kind. Appends their names to `names`, unless that is
+ * NULL. Use shared_next_name() to iterate over them. */
+int shared_take(struct state *state, enum shared_kind kind, uint64_t lease, struct buffer *names);
 void shared_add_name(struct buffer *names, struct bytes name);
 bool shared_next_name(struct bytes *names, struct bytes *ret);
-/* Deletes the records with the collected names, if they still exist. */
-int shared_delete(struct state *state, struct bytes names);
 
 int shared_put_message(struct state *state, struct bytes name, const ProtobufCMessage *message);
 

@@ -116,17 +116,13 @@ int lease_read_granted(struct state *state, uint64_t lease, uint64_t granted,
     return r == 0 && granted > 0 && granted != (ret->granted ?: lease) ? ERROR_NOT_FOUND : r;
 }
 
-int lease_remove(struct state *state, uint64_t lease, struct bytes key_names) {
-    _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL, answers = BUFFER_NULL;
+int lease_remove(struct state *state, uint64_t lease) {
+    _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     struct bytes name = shared_name(SHARED_LEASE, lease, (struct bytes){0}, &memory);
     int r = state_delete_shared(state, name);
 
     if (r == 0)
-        r = shared_delete(state, key_names);
-    if (r == 0)
-        r = shared_find(state, SHARED_ANSWER, lease, &answers);
-    if (r == 0)
-        r = shared_delete(state, buffer_bytes(&answers));
+        r = shared_take(state, SHARED_ANSWER, lease, NULL);
     return r != 0 ? r : count_lease(state, -1);
 }
 

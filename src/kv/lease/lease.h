@@ -26,9 +26,9 @@ int lease_check_old_limit(struct state *state, uint64_t lease);
  * client has chosen is in use. */
 int lease_grant(struct state *state, uint64_t user, uint64_t revision,
                 const Raftkv__V1__GrantLeaseCommand *grant, uint64_t *ret_lease);
-/* Removes an existing lease, its list of keys, and the answers of its session, but not the keys
- * themselves. `key_names` is that list, as shared_find() returned it. */
-int lease_remove(struct state *state, uint64_t lease, struct bytes key_names);
+/* Removes an existing lease, and the answers of its session. The caller has removed its keys and
+ * its list of keys. */
+int lease_remove(struct state *state, uint64_t lease);
 
 /*
  * Moves a key from the lease `from` to the lease `to`. The two may be equal, and 0 means no lease.

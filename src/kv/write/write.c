@@ -165,7 +165,7 @@ int write_put(const struct writer *writer, struct bytes key, struct bytes value,
 }
 
 /* Deletes a key, or returns ERROR_NOT_FOUND if it does not exist. `ended_lease` is the lease whose
- * end causes the delete, or 0. If it is set, the caller removes that lease's list of keys. */
+ * end causes the delete, or 0. If it is set, the caller has removed that lease's list of keys. */
 static int delete_key(const struct writer *writer, struct bytes key, uint64_t ended_lease) {
     Raftkv__V1__StoredDelete *deleted_by = NULL;
     struct state_record old;
@@ -176,6 +176,7 @@ static int delete_key(const struct writer *writer, struct bytes key, uint64_t en
     if (deleted_by && ended_lease) {
         if (!deleted_by->whole_range)
             write_record_delete(writer, key, &old, 0);
+        old.lease = 0; /* there is no list to remove the key from */
         r = remove_deleted(writer, key, &old, deleted_by);
     }
     if (deleted_by)
@@ -207,7 +208,7 @@ int write_end_lease(const struct writer *writer, uint64_t lease, uint64_t *ret_d
     if (r == 0 && writer->user > 0)
         r = check_keys_of_lease(writer, lease);
     if (r == 0 && stored.keys > 0)
-        r = shared_find(writer->state, SHARED_KEY, lease, &names);
+        r = shared_take(writer->state, SHARED_KEY, lease, &names);
     if (r != 0)
         return r;
     rest = (struct bytes){names.data, names.size};
@@ -218,7 +219,7 @@ int write_end_lease(const struct writer *writer, uint64_t lease, uint64_t *ret_d
             r = 0;
     }
     if (r == 0)
-        r = lease_remove(writer->state, lease, buffer_bytes(&names));
+        r = lease_remove(writer->state, lease);
     if (r == 0)
         *ret_deleted = deleted;
     return r;
