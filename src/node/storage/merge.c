@@ -18,6 +18,7 @@ enum {
     AGE_MS = 30 * 1000, /* the table is flushed this long after its first write */
     TIGHT_AGE_MS = 250, /* replaces AGE_MS on a nearly full disk, where only a flush frees space */
     IDLE_AGE_MS = 600 * 1000, /* replaces AGE_MS for a small table without changes */
+    BUSY_FILL_MS = 500,       /* a node is busy if writes fill half a table in this time */
     SMALL_WEIGHT = 256 * 1024,
     PROMPT_FLUSHES = 3,      /* this many small tables in a row wait only for QUIET_MS */
     THROTTLE_MS = 2,         /* how often to check a step's progress while applying is held up */
@@ -75,9 +76,13 @@ void merge_note_applied(struct node *node, const struct state_backlog *backlog) 
     merge->last_applied_at = node->host->now(node->host);
     if (merge->backlog.weight == 0)
         merge->first_applied_at = merge->last_applied_at;
-    if (backlog->weight >= space_for_table(node) / 2)
-        merge->busy_until = merge->last_applied_at + AGE_MS;
     merge->backlog = *backlog;
+    if (backlog->weight >= space_for_table(node) / 2) {
+        merge->steady_until = merge->last_applied_at + AGE_MS;
+        if (merge->last_applied_at < merge->first_applied_at + BUSY_FILL_MS ||
+            merge_holds_applies(node))
+            merge->busy_until = merge->last_applied_at + QUIET_MS;
+    }
     merge->has_grown |= backlog->weight >= TRIM_WEIGHT;
 }
 
@@ -174,11 +179,13 @@ static uint64_t quiet_at(const struct merge *merge) {
 }
 
 static enum merge_mode current_mode(const struct node *node, uint64_t now) {
+    const struct merge *merge = &node->storage->merge;
+
     if (is_tight(node))
         return MERGE_TIGHT;
-    return now < MIN(node->storage->merge.busy_until, quiet_at(&node->storage->merge))
-               ? MERGE_BUSY
-               : MERGE_QUIET;
+    if (now >= MIN(merge->steady_until, quiet_at(merge)))
+        return MERGE_QUIET;
+    return now < merge->busy_until ? MERGE_BUSY : MERGE_STEADY;
 }
 
 /* Returns the space that merges may use. It includes three quarters of the ballast, which merges
@@ -210,7 +217,7 @@ static bool table_is_small(const struct node *node) {
     const struct merge *merge = &node->storage->merge;
 
     return merge->backlog.weight < SMALL_WEIGHT && !merge->backlog.changes_header &&
-           !merge->has_grown && merge->checked_mode != MERGE_BUSY && !is_tight(node);
+           !merge->has_grown && merge->checked_mode >= MERGE_QUIET && !is_tight(node);
 }
 
 /* Returns the time at which to flush a small table. Such flushes are put off, because each writes
@@ -244,7 +251,7 @@ static uint64_t merge_due_at(const struct node *node, uint64_t now) {
         return 0;
     if (merge->scratch_retry_at != 0)
         return merge->scratch_retry_at;
-    return merge->backlog.weight == 0 && (merge->has_grown || merge->checked_mode == MERGE_BUSY)
+    return merge->backlog.weight == 0 && (merge->has_grown || merge->checked_mode < MERGE_QUIET)
                ? quiet_at(merge)
                : UINT64_MAX;
 }

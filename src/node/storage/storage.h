@@ -79,7 +79,8 @@ struct slow_disk {
 struct merge {
     struct state_backlog backlog;               /* as of the last job that changed it */
     uint64_t first_applied_at, last_applied_at; /* of the active table */
-    uint64_t busy_until;          /* until this time, tables are assumed to fill up quickly */
+    uint64_t busy_until;          /* the end of MERGE_BUSY, unless writes pause earlier */
+    uint64_t steady_until;        /* the same for MERGE_STEADY */
     uint64_t deadline;            /* for the next merge_advance() */
     struct retry retry;           /* for a flush that found the disk full */
     uint64_t scratch_retry_at;    /* when to retry a merge that lacked space; 0 if there is none */

@@ -19,7 +19,7 @@
 
 struct state;
 
-enum { STATE_OPEN_FILES_MAX = 288 }; /* for reading, however large the state is */
+enum { STATE_OPEN_FILES_MAX = 4096 }; /* for reading, however large the state is */
 
 struct state_options {
     const char *directory; /* holds `current` and the directory that it names */
@@ -97,7 +97,8 @@ void state_prefetch(struct state *state, const struct bytes *keys, size_t count)
 int state_put_shared(struct state *state, struct bytes name, struct bytes data);
 int state_delete_shared(struct state *state, struct bytes name);
 int state_get_shared(struct state *state, struct bytes name, struct bytes *ret);
-/* From the first name >= from, until the callback returns false. */
+/* From the first name >= from, until the callback returns false. It may delete the record that it
+ * was given. */
 typedef bool (*state_visit_shared)(void *data, struct bytes name, struct bytes content);
 int state_walk_shared(struct state *state, struct bytes from, state_visit_shared visit, void *data);
 /* Only the names that begin so. It spends no time on deleted ones behind them. */

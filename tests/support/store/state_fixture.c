@@ -212,3 +212,13 @@ uint64_t model_verify(struct state *state, size_t value_size) {
     assert_int_equal(data, applied);
     return applied;
 }
+
+rlim_t limit_descriptors(rlim_t soft, rlim_t hard) {
+    struct rlimit limit;
+
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    limit.rlim_max = hard < limit.rlim_max ? hard : limit.rlim_max;
+    limit.rlim_cur = soft < limit.rlim_max ? soft : limit.rlim_max;
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    return limit.rlim_cur;
+}

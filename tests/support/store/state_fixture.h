@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <setjmp.h>
 #include <cmocka.h>
+#include <sys/resource.h>
 
 #include "store/state/state.h"
 #include "tests/support/directories.h"
@@ -30,3 +31,7 @@ int model_apply(struct state *state, size_t count, size_t value_size);
 /* Checks that the state holds exactly what its applied index says, at the end of a batch. Returns
  * the index. */
 uint64_t model_verify(struct state *state, size_t value_size);
+
+/* Sets the limits of open files, of which a state takes a share, but never raises the hard limit.
+ * Returns the new soft limit. */
+rlim_t limit_descriptors(rlim_t soft, rlim_t hard);

@@ -176,6 +176,26 @@ static void a_trickle_of_writes_is_flushed_rarely(void **state) {
     assert_in_range(world_node(1)->state->flushes - before, 2, 6);
 }
 
+/* Writes three tables' worth at the given pace, and returns the mode of the last merge step. */
+static enum merge_mode mode_after_writes(unsigned table_ms) {
+    enum { PARTS = 20 };
+    unsigned keys = (unsigned)(world_node(1)->limits.table_bytes / VALUE_SIZE / PARTS);
+
+    for (unsigned i = 0; i < 3 * PARTS; i++) {
+        world_fill(i * keys, keys, VALUE_SIZE);
+        world_pass(table_ms / PARTS);
+    }
+    return world_node(1)->storage->merge.checked_mode;
+}
+
+static void a_node_that_is_never_idle_is_busy_only_under_a_heavy_load(void **state) {
+    (void)state;
+    assert_int_equal(mode_after_writes(200), MERGE_BUSY);
+    assert_int_equal(mode_after_writes(10000), MERGE_STEADY);
+    world_pass(2000);
+    assert_int_equal(world_node(1)->storage->merge.checked_mode, MERGE_QUIET);
+}
+
 static void an_idle_lease_causes_few_entries_and_no_flush(void **state) {
     Raftkv__V1__GrantLeaseRequest grant = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
@@ -200,6 +220,7 @@ int main(void) {
         TEST(an_idle_lease_causes_few_entries_and_no_flush),
         TEST(a_trickle_of_writes_is_flushed_rarely),
         TEST(writes_that_never_pause_are_flushed_too),
+        TEST(a_node_that_is_never_idle_is_busy_only_under_a_heavy_load),
         TEST(an_idle_node_takes_no_steps),
         TEST(a_stopping_node_merges_only_to_keep_up_with_flushes),
         TEST(the_table_grows_only_while_small_values_are_overwritten),

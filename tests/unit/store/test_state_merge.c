@@ -401,17 +401,32 @@ static size_t count_descriptors(void) {
     return count;
 }
 
-static void open_files_are_limited(void **fixture) {
-    size_t before = count_descriptors();
+static size_t count_files_open_after_scan(size_t keys) {
+    size_t before;
+
+    state_close(test.state);
+    before = count_descriptors();
+    test.state = open_state_with(&test.options);
+    for (int pass = 0; pass < 2; pass++) /* the first one closes the files when the pool grows */
+        assert_int_equal(count_keys(test.state, (struct state_scan){0}), keys);
+    return count_descriptors() - before;
+}
+
+static void open_files_are_limited_to_a_share_of_the_descriptors(void **fixture) {
+    enum { KEYS = 320 };
 
     (void)fixture;
     state_close(test.state);
     test.options.file_size = 1024;
     test.state = open_state_with(&test.options);
-    load(320, 1, 1024);
-    assert_true(stats().files > STATE_OPEN_FILES_MAX);
-    assert_int_equal(count_keys(test.state, (struct state_scan){0}), 320);
-    assert_true(count_descriptors() <= before + STATE_OPEN_FILES_MAX);
+    load(KEYS, 1, 1024);
+    test.options.cache_size = 1; /* so that each scan reads all files */
+    if (limit_descriptors(8192, 8192) == 8192)
+        assert_in_range(count_files_open_after_scan(KEYS), KEYS, stats().files);
+    limit_descriptors(1024, 8192);
+    assert_in_range(count_files_open_after_scan(KEYS), 64, 256);
+    limit_descriptors(1024, 1024);
+    assert_in_range(count_files_open_after_scan(KEYS), 64, 128);
 }
 
 static int run_out_of_space(const struct system_call *call) {
@@ -521,7 +536,7 @@ int main(void) {
         TEST(small_flushes_do_not_pile_up_files),
         TEST(the_manifest_omits_the_long_ends_of_keys),
         TEST(the_manifest_stores_a_long_common_prefix_once),
-        TEST(open_files_are_limited),
+        TEST(open_files_are_limited_to_a_share_of_the_descriptors),
         TEST(each_step_can_run_out_of_space_at_each_call),
         TEST(a_flush_writes_its_pages_together),
         TEST(steps_run_beside_transactions_and_reads),

@@ -7,12 +7,14 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "tests/support/skip.h"
 #include "tests/support/store/state_fixture.h"
 #include "tests/support/store/system_calls.h"
 
 enum { INPUT_PAGES = 600, DIRTY_PAGES_MAX = 60 };
 
 static struct page_format usual = {.page_size = PAGE_SIZE_MAX};
+static unsigned opens;
 
 static int fail_writes(const struct system_call *call) {
     return system_call_writes(call) ? ENOSPC : SYSTEM_CALL_IS_MADE;
@@ -238,11 +240,64 @@ static void a_file_that_ends_with_a_batch_of_pages_can_be_opened(void **state) {
     remove_directory(directory);
 }
 
+static int count_opens(const struct system_call *call) {
+    opens += strstr(call->name, "open") != NULL;
+    return SYSTEM_CALL_IS_MADE;
+}
+
+static void read_each_file(struct pages *pages, struct file **files, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        const struct file *file = files[i * 7919 % count];
+        uint64_t number;
+
+        assert_int_equal(pages_read(pages, file, 0, (uint8_t *)&number, sizeof number, true), 0);
+        assert_int_equal(number, file->number);
+    }
+}
+
+static void the_pool_grows_to_hold_the_most_open_files_of_a_state(void **fixture) {
+    enum { FILES = STATE_OPEN_FILES_MAX };
+    static struct file *files[FILES];
+    struct file_error error = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    struct pages *pages;
+    char *directory;
+
+    (void)fixture;
+    if (limit_descriptors(RLIM_INFINITY, RLIM_INFINITY) < FILES + 100)
+        skip_because("needs a higher limit of open files");
+    directory = make_directory_in_memory();
+    pages = pages_new(directory, 4, &error);
+    for (uint64_t number = 1; number <= FILES; number++) {
+        const struct page_format format = {.page_size =
+                                               number % 16 ? PAGE_SIZE_MIN : PAGE_SIZE_MAX};
+        struct file *file = files[number - 1] = file_new(FILE_VALUES);
+
+        file->number = number;
+        assert_int_equal(pages_create(pages, file, format, PAGE_SIZE_MAX), 0);
+        assert_int_equal(pages_append(pages, (struct bytes){(uint8_t *)&number, sizeof number}), 0);
+        assert_int_equal(pages_finish(pages), 0);
+        pages_close_all(pages);
+    }
+    pages_free(pages);
+    pages = pages_new(directory, FILES, &error);
+    read_each_file(pages, files, FILES);
+    read_each_file(pages, files, FILES); /* those that were closed when the pool grew */
+    system_call_hook = count_opens;
+    read_each_file(pages, files, FILES);
+    system_call_hook = NULL;
+    assert_int_equal(opens, 0);
+    pages_free(pages);
+    for (size_t i = 0; i < FILES; i++)
+        file_unref(files[i]);
+    remove_directory(directory);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_read_that_cannot_evict_a_page_reports_the_full_disk),
         cmocka_unit_test(reads_between_the_parts_of_a_record_lose_none_of_them),
         cmocka_unit_test(a_file_that_ends_with_a_batch_of_pages_can_be_opened),
+        cmocka_unit_test(the_pool_grows_to_hold_the_most_open_files_of_a_state),
         cmocka_unit_test(no_damaged_header_byte_crashes_or_misleads_the_library),
     };
 

@@ -11,7 +11,7 @@
 #include "tests/support/store/system_calls.h"
 
 enum { FILE_SIZE = 1024 * 1024, DATA_SIZE = 5 * FILE_SIZE, VALUE_MAX = 5000, SHUFFLE = 104729 };
-enum { KEY_SIZE = 12 };
+enum { KEY_SIZE = 12, OPEN_FILES = 256 };
 
 static struct {
     char *directory;
@@ -150,10 +150,16 @@ static uint64_t count_files(void) {
     return stats.files;
 }
 
-static void more_value_files_than_can_be_open_are_combined_once_writes_pause(void **fixture) {
+static uint64_t merged_bytes(void) {
+    struct state_stats stats;
+
+    assert_int_equal(state_get_stats(test.state, &stats), 0);
+    return stats.merged_bytes;
+}
+
+static void check_combining(enum merge_mode mode) {
     enum { FILES = 330, KEYS = 6 * FILES, SIZE = 4096 };
 
-    (void)fixture;
     state_close(test.state);
     test.options.cache_size = 0;
     test.options.file_size = FILE_SIZE / 8;
@@ -165,9 +171,44 @@ static void more_value_files_than_can_be_open_are_combined_once_writes_pause(voi
     }
     assert_true(count_files() > FILES);
     assert_true(percent_read_by_list() > 200);
-    settle(MERGE_QUIET);
+    settle(mode);
     assert_in_range(count_files(), 170, 200);
     assert_in_range(percent_read_by_list(), 95, 200);
+}
+
+static void many_value_files_are_combined_once_writes_pause(void **fixture) {
+    (void)fixture;
+    check_combining(MERGE_QUIET);
+}
+
+static void many_value_files_are_combined_under_a_steady_load(void **fixture) {
+    (void)fixture;
+    check_combining(MERGE_STEADY);
+}
+
+static void combining_writes_a_new_value_only_once_more(void **fixture) {
+    enum { SMALL_FILE_SIZE = 16 * 1024, SIZE = 1000, PER_FLUSH = 4, PER_FILE = 60, ADDED = 600 };
+    uint64_t key = 0, merged, files;
+
+    (void)fixture;
+    state_close(test.state);
+    test.options.file_size = SMALL_FILE_SIZE;
+    test.state = open_state_with(&test.options);
+    while (key < (uint64_t)200 * PER_FILE) { /* too many files, and each is too large to combine */
+        put(key++, SIZE);
+        if (key % PER_FILE == 0)
+            assert_int_equal(state_flush(test.state), 0);
+    }
+    settle(MERGE_QUIET);
+    merged = merged_bytes();
+    files = count_files();
+    for (unsigned i = 1; i <= ADDED; i++) {
+        put(key++, SIZE);
+        if (i % PER_FLUSH == 0)
+            settle(MERGE_QUIET);
+    }
+    assert_in_range(count_files() - files, 0, ADDED / PER_FLUSH / 3);
+    assert_in_range(merged_bytes() - merged, ADDED * SIZE / 2, 3 * ADDED * SIZE);
 }
 
 /* ---- values on request ---- */
@@ -348,13 +389,6 @@ static void replace_by_a_received_copy(void) {
     settle(MERGE_QUIET);
 }
 
-static uint64_t merged_bytes(void) {
-    struct state_stats stats;
-
-    assert_int_equal(state_get_stats(test.state, &stats), 0);
-    return stats.merged_bytes;
-}
-
 static void the_history_of_a_received_state_expires_file_by_file(void **fixture) {
     enum { KEYS = 1000, SIZE = 4096, ROUNDS = 6, COMPACTIONS = 10 };
     uint64_t history, merged;
@@ -396,7 +430,7 @@ static int count_opens(const struct system_call *call) {
 
 static void
 a_snapshot_of_more_files_than_can_be_open_does_not_open_one_for_each_value(void **fixture) {
-    enum { FILES = 2 * STATE_OPEN_FILES_MAX, VALUES = 16, SIZE = 1000 };
+    enum { FILES = 2 * OPEN_FILES, VALUES = 16, SIZE = 1000 };
     uint64_t listed = 0;
     struct state *view;
 
@@ -428,7 +462,9 @@ int main(void) {
         TEST(a_list_of_values_of_1_kib_reads_at_most_twice_its_size),
         TEST(a_list_of_values_of_4_kib_reads_at_most_twice_its_size),
         TEST(a_list_of_many_value_files_reads_each_page_once),
-        TEST(more_value_files_than_can_be_open_are_combined_once_writes_pause),
+        TEST(many_value_files_are_combined_once_writes_pause),
+        TEST(many_value_files_are_combined_under_a_steady_load),
+        TEST(combining_writes_a_new_value_only_once_more),
         TEST(a_scan_fills_in_the_values_that_are_requested),
         TEST(located_values_are_read_in_one_pass),
         TEST(small_values_that_are_looked_up_in_key_order_are_read_once),
@@ -439,5 +475,6 @@ int main(void) {
         TEST(the_history_of_a_received_state_expires_file_by_file),
     };
 
+    limit_descriptors(RLIM_INFINITY, (rlim_t)16 * OPEN_FILES);
     return cmocka_run_group_tests_name("state_values", tests, NULL, NULL);
 }

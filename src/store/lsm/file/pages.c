@@ -21,6 +21,7 @@ enum {
      * CPU's cache. */
     READ_POOL_SIZE = 64 * 1024,
     POOL_SIZE_PER_FILE = 512,
+    FIRST_POOL_FILES = 256,
     WRITE_POOL_SIZE = 1024 * 1024,
     /* Pages go to the disk in batches of this many. So the pool always has clean pages to evict,
      * and a sync of the raft log waits behind one batch at most. */
@@ -101,7 +102,7 @@ static void ignore_message(const DB_ENV *environment, const char *prefix, const 
  * ignores panics. */
 static int open_environment(struct pages *pages) {
     size_t pool_size =
-        pages->writes ? WRITE_POOL_SIZE : READ_POOL_SIZE + pages->open_max * POOL_SIZE_PER_FILE;
+        pages->writes ? WRITE_POOL_SIZE : READ_POOL_SIZE + pages->open_room * POOL_SIZE_PER_FILE;
     DB_ENV *environment;
     int r = db_env_create(&environment, 0);
 
@@ -124,7 +125,8 @@ static int open_environment(struct pages *pages) {
 void pages_close_file(struct pages *pages, struct open_file *open) {
     free(open->content);
     open->database->close(open->database, DB_NOSYNC);
-    *open = pages->open[--pages->open_count];
+    pages->open_count--;
+    memmove(open, open + 1, (size_t)(pages->open + pages->open_count - open) * sizeof *open);
 }
 
 void pages_close_all(struct pages *pages) {
@@ -179,6 +181,7 @@ struct pages *pages_new(const char *directory, size_t open_files_max, struct fil
     pages->directory = xstrdup(directory);
     pages->error = error;
     pages->open = xcalloc(open_files_max, sizeof *pages->open);
+    pages->open_room = MIN(open_files_max, FIRST_POOL_FILES);
     pages->open_max = open_files_max;
     pthread_mutex_init(&pages->lock, NULL);
     return pages;

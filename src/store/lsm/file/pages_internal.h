@@ -22,8 +22,9 @@ struct pages {
     pthread_mutex_t lock; /* for the environment and the open files */
     DB_ENV *environment;  /* opened on demand */
     bool writes;          /* it has created a file */
+    /* Sorted by number. The pool has room for open_room files, which can grow to open_max. */
     struct open_file *open;
-    size_t open_count, open_max;
+    size_t open_count, open_room, open_max;
     uint32_t evictions;
 
     struct page_output {

@@ -24,11 +24,25 @@ struct page_read {
     struct open_file *open; /* valid while the lock is held */
 };
 
+/* Returns the file's index among the open files, or the index at which to insert it. */
+static size_t place_of(const struct pages *pages, const struct file *file) {
+    size_t low = 0, high = pages->open_count;
+
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+
+        if (pages->open[middle].number < file->number)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 static struct open_file *find_open(const struct pages *pages, const struct file *file) {
-    for (size_t i = 0; i < pages->open_count; i++)
-        if (pages->open[i].number == file->number)
-            return &pages->open[i];
-    return NULL;
+    size_t i = place_of(pages, file);
+
+    return i < pages->open_count && pages->open[i].number == file->number ? &pages->open[i] : NULL;
 }
 
 void pages_close(struct pages *pages, const struct file *file) {
@@ -65,6 +79,23 @@ static struct open_file *choose_victim(struct pages *pages) {
     }
 }
 
+static bool has_waiters(const struct pages *pages) {
+    for (size_t i = 0; i < pages->open_count; i++)
+        if (pages->open[i].waiters > 0)
+            return true;
+    return false;
+}
+
+/* Makes room for one more open file. A pool cannot grow while it is open, so it is replaced. */
+static void make_room(struct pages *pages) {
+    if (pages->open_room == pages->open_max || has_waiters(pages)) {
+        pages_close_file(pages, choose_victim(pages));
+        return;
+    }
+    pages_close_all(pages);
+    pages->open_room = MIN(2 * pages->open_room, pages->open_max);
+}
+
 /* Verifies the file's header. Berkeley DB trusts a header that has no checksum: it divides by one
  * field, and uses another as a length to copy. This also fetches what the library needs to open the
  * file. Returns what the library would: 0 or an errno. */
@@ -84,14 +115,17 @@ static int check_header(struct page_read *read, struct page_format *ret) {
 static int add_open_file(struct pages *pages, const struct file *file, struct page_format format,
                          struct open_file **ret) {
     DB *database = NULL;
+    size_t place;
     int r;
 
-    if (pages->open_count == pages->open_max)
-        pages_close_file(pages, choose_victim(pages));
+    if (pages->open_count == pages->open_room)
+        make_room(pages);
     r = pages_open_database(pages, file, NULL, &database);
     if (r != 0)
         return r;
-    *ret = &pages->open[pages->open_count++];
+    place = place_of(pages, file);
+    *ret = &pages->open[place];
+    memmove(*ret + 1, *ret, (pages->open_count++ - place) * sizeof **ret);
     **ret = (struct open_file){.number = file->number,
                                .database = database,
                                .format = format,

@@ -1,8 +1,10 @@
 #pragma once
 
-/* How much garbage merges tolerate. Each mode tolerates less than the one before it. */
+/* How much work merges put off. Each mode tolerates less garbage, or fewer files, than the one
+ * before it. */
 enum merge_mode {
-    MERGE_BUSY,  /* writes are arriving, and will turn more of each file into garbage */
-    MERGE_QUIET, /* writes have paused */
-    MERGE_TIGHT, /* the disk is nearly full */
+    MERGE_BUSY,   /* writes are arriving so fast that any further merge would delay them */
+    MERGE_STEADY, /* writes are arriving, and will turn more of each file into garbage */
+    MERGE_QUIET,  /* writes have paused */
+    MERGE_TIGHT,  /* the disk is nearly full */
 };

@@ -195,6 +195,7 @@ void step_release_value(struct merge_step *step, const struct row *row) {
 bool step_wants_to_collect(const struct merge_step *step, uint64_t garbage, uint64_t total) {
     switch (step->mode) {
     case MERGE_BUSY:
+    case MERGE_STEADY:
         return garbage > MAX(total / 4, 2 * step->sizes.file);
     case MERGE_QUIET:
         return garbage > MAX(total / 8, step->sizes.file / 64);

@@ -8,7 +8,7 @@
 #include "store/lsm/value_file.h"
 
 enum { READ_FILES_MAX = 4, INPUTS_MAX = 32 }; /* limits of one step */
-enum { FILES_TOLERATED = 192 };               /* 3/4 of the files that can stay open */
+enum { FILES_TOLERATED = 192 };               /* see combine() */
 
 static uint64_t live_weight(const struct file_entry *entry) {
     return entry->file->weight - entry->dead;
@@ -187,7 +187,10 @@ static bool is_worth_combining(const struct lsm_sizes *sizes, const struct file 
 }
 
 /* Combines the longest sequence of neighbouring files that one step may read. Listing keys takes
- * values from all files in turn, and so needs all of them open. */
+ * values from all files in turn, and so needs each of them open, and a part of its index cached.
+ *
+ * A sequence that ends with the newest file can still grow. Combining it already would rewrite its
+ * values after every flush. */
 static int combine(struct merge_step *step) {
     const struct file_list *values = &step->layout->values;
     uint64_t most = MIN(READ_FILES_MAX * step->sizes.file, step->scratch / 2), weight = 0;
@@ -198,20 +201,22 @@ static int combine(struct merge_step *step) {
 
         weight += file->weight;
         while (first <= last && (weight > most || last - first == INPUTS_MAX ||
-                                 !is_worth_combining(&step->sizes, file)))
+                                 !is_worth_combining(&step->sizes, file))) {
+            if (last - first > best.count)
+                best = (struct selection){.first = first, .count = last - first};
             weight -= values->items[first++].file->weight;
-        if (last + 1 - first > best.count)
-            best = (struct selection){.first = first, .count = last + 1 - first};
+        }
     }
     return best.count > 1 ? rewrite(step, best.first, best.count) : 0;
 }
 
-/* Files are combined only on a quiet node, because the speed of writes matters more than that of
- * list requests. Files that hold mostly old versions are left to expire. */
+/* Files are not combined on a busy node, because the speed of writes matters more than that of list
+ * requests. Files that hold mostly old versions are left to expire. */
 static bool wants_fewer_files(const struct merge_step *step, uint64_t weight) {
     const struct layout *layout = step->layout;
 
-    return layout->values.count > FILES_TOLERATED && step->mode == MERGE_QUIET &&
+    return layout->values.count > FILES_TOLERATED &&
+           (step->mode == MERGE_STEADY || step->mode == MERGE_QUIET) &&
            layout->header.live_bytes > weight / 4 && lsm_has_format_6(layout->header.protocol);
 }
 
