@@ -13,10 +13,13 @@ from etcd_api import EtcdApi
 from native_api import NativeApi
 from sides import Raftkv
 
-WRITE_INTERVAL = 0.02  # seconds
+WRITE_INTERVAL = 0.02  # seconds, during a row
+TRICKLE_INTERVAL = 0.25  # seconds; shorter than the pause after which a node counts as idle
 
 
 class Cluster(Raftkv):
+    trickle_share = 0.005
+
     def __init__(self, options: Namespace, size: int):
         super().__init__("raftkv", options)
         self.size = size
@@ -49,12 +52,12 @@ class Cluster(Raftkv):
             sys.exit(f"bench: raftkvctl {line}: {ended.stderr.decode()[-1000:]}")
 
     @contextmanager
-    def other_writer(self) -> Iterator[None]:
+    def other_writer(self, interval: float = WRITE_INTERVAL) -> Iterator[None]:
         done = threading.Event()
 
         def write() -> None:
             with closing(NativeApi(self.native_endpoints[0])) as client:
-                while not done.wait(WRITE_INTERVAL):
+                while not done.wait(interval):
                     with self.no_other_writer:
                         client.call("put", key=b"other")
 

@@ -41,7 +41,6 @@ const (
 	snapshots       = 6
 	remainsLists    = 20
 	valueOffsets    = 1 << 20
-	timeLimit       = 30 * time.Minute
 )
 
 // The versions of an object.
@@ -59,13 +58,15 @@ var (
 	batched     = flag.Bool("in-transactions", false, "create and overwrite the objects more quickly")
 	watched     = flag.String("watched", "", "the node that sends the events of the work \"quiet-events\"")
 	tlsFiles    = flag.String("certificates", "", "for mutual TLS: a directory with ca.crt, tls.crt and tls.key")
+	timeLimit   = flag.Duration("time-limit", 30*time.Minute, "after which the work fails")
 
 	ctx      = context.Background()
 	client   *clientv3.Client
 	noise    = make([]byte, valueOffsets+largeSize)
 	received int64   // bytes of the objects' keys and values
-	items    int     // that have passed through a queue, or connections
+	items    int     // that have passed through a queue, connections, or other units of work
 	median   float64 // seconds
+	longest  float64 // seconds
 )
 
 func require(holds bool, format string, values ...interface{}) {
@@ -125,6 +126,9 @@ func keyOf(object int) string {
 	return fmt.Sprintf("%sobject-%08d", prefixOf(object/perPrefix()), object)
 }
 
+// numberOf returns the number of the object that has this key.
+func numberOf(key []byte) int { return must(strconv.Atoi(string(key[len(key)-8:]))) }
+
 func valueOf(object, version, size int) []byte {
 	return noise[(object*7919+version*104729)%valueOffsets:][:size]
 }
@@ -164,23 +168,33 @@ func putInTransactions(version int) {
 	})
 }
 
-// list reads a prefix in pages, and expects count objects, starting with the object numbered first.
-// All pages are read at the revision of the first page.
-func list(prefix string, first, count, version int, limit, revision int64) {
-	end, next := clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix)), first
+// eachInPages reads a prefix in pages, and expects count keys. All pages are read at the revision of
+// the first page.
+func eachInPages(prefix string, count int, limit, revision int64, visit func(key, value []byte)) {
+	end := clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix))
 	for from, more := prefix, true; more; {
 		page := must(client.Get(ctx, from, end, clientv3.WithLimit(limit), clientv3.WithRev(revision)))
-		require(int(page.Count) == first+count-next, "a page from %s counts %d keys", from, page.Count)
+		require(int(page.Count) == count, "a page from %s counts %d keys", from, page.Count)
 		for _, pair := range page.Kvs {
-			verify(pair.Key, pair.Value, next, version)
-			next++
+			visit(pair.Key, pair.Value)
 		}
 		if revision == 0 {
 			revision = page.Header.Revision
 		}
-		from, more = keyOf(next-1)+"\x00", page.More
+		if count, more = count-len(page.Kvs), page.More; more {
+			from = string(page.Kvs[len(page.Kvs)-1].Key) + "\x00"
+		}
 	}
-	require(next == first+count, "%s has %d objects instead of %d", prefix, next-first, count)
+	require(count == 0, "%s lacks %d objects", prefix, count)
+}
+
+// list expects count objects with a prefix, starting with the object numbered first.
+func list(prefix string, first, count, version int, limit, revision int64) {
+	next := first
+	eachInPages(prefix, count, limit, revision, func(key, value []byte) {
+		verify(key, value, next, version)
+		next++
+	})
 }
 
 func listPrefixes() {
@@ -265,7 +279,7 @@ func catchUp(prefix string, first, count int) {
 	watch := client.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(*oldRevision+1))
 	seen := make([]bool, count)
 	receive(watch, count, func(key, value []byte, _ int64) {
-		i := must(strconv.Atoi(string(key[len(key)-8:]))) - first
+		i := numberOf(key) - first
 		require(i >= 0 && i < count && !seen[i], "the watch of %s has received %s", prefix, key)
 		seen[i] = true
 		verify(key, value, first+i, overwritten)
@@ -494,7 +508,7 @@ func main() {
 	flag.Parse()
 	work := works[flag.Arg(0)]
 	require(work != nil, "unknown work %q", flag.Arg(0))
-	time.AfterFunc(timeLimit, func() { log.Fatal("timed out") })
+	time.AfterFunc(*timeLimit, func() { log.Fatal("timed out") })
 	rand.New(rand.NewSource(1)).Read(noise)
 	client = connect()
 	begun := time.Now()
@@ -504,6 +518,7 @@ func main() {
 		"bytes":    received,
 		"items":    items,
 		"median":   median,
+		"longest":  longest,
 		"revision": must(client.Get(ctx, "probe")).Header.Revision,
 	})
 }

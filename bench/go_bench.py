@@ -14,26 +14,30 @@ GOPATH = Path("/usr/share/gocode")
 
 @cache
 def program(build: Path, name: str = "go-bench") -> Path:
-    file, built = Path(__file__).with_name(f"{name}.go"), build / "bench" / name
-    if built.exists() and built.stat().st_mtime > file.stat().st_mtime:
+    files, built = sorted(Path(__file__).parent.glob(f"{name}*.go")), build / "bench" / name
+    if built.exists() and all(built.stat().st_mtime > file.stat().st_mtime for file in files):
         return built
-    source = file.read_text()
-    if not (GOPATH / "src/go.etcd.io/etcd/client/v3").exists():  # etcd 3.4, in Debian 12
-        source = source.replace("etcd/client/v3", "etcd/clientv3")
-    built.with_suffix(".go").write_text(source)
+    for file in files:
+        source = file.read_text()
+        if not (GOPATH / "src/go.etcd.io/etcd/client/v3").exists():  # etcd 3.4, in Debian 12
+            source = source.replace("etcd/client/v3", "etcd/clientv3")
+        built.with_name(file.name).write_text(source)
     variables = {**os.environ, "GO111MODULE": "off", "GOPATH": str(GOPATH)}
-    command = ["go", "build", "-ldflags=-s -w", file.name]
-    subprocess.run(command, cwd=built.parent, env=variables, check=True)
+    words = ["go", "build", "-ldflags=-s -w", "-o", name, *(file.name for file in files)]
+    subprocess.run(words, cwd=built.parent, env=variables, check=True)
     return built
 
 
-def run(side: Side, work: str, *more: str) -> Result:
+def command(side: Side, work: str, *more: str) -> list[str]:
     options = side.options
-    command = [
+    return [
         str(options.go_bench or program(options.build)), f"--endpoints={','.join(side.etcd_endpoints)}",
         f"--objects={options.objects}", f"--value-size={options.object_size}", *more, work,
     ]  # fmt: skip
-    ended = subprocess.run(command, capture_output=True, text=True)
+
+
+def run(side: Side, work: str, *more: str) -> Result:
+    ended = subprocess.run(command(side, work, *more), capture_output=True, text=True)
     side.check_alive()
     if ended.returncode != 0:
         sys.exit(f"compare: {work} has failed on {side.title}: {ended.stderr[-2000:]}")

@@ -49,15 +49,19 @@ def make_parser(description: str | None) -> argparse.ArgumentParser:
     return parser
 
 
-def begin(options: argparse.Namespace) -> str:
-    """Refuses a disk without real syncs, and prints what the figures depend on. Returns a description of the
-    machine."""
+def prepare(options: argparse.Namespace) -> str:
+    """Refuses a disk without real syncs. Returns a description of the machine."""
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     options.build, options.directory = options.build.resolve(), options.directory.resolve()
     kind = file_system_of(options.directory)
     if kind in MEMORY_FILE_SYSTEMS:
         sys.exit(f"{options.directory} is on {kind}, where fsync costs nothing; choose a disk: --directory=")
-    machine = f"{hardware()}, {kind}, fdatasync {fsync_milliseconds(options.directory):.2f} ms"
+    return f"{hardware()}, {kind}, fdatasync {fsync_milliseconds(options.directory):.2f} ms"
+
+
+def begin(options: argparse.Namespace) -> str:
+    """Like prepare(), but also prints what the figures depend on."""
+    machine = prepare(options)
     print(
         f"Values of {options.value_size} bytes, {options.keys:,} keys, {options.rounds} rounds of "
         f"{options.seconds:g} s through all nodes, {machine}"

@@ -71,6 +71,7 @@ class Side:
 
     open_loop = True  # whether the measuring program supports --rate
     tls = False
+    trickle_share = 0.0  # the share of a CPU for writes that never stop; 0 if there are none
 
     def __init__(self, title: str, options: Namespace, keys: int = 0, nodes: int = 3, cache: int = 0):
         """`cache` is the size of the cache for raftkv's state, in bytes; 0 selects raftkv's default."""
@@ -118,14 +119,14 @@ class Side:
         the next one."""
 
     def wait_until_idle(self) -> float:
-        """Waits until the processes write nothing and hardly run for --idle seconds.
+        """Waits until the processes hardly run for --idle seconds, and write nothing but a trickle.
 
         Returns the CPU seconds that they had used together when that period began."""
         while True:
             written, cpu = self.written_bytes(), sum(self.cpu_seconds())
             time.sleep(self.options.idle)
-            allowed = IDLE_SHARE * self.options.idle * len(self.processes)
-            if self.written_bytes() == written and sum(self.cpu_seconds()) - cpu < allowed:
+            allowed = (IDLE_SHARE + self.trickle_share) * self.options.idle * len(self.processes)
+            if (self.trickle_share or self.written_bytes() == written) and sum(self.cpu_seconds()) - cpu < allowed:
                 return cpu
 
     def save(self, place: Path) -> None:

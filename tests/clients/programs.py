@@ -87,15 +87,17 @@ class Programs:
             print(f"---- {program.log.name}", *(line[:400] for line in lines), sep="\n")
 
 
-def build_go(programs, file):
-    source = file.read_text()
-    if not (GOPATH / "src/go.etcd.io/etcd/client/v3").exists():  # etcd 3.4, in Debian 12
-        source = source.replace("etcd/client/v3", "etcd/clientv3")
-        source = source.replace("etcd/client/pkg/v3", "etcd/pkg")
-        source = source.replace("etcd/api/v3/v3rpc", "etcd/etcdserver/api/v3rpc")
-    (programs.directory / file.name).write_text(source)
+def build_go(programs, *files):
+    for file in files:
+        source = file.read_text()
+        if not (GOPATH / "src/go.etcd.io/etcd/client/v3").exists():  # etcd 3.4, in Debian 12
+            source = source.replace("etcd/client/v3", "etcd/clientv3")
+            source = source.replace("etcd/client/pkg/v3", "etcd/pkg")
+            source = source.replace("etcd/api/v3/v3rpc", "etcd/etcdserver/api/v3rpc")
+        (programs.directory / file.name).write_text(source)
     variables = {"GO111MODULE": "off", "GOPATH": str(GOPATH), "GOCACHE": str(CACHE / "go")}
     # Without optimization the first build is quicker. The standard library may come precompiled.
     quick = [f"-gcflags={host}/...=-N -l -dwarf=false" for host in os.listdir(GOPATH / "src")]
-    programs.run("go", "build", *sorted(quick), "-ldflags=-s -w", file.name, limit=5 * LIMIT, **variables)
-    return programs.directory / file.stem
+    names = [file.name for file in files]
+    programs.run("go", "build", *sorted(quick), "-ldflags=-s -w", *names, limit=5 * LIMIT, **variables)
+    return programs.directory / files[0].stem

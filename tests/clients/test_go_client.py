@@ -3,6 +3,8 @@
 import signal
 from pathlib import Path
 
+import pytest
+
 from lib.releases import REPOSITORY
 from lib.waiting import BUILD, LIMIT
 from programs import build_go, kill_leader
@@ -35,3 +37,14 @@ def test_the_comparison_prints_its_rows_on_objects_and_storage(programs):
     assert "a large delete has left" in output
     assert "| ECDSA P-256 |" in output and "as JSON" in output and "RSA 2048" in output
     assert "with little memory" not in output
+
+
+@pytest.mark.long
+def test_the_load_of_a_kubernetes_cluster_prints_all_its_rows(programs):
+    client = build_go(programs, REPOSITORY / "bench/go-bench.go", REPOSITORY / "bench/go-bench-scale.go")
+    output = programs.run(
+        REPOSITORY / "bench/scale", f"--build={BUILD}", f"--go-bench={client}", "--nodes=50", "--idle=0.2",
+        PYTHONDONTWRITEBYTECODE="1", limit=3 * LIMIT,
+    )  # fmt: skip
+    rows = [line for line in output.splitlines() if line.startswith("| ")]
+    assert len(rows) == 18 and not any(row.endswith("|  |") for row in rows)
