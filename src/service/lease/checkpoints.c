@@ -1,3 +1,8 @@
+/* When the leader saves and clears expiries (docs/internals/leases.md#checkpoints).
+ *
+ * A steadily renewed lease causes a checkpoint only while the leader cannot yet tell it from an
+ * abandoned one. Either the previous leader has just crashed, or the owner renews rarely and the
+ * leader has not yet learned its interval. */
 #include "service/lease/checkpoints.h"
 
 #include <sys/param.h>

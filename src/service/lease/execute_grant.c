@@ -80,7 +80,10 @@ uint64_t service_choose_lease_id(struct service *service) {
 
 /* Whether all members support generated IDs. Vacancies do not count. A cluster that was just
  * created again without data is likely to have a vacancy, and it needs generated IDs most, because
- * clients come back with the IDs of their old leases. */
+ * clients come back with the IDs of their old leases. Before protocol 8, a lease gets the revision
+ * of its grant as its ID, or an unused number above 2^62 if that is taken. The etcd port then draws
+ * an ID and passes it as a chosen one (protocol 5). Other ports cannot, because their leases may be
+ * used as sessions. */
 static bool may_generate_id(const struct service *service) {
     return service_members_speak(service, PROTOCOL_V8) ||
            service->node->present_protocol(service->node->data) >= PROTOCOL_V8;
