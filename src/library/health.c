@@ -12,9 +12,9 @@
 #include "library/client.h"
 
 enum {
-    ANSWER_MS = 500,        /* a request triggers a leader check if unanswered for this long */
-    SILENCE_MS = 1500,      /* so does this much silence on a connection with only watches */
-    COMPARE_MS = 30 * 1000, /* between two searches for a good line */
+    ANSWER_MS = 500,      /* a request triggers a leader check if unanswered for this long */
+    SILENCE_MS = 1500,    /* so does this much silence on a connection with only watches */
+    SEEK_AGAIN_MS = 3000, /* after a search for a good line that no other node has answered */
 };
 
 /* The bytes in the socket that are unread (SIOCINQ) or unacknowledged (SIOCOUTQ). */
@@ -77,15 +77,15 @@ static void ask(struct connection *connection, uint64_t now) {
 static void seek_good_line(struct connection *connection, uint64_t due, uint64_t now) {
     struct raftkv_client *client = connection->client;
 
-    if (client->current != connection || client->seeks_leader || candidates_count(client) <= 1 ||
-        line_transfers_until(&connection->line) > now)
+    if (client->current != connection || (client->seeks_leader && !client->seeks_good_line) ||
+        candidates_count(client) <= 1 || line_transfers_until(&connection->line) > now)
         return;
     due = MAX(due, client->compare_at);
     loop_wake(&client->loop, due);
     if (due > now)
         return;
     client->seeks_leader = client->seeks_good_line = true;
-    client->compare_at = now + COMPARE_MS;
+    client->compare_at = now + SEEK_AGAIN_MS;
     candidates_forget_failures(client);
 }
 

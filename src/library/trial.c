@@ -17,6 +17,7 @@
 
 enum {
     QUESTION_INTERVAL_MS = 500,
+    ALL_SLOW_MS = 30 * 1000, /* for how long the client trusts that no node is on a good line */
     /* After a handshake has taken this long, calls that do not wait for nodes fail. */
     HOPELESS_MS = 60 * 1000,
 };
@@ -76,6 +77,7 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
     if (connection->client->current && connection->client->seeks_good_line &&
         line_allowance(&connection->line) > 0) {
         trials_stop(connection->client);
+        connection->client->compare_at = loop_now() + ALL_SLOW_MS;
         return;
     }
     connection->abandoned = false;

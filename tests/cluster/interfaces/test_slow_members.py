@@ -7,6 +7,7 @@ import time
 import pytest
 
 from lib import python_package
+from lib.cluster import free_port
 from lib.lines import Line, Quality
 from lib.proxy import Proxy
 from lib.waiting import SANITIZED, wait_until
@@ -56,6 +57,17 @@ def test_a_client_leaves_a_member_that_was_slow_before_it_knew_the_others(secure
     with Line(Quality(2)).leading_out(secured.cluster.nodes[0].client_port) as proxy:
         with python_package.program(READER % 60, proxy.address, RAFTKV_TLS=str(secured.user)) as reader:
             read_until_it_has_left(reader, proxy)
+
+
+def test_a_client_leaves_a_slow_member_once_another_is_back(make_cluster):
+    port = free_port()
+    [node] = make_cluster(1, [f"AdvertiseClients=127.0.0.1:{port}"]).nodes
+    with Line(Quality(2)).leading_out(node.client_port) as proxy:
+        with python_package.program(READER % 60, f"{proxy.address},127.0.0.1:{port}") as reader:
+            read(reader)
+            read(reader)
+            with Proxy(node.client_port, listen=("127.0.0.1", port)):
+                read_until_it_has_left(reader, proxy)
 
 
 def test_the_busy_time_of_a_program_does_not_delay_its_failover(make_cluster):
