@@ -199,8 +199,15 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
         return status;
     /* The key of a lock stays away. Its holder is gone, and the key would block all others. */
     if (!usable && !is_left_alone && lock_name_of(old).size == 0) {
+        /* A program may have put the key again. The key must then still expire with that program.
+         */
+        bool is_back = current && current->lease > 0 &&
+                       bytes_compare(bytes_in(current->value), step.item.value) == 0;
+
         usable = step.item.needs_lease = planner->plan->invocation->arguments->revert_ttl_ms > 0;
-        planner->plan->keys_needing_ttl += !usable;
+        if (usable && is_back)
+            return 0;
+        planner->plan->keys_needing_ttl += !usable && !is_back;
     }
     step.action = usable ? write_plan_action_of(planner->plan, &step.item) : ACTION_SKIP_LEASE;
     if (usable && current && (current->lease != step.item.lease || step.item.needs_lease))
