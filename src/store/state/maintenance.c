@@ -6,6 +6,7 @@
 #include "store/fs/space.h"
 #include "store/lsm/manifest.h"
 #include "store/state/current.h"
+#include "store/state/open_files.h"
 
 enum {
     /* Writing a row costs about as much as skipping SKIPS_PER_ROW rows. A step costs about as much
@@ -133,6 +134,7 @@ void state_prepare_step(struct state *state, const struct state_step_options *op
         .layout = layout,
         .floor = state_lower_to_pin(state, layout->header.floor),
         .mode = options->mode,
+        .open_files_max = state_open_files_max(),
         .scratch = options->scratch,
         .merges_all = maintenance->merges_all,
         .progress = &maintenance->progress,

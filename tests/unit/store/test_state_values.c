@@ -8,6 +8,7 @@
 #include "store/state/maintenance.h"
 #include "store/state/stage.h"
 #include "store/state/view.h"
+#include "tests/support/skip.h"
 #include "tests/support/store/system_calls.h"
 
 enum { FILE_SIZE = 1024 * 1024, DATA_SIZE = 5 * FILE_SIZE, VALUE_MAX = 5000, SHUFFLE = 104729 };
@@ -24,6 +25,7 @@ static struct {
 
 static int setup(void **fixture) {
     (void)fixture;
+    limit_descriptors((rlim_t)4 * OPEN_FILES, RLIM_INFINITY);
     memset(&test, 0, sizeof test);
     test.directory = make_directory_in_memory();
     test.options = (struct state_options){test.directory, FILE_SIZE, FILE_SIZE, true};
@@ -157,19 +159,38 @@ static uint64_t merged_bytes(void) {
     return stats.merged_bytes;
 }
 
-static void check_combining(enum merge_mode mode) {
-    enum { FILES = 330, KEYS = 6 * FILES, SIZE = 4096 };
+static void write_files(unsigned files) {
+    enum { PER_FILE = 6, SIZE = 4096 };
 
     state_close(test.state);
     test.options.cache_size = 0;
     test.options.file_size = FILE_SIZE / 8;
     test.state = open_state_with(&test.options);
-    for (uint64_t i = 1; i <= KEYS; i++) {
+    for (unsigned i = 1; i <= files * PER_FILE; i++) {
         put((uint64_t)rand_r(&test.random), SIZE);
-        if (i % (KEYS / FILES) == 0)
+        if (i % PER_FILE == 0)
             settle(MERGE_BUSY);
     }
-    assert_true(count_files() > FILES);
+    assert_true(count_files() > files);
+}
+
+static void under_a_steady_load_files_are_combined_only_if_reads_would_suffer(void **fixture) {
+    uint64_t files;
+
+    (void)fixture;
+    if (limit_descriptors(RLIM_INFINITY, RLIM_INFINITY) < (rlim_t)16 * 1024)
+        skip_because("needs a higher limit of open files");
+    write_files(330);
+    files = count_files();
+    settle(MERGE_STEADY);
+    assert_int_equal(count_files(), files);
+    write_files(480);
+    settle(MERGE_STEADY);
+    assert_in_range(count_files(), 750, 790);
+}
+
+static void check_combining(enum merge_mode mode) {
+    write_files(330);
     assert_true(percent_read_by_list() > 200);
     settle(mode);
     assert_in_range(count_files(), 170, 200);
@@ -181,7 +202,7 @@ static void many_value_files_are_combined_once_writes_pause(void **fixture) {
     check_combining(MERGE_QUIET);
 }
 
-static void many_value_files_are_combined_under_a_steady_load(void **fixture) {
+static void more_files_than_can_be_open_are_combined_under_a_steady_load(void **fixture) {
     (void)fixture;
     check_combining(MERGE_STEADY);
 }
@@ -463,7 +484,8 @@ int main(void) {
         TEST(a_list_of_values_of_4_kib_reads_at_most_twice_its_size),
         TEST(a_list_of_many_value_files_reads_each_page_once),
         TEST(many_value_files_are_combined_once_writes_pause),
-        TEST(many_value_files_are_combined_under_a_steady_load),
+        TEST(more_files_than_can_be_open_are_combined_under_a_steady_load),
+        TEST(under_a_steady_load_files_are_combined_only_if_reads_would_suffer),
         TEST(combining_writes_a_new_value_only_once_more),
         TEST(a_scan_fills_in_the_values_that_are_requested),
         TEST(located_values_are_read_in_one_pass),
@@ -475,6 +497,5 @@ int main(void) {
         TEST(the_history_of_a_received_state_expires_file_by_file),
     };
 
-    limit_descriptors(RLIM_INFINITY, (rlim_t)16 * OPEN_FILES);
     return cmocka_run_group_tests_name("state_values", tests, NULL, NULL);
 }

@@ -28,6 +28,7 @@ struct merge_step {
     struct layout *layout; /* the private copy */
     uint64_t floor; /* versions and changes that end at or before this revision are dropped */
     enum merge_mode mode;
+    size_t open_files_max;      /* of the state's readers */
     uint64_t scratch;           /* bytes of disk that a merge may use */
     bool merges_all;            /* merge all runs to drop tombstones; merge_keys() clears it */
     _Atomic uint64_t *progress; /* grows by the weight of each row written; may be NULL */

@@ -9,6 +9,8 @@
 
 enum { READ_FILES_MAX = 4, INPUTS_MAX = 32 }; /* limits of one step */
 enum { FILES_TOLERATED = 192 };               /* see combine() */
+/* An index block of each of these fills about half of the default cache. */
+enum { FILES_TOLERATED_UNDER_LOAD = 768 };
 
 static uint64_t live_weight(const struct file_entry *entry) {
     return entry->file->weight - entry->dead;
@@ -210,14 +212,20 @@ static int combine(struct merge_step *step) {
     return best.count > 1 ? rewrite(step, best.first, best.count) : 0;
 }
 
-/* Files are not combined on a busy node, because the speed of writes matters more than that of list
- * requests. Files that hold mostly old versions are left to expire. */
+/* Combining competes with clients for the disk. So under load it waits until reads would suffer,
+ * and on a busy node the speed of writes matters more even then. */
+static size_t tolerated_files(const struct merge_step *step) {
+    if (step->mode == MERGE_STEADY)
+        return MAX(MIN(step->open_files_max * 3 / 4, FILES_TOLERATED_UNDER_LOAD), FILES_TOLERATED);
+    return step->mode == MERGE_QUIET ? FILES_TOLERATED : SIZE_MAX;
+}
+
+/* Files that hold mostly old versions are left to expire. */
 static bool wants_fewer_files(const struct merge_step *step, uint64_t weight) {
     const struct layout *layout = step->layout;
 
-    return layout->values.count > FILES_TOLERATED &&
-           (step->mode == MERGE_STEADY || step->mode == MERGE_QUIET) &&
-           layout->header.live_bytes > weight / 4 && lsm_has_format_6(layout->header.protocol);
+    return layout->values.count > tolerated_files(step) && layout->header.live_bytes > weight / 4 &&
+           lsm_has_format_6(layout->header.protocol);
 }
 
 size_t lasting_value_file_size(const struct layout *layout, const struct lsm_sizes *sizes) {
