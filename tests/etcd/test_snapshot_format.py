@@ -300,6 +300,13 @@ def test_the_node_only_lends_the_space(members, connect):
         assert "cannot catch up" not in member.said()
 
         wait_until("the files are closed", lambda: not unnamed_files(member))
+        together = [connect(member).stream("Snapshot", {}) for _ in range(2)]
+        starts = [stream.receive() for stream in together]
+        assert sorted(first.blob.startswith(b"RAFTKVBK") for first in starts) == [False, True]
+        for stream, first in zip(together, starts):
+            finish(stream, first)
+
+        wait_until("the files are closed", lambda: not unnamed_files(member))
         stream, first = start_download()
         with (disk.path / "other").open("wb") as other:
             os.posix_fallocate(other.fileno(), 0, disk.free() - 40 * MIB)

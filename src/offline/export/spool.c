@@ -28,7 +28,7 @@ static int may_continue(void *data, struct failure *failure) {
     return check_space(spool, spool->spared, failure);
 }
 
-void spool_init(struct spool *spool, const char *directory, uint64_t reserve,
+void spool_init(struct spool *spool, const char *directory, uint64_t reserve, unsigned count,
                 struct backup_header *header) {
     const uint64_t size =
         header->snapshot.bytes_estimate + header->snapshot.records_estimate * KEY_OVERHEAD;
@@ -39,7 +39,7 @@ void spool_init(struct spool *spool, const char *directory, uint64_t reserve,
         .context = {.temporary = directory, .may_continue = may_continue, .data = spool},
         .header = *header,
         .spared = spared,
-        .needed = spared + size + size / 16, /* the data may grow during the download */
+        .needed = spared + count * (size + size / 16), /* the data may grow meanwhile */
     };
     *header = (struct backup_header){0};
 }

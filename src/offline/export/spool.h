@@ -25,8 +25,10 @@ struct spool {
     atomic_bool is_cancelled; /* another thread may set it to make a function fail soon */
 };
 
-/* Does not block. Borrows `directory`, and takes over the header. `reserve` is ReserveBytes=. */
-void spool_init(struct spool *spool, const char *directory, uint64_t reserve,
+/* Does not block. Borrows `directory`, and takes over the header. `reserve` is ReserveBytes=.
+ * `count` is the number of the node's spools with this one. The others may have yet to fill their
+ * files. */
+void spool_init(struct spool *spool, const char *directory, uint64_t reserve, unsigned count,
                 struct backup_header *header);
 /* Adds the next chunk of the backup. */
 int spool_append(struct spool *spool, struct bytes chunk, struct failure *failure);

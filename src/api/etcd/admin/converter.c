@@ -112,11 +112,12 @@ static void on_wakeup(uv_async_t *wakeup) {
 }
 
 struct converter *converter_new(uv_loop_t *loop, const char *directory, uint64_t reserve,
-                                struct backup_header *header, converter_done done, void *data) {
+                                unsigned count, struct backup_header *header, converter_done done,
+                                void *data) {
     struct converter *converter = xmalloc(sizeof *converter);
 
     *converter = (struct converter){.done = done, .data = data, .directory = xstrdup(directory)};
-    spool_init(&converter->spool, converter->directory, reserve, header);
+    spool_init(&converter->spool, converter->directory, reserve, count, header);
     check(uv_mutex_init(&converter->lock) == 0 && uv_cond_init(&converter->started) == 0);
     check(uv_sem_init(&converter->finished, 0) == 0);
     check(uv_async_init(loop, &converter->wakeup, on_wakeup) == 0);

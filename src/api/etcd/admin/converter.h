@@ -20,7 +20,8 @@ typedef void (*converter_done)(void *data, enum converter_step step, struct byte
 /* The arguments in the middle are those of spool_init(). Returns NULL if no thread can be started.
  */
 struct converter *converter_new(uv_loop_t *loop, const char *directory, uint64_t reserve,
-                                struct backup_header *header, converter_done done, void *data);
+                                unsigned count, struct backup_header *header, converter_done done,
+                                void *data);
 /* Starts a step other than CONVERTER_CLOSE. Copies `content`, which is for CONVERTER_APPEND. */
 void converter_start(struct converter *converter, enum converter_step step, struct bytes content);
 /* Cancels any step without waiting for it. `done` is not called again. The loop stays alive until

@@ -181,8 +181,9 @@ static int choose_format(struct etcd_call *call, struct backup_header *header,
         return failure_set(failure, ERROR_BUSY,
                            "This node is already serving %d backups, which is the limit.",
                            BACKUPS_MAX);
-    download->converter = converter_new(etcd->tick.loop, etcd->settings.spool_directory,
-                                        etcd->settings.reserve_bytes, header, step_done, call);
+    download->converter =
+        converter_new(etcd->tick.loop, etcd->settings.spool_directory, etcd->settings.reserve_bytes,
+                      etcd->converters + 1, header, step_done, call);
     if (download->converter)
         etcd->converters++;
     else
