@@ -1,6 +1,6 @@
 #include "client/setup/new_node.h"
 
-#include <pwd.h>
+#include <grp.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -20,7 +20,6 @@
 #include "config/parser.h"
 #include "tls/user.h"
 
-#define DAEMON_USER "raftkv"
 #define DEFAULT_PEER_ADDRESS "127.0.0.1:4712"
 
 void new_node_deinit(struct new_node *node) {
@@ -163,18 +162,19 @@ bool new_node_create_data_directory(const struct new_node *node) {
     return is_roots(path);
 }
 
-/* Does what the unit's StateDirectory= does. A directory that a node has used keeps its owner,
- * because that node may still be running. */
+/* Lets the user raftkv start the node too. The directory stays root's, because a node that root
+ * starts would otherwise switch to that user, and could not take part in a rotation. A directory
+ * that a node has used is left alone. */
 static int provide_data_directory(const struct new_node *node) {
     const char *path = node->options.data_directory;
     _cleanup_free_ char *identity = xasprintf("%s/" DIRECTORY_IDENTITY, path);
     bool is_restored = node->task->command == SETUP_RESTORE && (node->plan.steps & STEP_WRITE_DATA);
 
     if ((path_exists(identity) && !is_restored) || !new_node_create_data_directory(node) ||
-        !getpwnam(DAEMON_USER))
+        !getgrnam(DAEMON_GROUP))
         return 0;
-    return program_run(node->task, (const char *[]){"chown", "-R", DAEMON_USER ":", path, NULL},
-                       NULL);
+    return program_run(node->task, (const char *[]){"chgrp", "-R", DAEMON_GROUP, path, NULL}, NULL)
+               ?: program_run(node->task, (const char *[]){"chmod", "-R", "g=u", path, NULL}, NULL);
 }
 
 int new_node_start(struct new_node *node) {

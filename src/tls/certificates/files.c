@@ -11,8 +11,6 @@
 #include "base/file.h"
 #include "tls/certificates/crl.h"
 
-#define DAEMON_GROUP "raftkv"
-
 static int say_errno(const char *path, int error, struct failure *failure) {
     failure_set(failure, ERROR_INTERNAL, "%s: %s", path, strerror(error));
     return -error;

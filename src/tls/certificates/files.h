@@ -72,6 +72,8 @@ int authorities_update(const char *directory, enum certificate_kind kind, X509 *
 int crls_add(const char *directory, enum certificate_kind kind, STACK_OF(X509_CRL) * crls,
              struct failure *failure);
 
+#define DAEMON_GROUP "raftkv"
+
 /* Lets the nodes of this machine read the CA's key, for SigningDirectory=. They cannot change it.
  */
 int authority_share(const char *directory, struct failure *failure);

@@ -34,4 +34,12 @@ def test_the_printed_command_has_a_data_directory(network, directory, account):
     assert restored.ctl("get", "key").returncode == 0
     for machine in machines:
         status = os.stat(machine.data / machine.name)
-        assert (status.st_uid, status.st_mode & 0o777) == (account, 0o700)
+        assert (status.st_uid, status.st_gid, status.st_mode & 0o707) == (0, account, 0o700)
+
+
+def test_a_node_that_root_starts_can_rotate_the_ca_although_the_account_exists(network):
+    machine = network.add(with_bus=False)
+    write(machine.directory / "etc/passwd", f"raftkv:x:{ACCOUNT}:{ACCOUNT}::/:/bin/false")
+    write(machine.directory / "etc/group", f"raftkv:x:{ACCOUNT}:")
+    set_up(machine, "init")
+    machine.ok("certificate", "rotate", "--yes")
