@@ -150,7 +150,7 @@ these are what the *etcdutl* of its version prints.
 *snapshot restore* prepares one member of a new cluster. Run it on each member, with the same file, *--initial-cluster* and
 *--initial-cluster-token*. Stop all members of the old cluster before you start the first new one. The cluster forms once a
 majority runs. Its members are those that were given to the restore, whatever the nodes' own flags say, except that
-*--force-new-cluster* starts a member alone. Members that were
+*--force-new-cluster* starts a member alone. Do not start the others then, because they would form a second cluster. Members that were
 restored differently never form a cluster together; they log an error and wait. When the cluster forms, each initial member
 closes its connections once, so requests that were waiting fail and must be repeated. A member that was restored as the only
 member of its cluster may be started with any name and URLs.

@@ -22,12 +22,20 @@ static void record(struct local_cluster *cluster, struct certificate_id *id) {
             id->holder);
 }
 
+/* Whether the CA comes from "raftkvctl init". Its cluster then records revocations. */
+static bool has_signed_for_set_up(const struct issuer *issuer) {
+    for (int i = 0; i < sk_X509_num(issuer->issued); i++)
+        if (certificate_terms(sk_X509_value(issuer->issued, i), 0).renewable)
+            return true;
+    return false;
+}
+
 int sign_after_revocations(struct issuer *issuer, const char *authority,
                            const struct subject *identity, EVP_PKEY *key, struct terms terms,
                            X509 **ret, struct failure *failure) {
     _cleanup_(local_cluster_close) struct local_cluster cluster = {0};
-    bool asks = identity->kind == CERTIFICATE_USER && terms.first_issued == 0 &&
-                authority_is_shared(authority);
+    bool is_new_user = identity->kind == CERTIFICATE_USER && terms.first_issued == 0;
+    bool asks = is_new_user && authority_is_shared(authority);
     struct certificate_id id;
     int r;
 
@@ -38,14 +46,14 @@ int sign_after_revocations(struct issuer *issuer, const char *authority,
     }
     r = issuer_open(issuer, authority, failure)
             ?: issuer_sign(issuer, identity, key, &terms, ret, failure);
-    if (r != 0 || !asks)
+    if (r != 0 || !(asks || (is_new_user && has_signed_for_set_up(issuer))))
         return r;
     if (!cluster.transport)
         warning("The cluster could not be asked for the last revocation of %s. If it refuses the "
-                "new certificate, create another on a member while the cluster has a leader.",
+                "new certificate, create another with a member's own CA, while there is a leader.",
                 identity->name);
     id = certificate_identify(*ret);
-    if ((int64_t)id.first_issued > terms.last_revocation + 1)
+    if (asks && (int64_t)id.first_issued > terms.last_revocation + 1)
         record(&cluster, &id);
     return 0;
 }

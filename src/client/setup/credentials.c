@@ -102,8 +102,9 @@ int credentials_issue(struct task *task, const char *directory, const struct sub
     const char *authority = authority_directory(task->arguments);
     const struct terms terms = {.lifetime = lifetime,
                                 .renewable = true,
-                                .last_revocation =
-                                    identity->kind == CERTIFICATE_USER ? task->admin_revoked : 0};
+                                .last_revocation = identity->kind == CERTIFICATE_USER
+                                                       ? task->admin_revoked
+                                                       : task->node_revoked};
     int r;
 
     /* Only a join has a running cluster to ask. */

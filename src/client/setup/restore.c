@@ -2,6 +2,7 @@
 
 #include <glob.h>
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "backup/archive/authority.h"
 #include "backup/origin.h"
@@ -25,6 +26,7 @@
  * because it might not read the backup again. */
 #define HAS_ROLES "roles=enforced\n"
 #define ADMIN_REVOKED "admin_revoked" /* a key in the marker, for the same reason */
+#define TAKEN "taken"                 /* likewise */
 #define NO_ORIGINAL "cluster=0\n"     /* in the marker, for data from etcd */
 /* The users need new TLS directories for a copy of the cluster. Their usual directories hold their
  * certificates for the original cluster, which they must keep. */
@@ -175,11 +177,13 @@ static int note_source(struct restore *restore, bool creates_authority) {
         return r;
     cluster_ids_add_all(&restore->replaces, displaced.ids, displaced.count);
     free(node->marker.notes);
-    node->marker.notes = xasprintf("replaces=%s\n" ADMIN_REVOKED "=%" PRIu64 "\n%s%s%s%s",
-                                   cluster_ids_format(&displaced).text,
-                                   restored_access_revoked_until(&restore->access, ADMINISTRATOR),
-                                   restored_access_is_enforced(&restore->access) ? HAS_ROLES : "",
-                                   creates_authority ? CREATES_AUTHORITY : "", contents, request);
+    node->marker.notes =
+        xasprintf("replaces=%s\n" ADMIN_REVOKED "=%" PRIu64 "\n" TAKEN "=%" PRIu64 "\n%s%s%s%s",
+                  cluster_ids_format(&displaced).text,
+                  restored_access_revoked_until(&restore->access, ADMINISTRATOR),
+                  (uint64_t)restore->summary.header.taken,
+                  restored_access_is_enforced(&restore->access) ? HAS_ROLES : "",
+                  creates_authority ? CREATES_AUTHORITY : "", contents, request);
     return 0;
 }
 
@@ -527,11 +531,16 @@ static int install_authority(struct task *task, const struct authority *authorit
 int restore_prepare_files(struct new_node *node) {
     _cleanup_(authority_deinit) struct authority authority = {0};
     struct task *task = node->task;
-    uint64_t revoked = 0;
+    uint64_t revoked = 0, taken = 0;
     int r = load_authority(task, &authority);
 
     (void)store_text_get_number(node->marker.notes ?: "", ADMIN_REVOKED, &revoked);
     task->admin_revoked = (int64_t)revoked;
+    /* Only a CRL records that a node was revoked, and a saved one may be older than the backup. The
+     * backup's date is in the past unless the clocks of both machines are ahead. */
+    (void)store_text_get_number(node->marker.notes ?: "", TAKEN, &taken);
+    if (taken > 0 && !has_note(node, CREATES_AUTHORITY))
+        task->node_revoked = MIN((int64_t)taken, time(NULL)) - 1;
     /* Update the notes in the marker, because the interrupted run may have had another source. */
     if (r == 0 && node->survey.unfinished == SETUP_RESTORE && (node->plan.steps & STEP_WRITE_DATA))
         r = marker_save(task, &node->marker);

@@ -48,7 +48,7 @@ void restore_begin(const struct restore *restore);
 void restore_inherit_settings(const struct restore *restore, struct inheritance *inheritance);
 /* Prepares the machine for a restore. It moves the node's old data away (former.h), and also its
  * TLS files if they belong to another CA. Then it installs the CA from --authority=, if the plan
- * says so. It also sets task->admin_revoked. */
+ * says so. It also sets task->admin_revoked and task->node_revoked. */
 int restore_prepare_files(struct new_node *node);
 /* Runs "raftkvd --restore=" to write the node's data. */
 int restore_data(const struct restore *restore);

@@ -34,6 +34,7 @@ struct task {
     hazard_set refused;
     bool has_changed;      /* the task has changed something; task_report() sets this */
     int64_t admin_revoked; /* in a restore: User.revoked_until of admin in the backup */
+    int64_t node_revoked;  /* in a restore: the time up to which the node's name may be revoked */
     int lock;
     /* Names of systemd units, from dependents_find(). The task disables or restarts the
      * `dependents`. It only tells the user about the `other_clients`. */

@@ -111,6 +111,30 @@ def test_signing_without_the_cluster_warns_and_escapes_no_revocation(pair):
     assert_admitted(first, sign(second, "again"))
 
 
+def test_signing_with_a_private_copy_of_the_ca_warns(network, directory):
+    [member] = form_cluster(network, 1)
+    saved = shutil.copytree(member.etc / "authority", directory / "saved")
+    (saved / "ca.key").chmod(0o600)
+    words = "certificate", "user", "alice", f"--authority={saved}", f"--directory={directory}/alice"
+    assert UNASKED in run_with_clock(member, 0, *words).stderr
+
+
+def test_a_restored_node_follows_a_revocation_that_the_saved_ca_has_missed(network, directory):
+    [old], new = form_cluster(network, 1), network.add()
+    old.ok("user", "set", "alice", "app")
+    saved = shutil.copytree(old.etc / "authority", directory / "saved")
+    old.ok("invite", new.name)
+    revoke(old, -60, ("node", new.name))
+    place = sign(old, "with the CRL")
+    old.ok("backup", directory / "backup")
+    stop(old)
+    restore = "init", f"--restore={directory}/backup", "--replace", f"--authority={saved}"
+    new.ok(*restore)
+    new.launch(new.name)
+    assert new.ok(*restore)["finished"]
+    refusal(old.ctl("--endpoints=192.0.2.12:4711", "whoami", RAFTKV_TLS=str(place)), 0)
+
+
 def test_a_certificate_that_follows_a_revocation_in_one_crl_is_revoked_elsewhere(pair):
     first, second = pair
     first.ok("user", "remove", "alice")
