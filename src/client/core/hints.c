@@ -61,7 +61,8 @@ static const struct hint of_errors[] = {
      "first."},
     {ERROR_UNAVAILABLE, "closed the connection before it answered",
      "The node may have stopped. " USE_CLIENT_PORT "peer port."},
-    {ERROR_UNAVAILABLE, " sent an invalid response.", USE_CLIENT_PORT "etcd or metrics port."},
+    {ERROR_UNAVAILABLE, " sent an invalid response.",
+     USE_CLIENT_PORT "etcd, peer or metrics port."},
     {ERROR_NO_LEADER, "No leader was",
      "A majority of the voters must be running and connected. See \"raftkvctl "
      "status\". " SEE_RECOVERY},

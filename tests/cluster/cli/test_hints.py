@@ -76,7 +76,7 @@ def test_another_port_of_a_node_is_named(make_cluster):
     [node] = make_cluster(1, [f"ListenEtcd={etcd_address}"]).nodes
     for address, port in (node.peer_address, "peer"), (etcd_address, "etcd"):
         for words in ["get", "k"], ["put", "k", "v"]:
-            assert f"not its {port} " in hints(run(RAFTKVCTL, f"--endpoints={address}", *words))
+            assert f"not its {port}" in hints(run(RAFTKVCTL, f"--endpoints={address}", *words))
 
 
 def test_only_a_terminal_is_shown_the_missing_key_and_the_option_for_a_prefix(make_cluster):

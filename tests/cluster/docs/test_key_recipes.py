@@ -43,6 +43,8 @@ MISTAKES = [
     (".env", b"A=1\n\nsecret\n", "line 3"),
     (".env", b'A=1\nB="secret\n', "line 2"),
     (".env", b"A=1\nB=\xff\n", "utf-8"),
+    (".env", b"A=1\n//B=2\n", "line 2"),
+    (".env", b'{"a":"secret=="}\n', "line 1"),
     (".env", b"# A=1\n", "no settings"),
     ("a.json", b'{"a": 1,\n"b": secret}', "line 2"),
     ("a.json", b'{"a": 1, "": 2}', "no name"),
