@@ -126,7 +126,8 @@ class Side:
             written, cpu = self.written_bytes(), sum(self.cpu_seconds())
             time.sleep(self.options.idle)
             allowed = (IDLE_SHARE + self.trickle_share) * self.options.idle * len(self.processes)
-            if (self.trickle_share or self.written_bytes() == written) and sum(self.cpu_seconds()) - cpu < allowed:
+            is_written = self.trickle_share or self.written_bytes() == written
+            if is_written and sum(self.cpu_seconds()) - cpu < allowed:
                 return cpu
 
     def save(self, place: Path) -> None:
