@@ -6,6 +6,7 @@
 #include "base/sorter.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <sys/param.h>
 #include <unistd.h>
 
@@ -14,6 +15,7 @@
 #include "base/temporary.h"
 
 enum { BLOCK_SIZE = 64 * 1024, BLOCK_SIZE_MIN = 4096 }; /* of reads and writes */
+enum { HOLE_SIZE = 256 * 1024 };                        /* what the last reading frees at a time */
 
 /* Precedes the key and the value, in memory and in a run. */
 struct item_header {
@@ -28,7 +30,8 @@ struct run {
 /* A run that is being merged. */
 struct cursor {
     struct run unread;
-    size_t number; /* the run's index; among equal keys, the lower index comes first */
+    uint64_t kept_from; /* the part of the run before this is freed; UINT64_MAX: nothing ever is */
+    size_t number;      /* the run's index; among equal keys, the lower index comes first */
     struct item_header header;
     struct buffer key;
     size_t at, size, capacity; /* of the block */
@@ -47,7 +50,7 @@ struct sorter {
     size_t memory;
     struct buffer items, offsets; /* in memory; an offset is a size_t */
     size_t returned;              /* the items returned so far, if there is no file */
-    bool reading, borrows_file;
+    bool reading, is_rewound, borrows_file;
     struct run_file file;
     struct cursor **heap;
     size_t heap_size;
@@ -226,6 +229,13 @@ static int read_block(int fd, struct cursor *cursor) {
     cursor->unread.start += (uint64_t)n;
     cursor->at = 0;
     cursor->size = (size_t)n;
+    /* On a file system without holes, the space is freed when the file is closed. */
+    if (cursor->unread.start >= HOLE_SIZE &&
+        cursor->unread.start - HOLE_SIZE >= cursor->kept_from) {
+        (void)fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)cursor->kept_from,
+                        HOLE_SIZE);
+        cursor->kept_from += HOLE_SIZE;
+    }
     return 0;
 }
 
@@ -296,6 +306,8 @@ static int begin_merge(struct sorter *sorter, size_t first, struct failure *fail
         sorter->heap[sorter->heap_size++] = cursor;
         cursor->capacity = capacity;
         cursor->unread = run_at(&sorter->file, first + i);
+        cursor->kept_from =
+            sorter->is_rewound ? roundup(cursor->unread.start, BLOCK_SIZE) : UINT64_MAX;
         cursor->number = i;
         r = take_key(sorter->file.fd, cursor);
         if (r < 0)
@@ -386,7 +398,8 @@ int sorter_next(struct sorter *sorter, struct bytes *ret_key, struct bytes *ret_
 }
 
 int sorter_rewind(struct sorter *sorter, struct failure *failure) {
-    check(sorter->reading && sorter->heap_size == 0);
+    check(sorter->reading && !sorter->is_rewound && sorter->heap_size == 0);
+    sorter->is_rewound = true;
     sorter->returned = 0;
     return count_runs(&sorter->file) > 0 ? begin_merge(sorter, 0, failure) : 0;
 }

@@ -35,6 +35,6 @@ int sorter_add(struct sorter *sorter, struct bytes key, struct bytes value,
 /* Returns the next item, which is valid until the next call, or ERROR_NOT_FOUND after the last. */
 int sorter_next(struct sorter *sorter, struct bytes *ret_key, struct bytes *ret_value,
                 struct failure *failure);
-/* Makes sorter_next() start at the first item again. Allowed only after it has returned the last.
- */
+/* Makes sorter_next() start at the first item again. Allowed once, after it has returned the last.
+ * This second reading frees the file's space as it goes. */
 int sorter_rewind(struct sorter *sorter, struct failure *failure);

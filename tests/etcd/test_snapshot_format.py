@@ -300,6 +300,11 @@ def test_the_node_only_lends_the_space(members, connect):
         assert "cannot catch up" not in member.said()
 
         wait_until("the files are closed", lambda: not unnamed_files(member))
+        etcdctl(member, "snapshot", "save", disk.path / "own.db")
+        assert not is_of_raftkv(disk.path / "own.db")
+        (disk.path / "own.db").unlink()
+
+        wait_until("the files are closed", lambda: not unnamed_files(member))
         together = [connect(member).stream("Snapshot", {}) for _ in range(2)]
         starts = [stream.receive() for stream in together]
         assert sorted(first.blob.startswith(b"RAFTKVBK") for first in starts) == [False, True]

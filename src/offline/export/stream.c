@@ -5,7 +5,8 @@
  * 1. The keys go from the chunks to the sorter, whose file is their only copy on the disk.
  * 2. The database is written as in an export, but the full leaves of the keys are discarded. They
  *    leave a hole in the file.
- * 3. That file is read out. In place of the hole, the same leaves are made again.
+ * 3. That file is read out. In place of the hole, the same leaves are made again. The sorter's file
+ *    shrinks meanwhile, because the client may be saving the snapshot to the same disk.
  */
 #include <sys/param.h>
 
