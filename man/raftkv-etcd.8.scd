@@ -120,7 +120,7 @@ _/var/lib/raftkv-etcd_. The package does not enable it.
 *--check-restart*
 	Predict whether the running node with the process ID *$MAINPID* would start again with these settings, as in *raftkvd*(8),
 	and exit. *systemctl reload raftkv-etcd* runs this for upgrades. That reload applies no changed setting, only new certificates.
-	*systemctl start raftkv-etcd-restart* restarts the node if this check passes.
+	*systemctl restart raftkv-etcd-restart* restarts the node if this check passes.
 
 *--version*
 	Show the version of etcd's API that raftkv reports, and raftkv's own.

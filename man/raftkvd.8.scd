@@ -45,7 +45,7 @@ A unit with *After=raftkv.target* starts as soon as each enabled node is either 
 may not have a leader yet. If several nodes keep timing out and restarting, there may be no moment at which none of them is
 starting. The unit and the boot then wait until you stop those nodes.
 
-*systemctl start raftkv-restart@NAME* checks and restarts a running node, and returns when the node is back. With three or more voters,
+*systemctl restart raftkv-restart@NAME* checks and restarts a running node, and returns when the node is back. With three or more voters,
 it first waits until all other voters are well and no other member restarts. Upgrades use this unit; see _reference/packages.md_.
 
 *systemctl clean --what=state raftkv@NAME* deletes that node's data directory. No *systemctl clean* deletes anything in _/etc/raftkv_.

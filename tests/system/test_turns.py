@@ -1,5 +1,6 @@
 """Upgrades that nobody watches restart the members in turn, and never cost a cluster its majority."""
 
+import json
 import os
 import re
 import shlex
@@ -420,3 +421,22 @@ def test_the_ansible_play_ends_when_all_members_run_the_new_version(site, tmp_pa
     assert result.returncode == 0, result.stdout + result.stderr
     assert not any(map(runs_old_files, hosts))
     assert_took_turns(hosts)
+
+
+@pytest.mark.long
+def test_a_node_keeps_its_turn_while_a_service_that_requires_it_stops(site):
+    def remaining():
+        lease = json.loads(other.run("raftkvctl", "--output=json", "get", TURN))["lease"]
+        return float(other.run("raftkvctl", "lease", "show", str(lease)).splitlines()[1].split()[2])
+
+    host, other, _ = site.form()
+    order = f"[Unit]\nRequires={unit(host)}\nAfter={unit(host)}\n"
+    stop = "ExecStop=sh -c 'until test -e /run/may-stop; do sleep 1; done'\nTimeoutStopSec=infinity\n"
+    host.write(f"{UNITS}/app.service", f"{order}[Service]\nExecStart=sleep infinity\n{stop}")
+    host.run("systemctl", "start", "app")
+    request_restart(host)
+    wait_until("the service stops", lambda: host.show("app", "ActiveState") == "deactivating", ROLLOUT)
+    seen = [remaining()]
+    wait_until("the turn is renewed", lambda: seen.append(remaining()) or seen[-1] > seen[-2])
+    host.write("/run/may-stop", "")
+    wait_for_the_rollout([host])
