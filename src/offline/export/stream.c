@@ -48,7 +48,8 @@ struct etcd_stream *etcd_stream_new(const struct backup_header *header, int keys
         .backup = {.context = context,
                    .shared = add_shared,
                    .data = stream,
-                   .summary.header.snapshot = {header->snapshot.index, header->snapshot.term}},
+                   .summary.header.snapshot = {.index = header->snapshot.index,
+                                               .term = header->snapshot.term}},
         .appendix = backup_builder_new(pages_fd, header, context),
     };
     snapshot_reader_init(&stream->reader, header->snapshot.index);
