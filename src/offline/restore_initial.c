@@ -121,8 +121,7 @@ static int drop_other_members(const char *path, const char *name, uint64_t now_u
      * revisions are those of --continue-revisions, and stay small. */
     options.minimum = initial.first_index;
     options.continues = initial.first_index < RESTORED_REVISION_MIN;
-    initial.first_index =
-        revision_choose(&options, options.continues ? 0 : initial.first_index, 0).revision;
+    initial.first_index = revision_choose(&options, 0, 0).revision;
     return initial_state_write(path, &initial);
 }
 

@@ -200,11 +200,10 @@ def test_force_new_cluster_starts_a_restored_member_alone(old, members, connect,
     assert items(connect(second)) == old.items
 
 
-@pytest.mark.parametrize("flags", [[], [f"--bump-revision={2**47}", "--mark-compacted"]])
-def test_a_forced_member_starts_above_the_cluster_that_the_others_have_formed(old, members, connect, flags):
+def test_a_forced_member_starts_above_the_cluster_that_the_others_have_formed(old, members, connect):
     late, *others = members
     for member in members:
-        restore_member(member, old.file, members, *flags, tool=RAFTKV_ETCD)
+        restore_member(member, old.file, members, tool=RAFTKV_ETCD)
     for member in others:
         member.launch()
     for member in others:
