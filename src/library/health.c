@@ -3,7 +3,7 @@
  * and accepts requests, but cannot confirm that it has a leader.
  *
  * The timeouts below are short enough for search.c to find another node within 3 s of the failure.
- * A slow line extends them (line.h), but only until another node answers on a good line.
+ * A slow line extends the time for the check (line.h), but the other nodes then compete with it.
  */
 #include <linux/sockios.h>
 #include <sys/ioctl.h>
@@ -52,7 +52,7 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     if (!*response && is_transferring(connection, was_silent))
         return;
     if (leader_is_confirmed(failure) || (!*response && has_served)) {
-        if (client->current == connection && client->seeks_leader)
+        if (client->current == connection && client->seeks_leader && !client->seeks_good_line)
             trials_stop(client);
     } else if (was_silent || client->current != connection) {
         client_suspect(connection, failure);
@@ -70,17 +70,22 @@ static void ask(struct connection *connection, uint64_t now) {
     connection->check_started = now;
     connection->check_due = false;
     connection_flush(connection);
+    if (line_allowance(&connection->line) > 0)
+        loop_wake(&connection->client->loop, now + LEADER_QUESTION_MS);
 }
 
-/* Lets the other nodes compete with one whose line is slow. They may have been down or unknown when
- * the client chose it. `due` is when the client would have left a silent node on a good line. */
-static void seek_good_line(struct connection *connection, uint64_t due, uint64_t now) {
+/* Lets the other nodes compete with one on a slow line, once its leader check has taken longer than
+ * a good line allows. They may have been down or unknown when the client chose it. If they were
+ * tried recently, the check must also be late for this line, because the node may have hung. */
+static void seek_good_line(struct connection *connection, uint64_t now) {
     struct raftkv_client *client = connection->client;
+    uint64_t due = connection->check_started + LEADER_QUESTION_MS;
+    uint64_t late = connection->check_started + connection->line.round_trip * 5 / 4;
 
     if (client->current != connection || (client->seeks_leader && !client->seeks_good_line) ||
         candidates_count(client) <= 1 || line_transfers_until(&connection->line) > now)
         return;
-    due = MAX(due, client->compare_at);
+    due = MAX(due, client->seeks_good_line ? client->compare_at : MIN(client->compare_at, late));
     loop_wake(&client->loop, due);
     if (due > now)
         return;
@@ -91,28 +96,25 @@ static void seek_good_line(struct connection *connection, uint64_t due, uint64_t
 
 void connection_check(struct connection *connection, uint64_t now) {
     const struct raftkv_pending *oldest;
-    uint64_t due, allowance = line_allowance(&connection->line);
+    uint64_t due;
 
     if (!LIST_EMPTY(&connection->client->sessions) && line_is_held_up(&connection->line, now))
         client_divert_renewals(connection);
-    if (connection->abandoned || connection->on_trial)
+    if (connection->check_started && line_allowance(&connection->line) > 0)
+        seek_good_line(connection, now);
+    if (connection->abandoned || connection->on_trial || connection->check_started)
         return;
     oldest = TAILQ_FIRST(&connection->sent);
     if (!oldest && connection->blocked)
         oldest = TAILQ_FIRST(&connection->output);
-    if (oldest)
+    if (connection->check_due)
+        due = now;
+    else if (oldest)
         due = MAX(oldest->sent_at, connection->checked_at) + ANSWER_MS;
     else if (!TAILQ_EMPTY(&connection->watches))
         due = MAX(connection->heard, connection->checked_at) + SILENCE_MS;
-    else if (connection->check_due)
-        due = now;
     else
         return;
-    if (allowance > 0)
-        seek_good_line(connection, due + LEADER_QUESTION_MS, now);
-    if (connection->check_started)
-        return;
-    due = connection->check_due ? now : due + allowance;
     if (due <= now)
         ask(connection, now);
     else

@@ -62,6 +62,16 @@ static void adopt(struct connection *connection, bool is_good) {
     connection_log_in(connection);
 }
 
+/* Whether this node is on a slow line too, and the current one has not been silent meanwhile. */
+static bool is_no_better(const struct connection *connection) {
+    const struct connection *current = connection->client->current;
+
+    return current && connection->client->seeks_good_line &&
+           line_allowance(&connection->line) > 0 &&
+           (current->check_started == 0 || current->check_started > connection->trial.started ||
+            current->heard > current->check_started);
+}
+
 static void take_leader(void *data, Raftkv__V1__Response **response,
                         const struct failure *failure) {
     struct connection *connection = data;
@@ -73,9 +83,8 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
     connection->trial.lacks_leader = !leader_is_confirmed(failure);
     if (connection->trial.lacks_leader && connection->client->current)
         return;
-    /* This node has answered first, so no other one is on a good line either. */
-    if (connection->client->current && connection->client->seeks_good_line &&
-        line_allowance(&connection->line) > 0) {
+    /* This node has answered before the others, so none of them is better either. */
+    if (is_no_better(connection)) {
         trials_stop(connection->client);
         connection->client->compare_at = loop_now() + ALL_SLOW_MS;
         return;

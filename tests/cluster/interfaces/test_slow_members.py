@@ -7,8 +7,9 @@ import time
 import pytest
 
 from lib import python_package
-from lib.cluster import free_port
+from lib.cluster import RAFTKVCTL, free_port
 from lib.lines import Line, Quality
+from lib.locks import Program
 from lib.proxy import Proxy
 from lib.waiting import SANITIZED, wait_until
 
@@ -68,6 +69,25 @@ def test_a_client_leaves_a_slow_member_once_another_is_back(make_cluster):
             read(reader)
             with Proxy(node.client_port, listen=("127.0.0.1", port)):
                 read_until_it_has_left(reader, proxy)
+
+
+@pytest.mark.long
+def test_a_lock_outlives_a_frozen_member_when_all_lines_are_slow(make_cluster, directory):
+    """The default TTL leaves less than a second to spare, too little on a busy machine."""
+    [node], line = make_cluster(1, [f"AdvertiseClients=127.0.0.1:{free_port()}"]).nodes, Line(Quality(1))
+    with line.leading_out(node.client_port) as one, line.leading_out(node.client_port) as other:
+        words = f"--endpoints={one.address},{other.address}", "lock", "job", "--ttl=14", "--"
+        with Program(directory, "lock", RAFTKVCTL, *words, "sh", "-c", "echo; exec sleep 600") as holder:
+            holder.lines(1)
+            used = []
+            for proxy in one, other:
+                proxy.on_passed = lambda _, proxy=proxy: used.append(proxy)
+            wait_until("one member is in use", lambda: len(used) > 8 and len(set(used[-8:])) == 1)
+            frozen = used[-1]
+            frozen.passes.clear()
+            used.clear()
+            wait_until("it goes on", lambda: len(used) > 30 or holder.process.poll() is not None)
+            assert holder.process.poll() is None, holder.said()
 
 
 def test_the_busy_time_of_a_program_does_not_delay_its_failover(make_cluster):
