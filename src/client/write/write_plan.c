@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "base/key_lease_ids.h"
 #include "base/limits.h"
 #include "base/temporary.h"
 #include "client/compare/comparison.h"
@@ -175,6 +176,19 @@ static bool is_marker_of_revert(struct bytes key) {
     return size > 0 && key.size - size != strlen(UNFINISHED_PUSH);
 }
 
+/* Whether a program, or an earlier revert, has put the old value again with a lease. */
+static bool is_back(const Raftkv__V1__KeyValue *old, const Raftkv__V1__KeyValue *current) {
+    return current && current->lease > 0 &&
+           bytes_compare(bytes_in(current->value), bytes_in(old->value)) == 0;
+}
+
+/* The key of a lock stays away, because its holder is gone, and it would block all others. A key on
+ * a program's own lease, such as a registration, must still disappear with that program. */
+static bool may_get_new_ttl(const Raftkv__V1__KeyValue *old, const Raftkv__V1__KeyValue *current) {
+    return lock_name_of(old).size == 0 && !is_back(old, current) &&
+           !(current && current->lease > 0 && !is_key_lease_id(current->lease));
+}
+
 static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
                     const Raftkv__V1__KeyValue *current) {
     const ProtobufCBinaryData *key = old ? &old->key : &current->key;
@@ -197,17 +211,12 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
     status = is_left_alone ? 0 : check_lease(planner, old, &usable);
     if (status != 0)
         return status;
-    /* The key of a lock stays away. Its holder is gone, and the key would block all others. */
-    if (!usable && !is_left_alone && lock_name_of(old).size == 0) {
-        /* A program may have put the key again. The key must then still expire with that program.
-         */
-        bool is_back = current && current->lease > 0 &&
-                       bytes_compare(bytes_in(current->value), step.item.value) == 0;
-
+    if (!usable && !is_left_alone && may_get_new_ttl(old, current)) {
         usable = step.item.needs_lease = planner->plan->invocation->arguments->revert_ttl_ms > 0;
-        if (usable && is_back)
-            return 0;
-        planner->plan->keys_needing_ttl += !usable && !is_back;
+        planner->plan->keys_needing_ttl += !usable;
+    } else if (!usable && planner->plan->invocation->arguments->revert_ttl_ms > 0 &&
+               is_back(old, current)) {
+        return 0;
     }
     step.action = usable ? write_plan_action_of(planner->plan, &step.item) : ACTION_SKIP_LEASE;
     if (usable && current && (current->lease != step.item.lease || step.item.needs_lease))

@@ -4,16 +4,8 @@
  */
 #pragma once
 
+#include "base/key_lease_ids.h"
 #include "kv/mvcc/list.h"
-
-/* 2^32 IDs are for key leases: those that the leader grants for puts with a TTL. The state machine
- * treats them like all other leases. The range has no round number that a program might choose. It
- * is above 2^52, because older clients retry forever if they cannot get certain IDs below that. */
-#define KEY_LEASE_FIRST UINT64_C(8927643575517184)
-
-static inline bool is_key_lease_id(uint64_t id) {
-    return id - KEY_LEASE_FIRST <= UINT32_MAX;
-}
 
 /* A lease as it is stored in the state. The leader keeps track of its remaining time
  * (src/service). */

@@ -185,13 +185,14 @@ def test_a_new_ttl_brings_back_all_keys_whose_lease_has_ended_except_locks(ctl, 
     locks = [b"locks/job/holder", b"elections/chief/1", b"t/mutex/%x" % ended, b"t/mutex/%d" % ended]
     many = dict.fromkeys((b"t/many/%d" % number for number in range(600)), b"old")
     put_all(client, dict.fromkeys(locks, b"") | many, lease=ended)
-    for key in b"t/deleted", b"t/overwritten", b"t/registered":
+    for key in b"t/deleted", b"t/overwritten", b"t/registered", b"t/moved":
         client.put(key, b"old", ttl_ms=3600_000)
     client.put(b"t/lives", b"old", lease=lives)
     point = client.put(b"t/plain", b"old").revision
     client.call("revoke_lease", lease=ended)
     delete_prefix(client, b"t/")
-    client.put(b"t/overwritten", b"wrong")
+    client.put(b"t/overwritten", b"wrong", ttl_ms=600_000)
+    client.put(b"t/moved", b"new", lease=lives)
     client.put(b"t/registered", b"old", lease=lives)
     wait_until("the keys' leases have ended", lambda: all(
         lease.ttl_ms != 3600_000 for lease in client.call("leases").leases))  # fmt: skip
@@ -199,15 +200,16 @@ def test_a_new_ttl_brings_back_all_keys_whose_lease_has_ended_except_locks(ctl, 
     words = "revert", "--match=*", f"--to={point}"
     assert "--ttl=" in ctl(*words, "--dry-run").stderr
     result = ctl(*words, "--ttl=2h", "--yes", status=INCOMPLETE)
-    assert "reverted 604 keys, skipped 4" in result.stdout and "--ttl=" not in result.stderr
+    assert "reverted 604 keys, skipped 5" in result.stdout and "--ttl=" not in result.stderr
     ttls = {lease.id: lease.ttl_ms for lease in client.call("leases").leases} | {0: 0}
     back = {item.key: (item.value, ttls[item.lease]) for item in client.list_all(b"")}
     assert back == {
         **dict.fromkeys([*many, b"t/deleted", b"t/overwritten"], (b"old", 7200_000)),
         **dict.fromkeys([b"t/lives", b"t/registered"], (b"old", 600_000)),
+        b"t/moved": (b"new", 600_000),
         b"t/plain": (b"old", 0),
     }
-    assert "reverted 0 keys, skipped 4" in ctl(*words, "--ttl=2h", "--yes", status=INCOMPLETE).stdout
+    assert "reverted 0 keys, skipped 5" in ctl(*words, "--ttl=2h", "--yes", status=INCOMPLETE).stdout
 
 
 def test_a_key_does_not_return_to_a_new_lease_with_the_same_id(ctl, client):
