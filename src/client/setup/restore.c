@@ -540,7 +540,7 @@ int restore_prepare_files(struct new_node *node) {
      * backup's date is in the past unless the clocks of both machines are ahead. */
     (void)store_text_get_number(node->marker.notes ?: "", TAKEN, &taken);
     if (taken > 0 && !has_note(node, CREATES_AUTHORITY))
-        task->node_revoked = MIN((int64_t)taken, time(NULL)) - 1;
+        task->node_revoked = MIN((int64_t)taken, time(NULL) - 1);
     /* Update the notes in the marker, because the interrupted run may have had another source. */
     if (r == 0 && node->survey.unfinished == SETUP_RESTORE && (node->plan.steps & STEP_WRITE_DATA))
         r = marker_save(task, &node->marker);
