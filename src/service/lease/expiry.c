@@ -115,7 +115,8 @@ void expiry_advance(struct service *service) {
         expiry_remove(leases, lease);
         if (lease->expires_at > leases->due && !is_unused(lease))
             expiry_add(leases, lease);
-        else if (lease->renewing == 0) /* otherwise expiry_update() follows the puts in flight */
+        /* expiry_update() follows the puts that are in flight, or wait for the lease's hash. */
+        else if (lease->renewing == 0 && lease->key_hash != KEY_HASH_SOUGHT)
             propose_end(service, lease);
     }
 }

@@ -94,9 +94,11 @@ static void search_done(struct job *base) {
     for (size_t i = 0; i < job->count; i++) {
         struct lease *lease = leases_find(service, job->searches[i].lease);
 
-        if (lease && lease->granted == job->searches[i].granted &&
-            lease->key_hash == KEY_HASH_SOUGHT)
+        if (!lease || lease->granted != job->searches[i].granted)
+            continue;
+        if (lease->key_hash == KEY_HASH_SOUGHT)
             lease->key_hash = job->searches[i].hash;
+        expiry_update(service->leases, lease);
     }
     buffer_consume(&service->leases->searches, job->count * sizeof *job->searches);
     key_leases_search(service);

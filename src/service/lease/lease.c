@@ -34,6 +34,9 @@ enum {
     GRACE_MAX_MS = 2000, /* the time for clients to find the leader after an outage */
     PAGE_LEASES = 4096,  /* leases read in one job */
     PAGE_KEYS = 10000,   /* roughly how many of their keys one job checks */
+    /* All renewals wait for a new leader's first reading. It leaves the keys of further leases to a
+     * second one. */
+    CHECKED_AT_START = 50000,
 };
 
 /* ---- the leases ---- */
@@ -161,7 +164,7 @@ struct leases_page {
     uint64_t clock;
     size_t count;
     bool more;
-    bool is_first_reading; /* of this term */
+    bool checks_keys;
     struct kv_lease leases[PAGE_LEASES];
     bool unrenewable[PAGE_LEASES];
 };
@@ -191,7 +194,7 @@ static void page_work(struct job *job) {
         page->result = kv_read_lease_clock(page->state, &page->clock);
     if (page->result == 0)
         page->result = kv_get_access(page->state, &access);
-    if (page->result == 0 && !page->is_first_reading && !kv_access_is_open(access))
+    if (page->result == 0 && page->checks_keys && !kv_access_is_open(access))
         page->result = examine_keys(page, access);
     kv_access_unref(access);
 }
@@ -208,8 +211,7 @@ static void take_page(struct service *service, const struct leases_page *page) {
         leases->read_bytes = 0;
     for (size_t i = 0; i < page->count; i++) {
         find_or_inherit(service, &page->leases[i])->unrenewable = page->unrenewable[i];
-        /* The first reading checks no keys, because all renewals wait for it. */
-        leases->outdated |= page->is_first_reading && page->leases[i].user > 0;
+        leases->outdated |= !page->checks_keys && page->leases[i].user > 0;
         leases->read_bytes += page->leases[i].bytes;
     }
     if (page->more || leases->outdated) {
@@ -250,7 +252,7 @@ static void read_page(struct service *service) {
     page->service = service;
     page->state = service->state;
     page->from = service->leases->read_from;
-    page->is_first_reading = !service->leases->known;
+    page->checks_keys = service->leases->known || service->leases->count < CHECKED_AT_START;
     service->leases->page = page;
     service->host->submit(service->host, LANE_STATE, &page->job);
 }

@@ -634,6 +634,32 @@ static void a_new_leader_reads_the_keys_of_a_lease_only_for_a_put_that_needs_it(
     }
 }
 
+static void a_key_does_not_expire_while_its_put_waits_for_the_state(void **state) {
+    struct caller first = {0}, second = {0};
+    Raftkv__V1__Request *requests[] = {put_with_ttl(0), put_with_ttl(0)};
+    struct kv_lease lease;
+    size_t count;
+
+    (void)state;
+    requests[0]->put->ttl_ms = requests[1]->put->ttl_ms = 1000;
+    have_keys_with_a_ttl(0);
+    ask(&first, requests[0]);
+    commit_all();
+    change_leader(0);
+    ask(&second, requests[1]);
+    run_for(4000);
+    assert_int_equal(world.proposed_count, 0);
+    run_jobs();
+    commit_all();
+    assert_false(second.response->put->created);
+    pass(100);
+    commit_all();
+    assert_int_equal(kv_read_leases(world.state, 0, 1, &lease, &count), 0);
+    assert_int_equal(lease.keys, 1); /* the old lease has ended */
+    caller_clear(&first);
+    caller_clear(&second);
+}
+
 static void nothing_is_saved_on_full_disks(void **state) {
     (void)state;
     lead_with_checkpoints();
@@ -681,6 +707,7 @@ int main(void) {
         TEST(a_restored_cluster_ignores_saved_expiries),
         TEST(steady_puts_do_not_keep_an_idle_lease_from_being_saved),
         TEST(a_new_leader_reads_the_keys_of_a_lease_only_for_a_put_that_needs_it),
+        TEST(a_key_does_not_expire_while_its_put_waits_for_the_state),
         TEST(nothing_is_saved_on_full_disks),
     };
 
