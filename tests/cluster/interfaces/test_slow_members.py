@@ -73,20 +73,20 @@ def test_a_client_leaves_a_slow_member_once_another_is_back(make_cluster):
 
 @pytest.mark.long
 def test_a_lock_outlives_a_frozen_member_when_all_lines_are_slow(make_cluster, directory):
-    """The default TTL leaves less than a second to spare, too little on a busy machine."""
-    [node], line = make_cluster(1, [f"AdvertiseClients=127.0.0.1:{free_port()}"]).nodes, Line(Quality(1))
+    """A renewal has 12 s. It needs 9 s, and 14 s if the client first waits out the leader check."""
+    [node], line = make_cluster(1, [f"AdvertiseClients=127.0.0.1:{free_port()}"]).nodes, Line(Quality(2))
     with line.leading_out(node.client_port) as one, line.leading_out(node.client_port) as other:
-        words = f"--endpoints={one.address},{other.address}", "lock", "job", "--ttl=14", "--"
+        words = f"--endpoints={one.address},{other.address}", "lock", "job", "--ttl=24", "--"
         with Program(directory, "lock", RAFTKVCTL, *words, "sh", "-c", "echo; exec sleep 600") as holder:
             holder.lines(1)
             used = []
             for proxy in one, other:
                 proxy.on_passed = lambda _, proxy=proxy: used.append(proxy)
-            wait_until("one member is in use", lambda: len(used) > 8 and len(set(used[-8:])) == 1)
+            wait_until("one member is in use", lambda: len(used) > 12 and len(set(used[-6:])) == 1)
             frozen = used[-1]
             frozen.passes.clear()
             used.clear()
-            wait_until("it goes on", lambda: len(used) > 30 or holder.process.poll() is not None)
+            wait_until("it goes on", lambda: len(used) > 16 or holder.process.poll() is not None)
             assert holder.process.poll() is None, holder.said()
 
 
