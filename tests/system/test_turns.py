@@ -440,3 +440,17 @@ def test_a_node_keeps_its_turn_while_a_service_that_requires_it_stops(site):
     wait_until("the turn is renewed", lambda: seen.append(remaining()) or seen[-1] > seen[-2])
     host.write("/run/may-stop", "")
     wait_for_the_rollout([host])
+
+
+@pytest.mark.long
+def test_a_waiting_restart_outlasts_the_reexecution_of_systemd(site):
+    hosts = site.form()
+    hosts[0].run("raftkvctl", "put", TURN, "another")
+    before = each(process, hosts)
+    each(request_restart, hosts)
+    each(lambda host: waits_for(host, "has the turn"), hosts)
+    repeat = "for _ in $(seq 20); do systemctl daemon-reexec; sleep 0.3; done"
+    each(lambda host: host.run("sh", "-c", repeat, limit=ROLLOUT), hosts)
+    hosts[0].run("raftkvctl", "delete", TURN)
+    wait_for_the_rollout(hosts)
+    assert all(process(host) != old for host, old in zip(hosts, before))
