@@ -262,8 +262,9 @@ static void take_last_word(struct connection *connection, const Raftkv__V1__Resp
 }
 
 static void note_answer(struct connection *connection, const struct raftkv_pending *call) {
-    line_note_answer(&connection->line, call->sent_at, call == connection->trial.members,
-                     connection->heard);
+    bool is_prompt = call->kind == RAFTKV__V1__REQUEST__BODY_MEMBERS && call->retry == RETRY_NEVER;
+
+    line_note_answer(&connection->line, call->sent_at, is_prompt, connection->heard);
     if (call->size >= RECEIPT_REQUEST_MIN)
         connection->line.upload = (struct line_transfer){0};
 }

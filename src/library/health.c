@@ -64,23 +64,30 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     }
 }
 
+/* The check starts as early as on a good line, so it also gets the allowance of the request. */
 static void ask(struct connection *connection, uint64_t now) {
+    uint64_t allowance = line_allowance(&connection->line);
+    struct raftkv_pending *call;
+
     connection->unacknowledged = queued(connection, SIOCOUTQ);
-    connection_ask_for_leader(connection, take_answer);
+    call = connection_ask_for_leader(connection, take_answer);
+    call_set_deadline(call, call->deadline + allowance);
     connection->check_started = now;
     connection->check_due = false;
     connection_flush(connection);
-    if (line_allowance(&connection->line) > 0)
+    if (allowance > 0)
         loop_wake(&connection->client->loop, now + LEADER_QUESTION_MS);
 }
 
 /* Lets the other nodes compete with one on a slow line, once its leader check has taken longer than
- * a good line allows. They may have been down or unknown when the client chose it. If they were
- * tried recently, the check must also be late for this line, because the node may have hung. */
+ * a good line allows. The measured round trip may be this node's alone, or the program's own busy
+ * time. If the others were tried recently, the node must also be silent for longer than its line
+ * explains. */
 static void seek_good_line(struct connection *connection, uint64_t now) {
     struct raftkv_client *client = connection->client;
     uint64_t due = connection->check_started + LEADER_QUESTION_MS;
-    uint64_t late = connection->check_started + connection->line.round_trip * 5 / 4;
+    uint64_t late =
+        MAX(connection->check_started, connection->heard) + connection->line.round_trip * 5 / 4;
 
     if (client->current != connection || (client->seeks_leader && !client->seeks_good_line) ||
         candidates_count(client) <= 1 || line_transfers_until(&connection->line) > now)

@@ -16,10 +16,10 @@ void line_note_handshake(struct line *line, bool is_first, uint64_t now) {
     line->opened_at = now;
 }
 
-void line_note_answer(struct line *line, uint64_t sent_at, bool is_trial, uint64_t now) {
+void line_note_answer(struct line *line, uint64_t sent_at, bool is_prompt, uint64_t now) {
     uint64_t since = MAX(sent_at, line->opened_at), taken = now > since ? now - since : 0;
 
-    if (taken < line->round_trip || (is_trial && line->loaded_at < sent_at))
+    if (taken < line->round_trip || (is_prompt && line->loaded_at < sent_at))
         line->round_trip = MIN(taken, ROUND_TRIP_MAX_MS);
 }
 

@@ -22,10 +22,9 @@ struct line {
 
 /* Notes that data of the TLS handshake has arrived. `is_first` is set for the node's first data. */
 void line_note_handshake(struct line *line, bool is_first, uint64_t now);
-/* Notes the answer to a request. Any answer can lower the round trip, but only that of a trial can
- * raise it, because the other nodes have then had their chance. Otherwise a node that grows slow,
- * or a busy program, would extend the deadlines after which the client looks for another node. */
-void line_note_answer(struct line *line, uint64_t sent_at, bool is_trial, uint64_t now);
+/* Notes the answer to a request. Any answer can lower the round trip. It can raise it only if
+ * `is_prompt` is set, which means that a node answers such a request without waiting. */
+void line_note_answer(struct line *line, uint64_t sent_at, bool is_prompt, uint64_t now);
 /* Notes a receipt for a part of a request (proto/receipts.h). */
 void line_note_receipt(struct line *line, uint64_t now);
 /* Notes that a part of a response has arrived, and that more is to come. */

@@ -13,6 +13,8 @@
  * If the client has only one address, the trial is just the TLS handshake, if any. Even such a
  * client runs the full trial once a node has been silent or a cluster has been replaced.
  */
+#include <sys/param.h>
+
 #include "library/client.h"
 
 enum {
@@ -62,14 +64,27 @@ static void adopt(struct connection *connection, bool is_good) {
     connection_log_in(connection);
 }
 
-/* Whether this node is on a slow line too, and the current one has not been silent meanwhile. */
+/* Whether this node is on a slow line too, and the current one has not been silent meanwhile. On a
+ * line that varies, one quick answer proves nothing, so the whole trial must have been quick. */
 static bool is_no_better(const struct connection *connection) {
     const struct connection *current = connection->client->current;
+    bool is_slow = line_allowance(&connection->line) > 0 ||
+                   loop_now() - connection->trial.started > LEADER_QUESTION_MS;
 
-    return current && connection->client->seeks_good_line &&
-           line_allowance(&connection->line) > 0 &&
+    return current && connection->client->seeks_good_line && is_slow &&
            (current->check_started == 0 || current->check_started > connection->trial.started ||
             current->heard > current->check_started);
+}
+
+/* Returns the further time for writes that must stay with other nodes. A node that has only lost a
+ * competition may still work, so its writes get as long as its leader check. */
+static uint64_t allowance_for_writes(const struct connection *connection) {
+    const struct connection *current = connection->client->current;
+    uint64_t allowance = line_allowance(&connection->line);
+
+    if (!current || !connection->client->seeks_good_line)
+        return allowance;
+    return MAX(allowance, LEADER_QUESTION_MS + 2 * line_allowance(&current->line));
 }
 
 static void take_leader(void *data, Raftkv__V1__Response **response,
@@ -90,7 +105,7 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
         return;
     }
     connection->abandoned = false;
-    client_evacuate(connection->client, line_allowance(&connection->line));
+    client_evacuate(connection->client, allowance_for_writes(connection));
     adopt(connection, leader_is_confirmed(failure));
 }
 
