@@ -438,7 +438,10 @@ def test_a_node_keeps_its_turn_while_a_service_that_requires_it_stops(site):
     wait_until("the service stops", lambda: host.show("app", "ActiveState") == "deactivating", ROLLOUT)
     seen = [remaining()]
     wait_until("the turn is renewed", lambda: seen.append(remaining()) or seen[-1] > seen[-2])
+    host.run("systemctl", "stop", job(host))  # as an upgrade does
+    assert host.name in other.run("raftkvctl", "get", TURN)
     host.write("/run/may-stop", "")
+    wait_until("the node is restarted", lambda: not host.show(unit(host), "Job"), ROLLOUT)
     wait_for_the_rollout([host])
 
 
