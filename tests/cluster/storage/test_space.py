@@ -155,8 +155,12 @@ def test_a_disk_that_is_full_of_values_can_be_emptied_by_deleting_them(small_dis
     leader, keys = cluster.leader(), []
     with leader.client() as client, pytest.raises(Refused) as refused:
         while True:
-            client.put(b"large/%d" % len(keys), bytes(4 * MIB))
             keys.append(b"large/%d" % len(keys))
+            try:
+                client.put(keys[-1], bytes(4 * MIB))
+            except Refused as error:
+                if not error.outcome_unknown:  # on a busy machine, the large values can cause an election
+                    raise
     assert refused.value.code == "NO_SPACE"
     assert min(disk.free() for disk in disks.values()) > RESERVE // 2
     for key in keys:
