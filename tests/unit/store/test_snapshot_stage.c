@@ -244,6 +244,7 @@ static void snapshots_of_the_replaced_state_only_end(void **fixture) {
     switch_to(state, stage);
     stage_discard(stage);
     assert_int_equal(snapshot_next(snapshot, 100, &bytes, &last), -ESTALE);
+    buffer_deinit(&bytes);
     assert_int_equal(snapshot_open(&next, state), 0);
     assert_int_equal(snapshot_header(next)->index, 400);
     assert_int_equal(model_apply(state, 1, VALUE_SIZE), 0);
