@@ -519,7 +519,8 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	*--ttl*=_SECONDS_
 		Also write the keys whose lease has ended, including those that have expired, and delete them again after this time. Those of
 		one transaction share a new lease. This never applies to the keys of locks and elections, to a key that is now on a
-		program's own lease, or to one that has its old value with a TTL again.
+		program's own lease, or to one that has its old value with a TTL again. So to correct the value or the TTL that such a revert has
+		written, delete the keys, and revert again.
 
 	*--dry-run*
 		List what would be done to each key, and write nothing. The JSON output has _actions_ (with _key_ and _action_) and
