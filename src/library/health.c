@@ -82,10 +82,10 @@ static void ask(struct connection *connection, uint64_t now) {
 /* Lets the other nodes compete with one on a slow line, once its leader check has taken longer than
  * a good line allows. The measured round trip may be this node's alone, or the program's own busy
  * time. If the others were tried recently, the node must also be silent for longer than its line
- * explains. */
+ * explains. A node that keeps serving calls is not slow: its check only waits behind them. */
 static void seek_good_line(struct connection *connection, uint64_t now) {
     struct raftkv_client *client = connection->client;
-    uint64_t due = connection->check_started + LEADER_QUESTION_MS;
+    uint64_t due = MAX(connection->check_started, connection->served_at) + LEADER_QUESTION_MS;
     uint64_t late =
         MAX(connection->check_started, connection->heard) + connection->line.round_trip * 5 / 4;
 

@@ -8,7 +8,7 @@ import pytest
 
 from lib import python_package
 from lib.cluster import RAFTKVCTL, free_port
-from lib.lines import Line, Quality
+from lib.lines import MBIT, Line, Quality
 from lib.locks import Program
 from lib.proxy import Proxy
 from lib.waiting import SANITIZED, wait_until
@@ -69,6 +69,28 @@ def test_a_client_leaves_a_slow_member_once_another_is_back(make_cluster):
             read(reader)
             with Proxy(node.client_port, listen=("127.0.0.1", port)):
                 read_until_it_has_left(reader, proxy)
+
+
+BURST = """
+    import asyncio
+    async def main():
+        async with raftkv.AsyncClient(timeout=60) as store:
+            await store.put("key", "")
+            await asyncio.gather(*(store.put(f"key/{i}", "x" * 1000) for i in range(600)))
+    asyncio.run(main())
+    print("done")
+"""
+
+
+def test_a_client_stays_with_a_member_that_works_through_its_burst(make_cluster):
+    """The leader check waits for seconds behind the requests. A move would send them all again."""
+    given, other, port = Line(Quality(0.35, MBIT)), Line(Quality(0.1, MBIT)), free_port()
+    [node] = make_cluster(1, [f"AdvertiseClients=127.0.0.1:{port}"]).nodes
+    with other.leading_out(node.client_port, listen=("127.0.0.1", port)):
+        with given.leading_out(node.client_port) as proxy:
+            with python_package.program(BURST, proxy.address) as program:
+                assert program.stdout.readline() == "done\n"
+    assert other.carried["out"] < 1000
 
 
 @pytest.mark.long
