@@ -2,6 +2,7 @@
 #include "tests/support/store/state_fixture.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/limits.h"
 #include "store/state/history.h"
@@ -205,6 +206,22 @@ static void many_value_files_are_combined_once_writes_pause(void **fixture) {
 static void more_files_than_can_be_open_are_combined_under_a_steady_load(void **fixture) {
     (void)fixture;
     check_combining(MERGE_STEADY);
+}
+
+/* A node holds all writes from the expected end of a step until its real end. */
+static void the_progress_of_combining_ends_at_the_size_of_one_file(void **fixture) {
+    const struct state_step_options options = {.mode = MERGE_QUIET, .scratch = UINT64_MAX};
+    uint64_t most = 0;
+
+    (void)fixture;
+    write_files(330);
+    do {
+        state_prepare_step(test.state, &options);
+        state_run_step(test.state);
+        most = MAX(most, state_step_progress(test.state));
+        assert_int_equal(state_finish_step(test.state), 0);
+    } while (state_wants_merge(test.state));
+    assert_in_range(most, test.options.file_size / 2, test.options.file_size * 5 / 4);
 }
 
 static void combining_writes_a_new_value_only_once_more(void **fixture) {
@@ -485,6 +502,7 @@ int main(void) {
         TEST(a_list_of_many_value_files_reads_each_page_once),
         TEST(many_value_files_are_combined_once_writes_pause),
         TEST(more_files_than_can_be_open_are_combined_under_a_steady_load),
+        TEST(the_progress_of_combining_ends_at_the_size_of_one_file),
         TEST(under_a_steady_load_files_are_combined_only_if_reads_would_suffer),
         TEST(combining_writes_a_new_value_only_once_more),
         TEST(a_scan_fills_in_the_values_that_are_requested),

@@ -63,6 +63,8 @@ void step_begin_file(struct merge_step *step, enum file_kind kind) {
 
 /* This thread is the only writer, so the counter needs no locked instruction. */
 void step_count_progress(struct merge_step *step, uint64_t weight) {
+    if (step->is_long)
+        weight /= LONG_STEP_FILES;
     if (step->progress)
         atomic_store_explicit(step->progress, *step->progress + weight, memory_order_relaxed);
 }

@@ -20,6 +20,9 @@ struct lsm_sizes {
 /* Derives the sizes from a file size; 0 selects the default. */
 struct lsm_sizes lsm_sizes_for(size_t file_size);
 
+/* Writes are paced by a step's progress, which should end near the size of one file. */
+enum { LONG_STEP_FILES = 4 };
+
 struct merge_step {
     /* Set by the caller: */
     const char *directory;
@@ -33,6 +36,7 @@ struct merge_step {
     bool merges_all;            /* merge all runs to drop tombstones; merge_keys() clears it */
     _Atomic uint64_t *progress; /* grows by the weight of each row written; may be NULL */
 
+    bool is_long;       /* its progress counts LONG_STEP_FILES times more slowly */
     bool changed;       /* the step has changed the layout */
     bool lacks_scratch; /* a merge is due, but was not started */
     struct file_list created;

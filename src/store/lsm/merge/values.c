@@ -7,8 +7,8 @@
 #include "store/lsm/merge/merge.h"
 #include "store/lsm/value_file.h"
 
-enum { READ_FILES_MAX = 4, INPUTS_MAX = 32 }; /* limits of one step */
-enum { FILES_TOLERATED = 192 };               /* see combine() */
+enum { READ_FILES_MAX = LONG_STEP_FILES, INPUTS_MAX = 32 }; /* limits of one step */
+enum { FILES_TOLERATED = 192 };                             /* see combine() */
 /* An index block of each of these fills about half of the default cache. */
 enum { FILES_TOLERATED_UNDER_LOAD = 768 };
 
@@ -209,7 +209,8 @@ static int combine(struct merge_step *step) {
             weight -= values->items[first++].file->weight;
         }
     }
-    return best.count > 1 ? rewrite(step, best.first, best.count) : 0;
+    step->is_long = best.count > 1;
+    return step->is_long ? rewrite(step, best.first, best.count) : 0;
 }
 
 /* Combining competes with clients for the disk. So under load it waits until reads would suffer,
