@@ -354,6 +354,21 @@ def test_a_reboot_and_a_restart_wait_for_each_other(site):
 
 
 @pytest.mark.long
+@on_each_release
+def test_a_reboot_that_has_the_turn_waits_for_apt(site, suite):
+    """apt in turn waits for the restart, until its time is up."""
+    first, second, _ = site.form(suite)
+    follow_text(section(REBOOTS, "## Set it up"), [first], {"all": [first]})
+    first.write("/etc/dpkg/dpkg.cfg.d/reboot", 'pre-invoke="systemd-run -u pending-reboot reboot-in-turn || :"\n')
+    first.run("sh", "-c", "apt-get -y --reinstall install /root/raftkv_*.deb", limit=ROLLOUT)
+    wait_until("the machine is down", lambda: not first.is_on())
+    first.boot()
+    assert first.run("dpkg", "--audit") == ""
+    assert "the reboot is inhibited" in first.journal("--unit=pending-reboot")
+    wait_until("the turn is free", lambda: second.run("raftkvctl", "get", TURN, ok=(NOT_FOUND,)) == "")
+
+
+@pytest.mark.long
 def test_a_machine_that_reboots_during_its_restart_does_not_keep_the_turn(site):
     first, second, _ = site.form()
     before_each_start([first], "test ! -e /run/broken")
