@@ -359,7 +359,8 @@ def test_a_reboot_that_has_the_turn_waits_for_apt(site, suite):
     """apt in turn waits for the restart, until its time is up."""
     first, second, _ = site.form(suite)
     follow_text(section(REBOOTS, "## Set it up"), [first], {"all": [first]})
-    first.write("/etc/dpkg/dpkg.cfg.d/reboot", 'pre-invoke="systemd-run -u pending-reboot reboot-in-turn || :"\n')
+    hook = 'pre-invoke="systemd-run -u pending-reboot reboot-in-turn || :"\n'
+    first.write("/etc/dpkg/dpkg.cfg.d/reboot", hook)
     first.run("sh", "-c", "apt-get -y --reinstall install /root/raftkv_*.deb", limit=ROLLOUT)
     wait_until("the machine is down", lambda: not first.is_on())
     first.boot()
