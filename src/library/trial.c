@@ -68,12 +68,15 @@ static void adopt(struct connection *connection, bool is_good) {
  * line that varies, one quick answer proves nothing, so the whole trial must have been quick. */
 static bool is_no_better(const struct connection *connection) {
     const struct connection *current = connection->client->current;
-    bool is_slow = line_allowance(&connection->line) > 0 ||
-                   loop_now() - connection->trial.started > LEADER_QUESTION_MS;
+    uint64_t began = connection->trial.started;
+    bool is_slow = line_allowance(&connection->line) > 0 || loop_now() - began > LEADER_QUESTION_MS;
 
-    return current && connection->client->seeks_good_line && is_slow &&
-           (current->check_started == 0 || current->check_started > connection->trial.started ||
-            current->heard > current->check_started);
+    if (!current || !connection->client->seeks_good_line || !is_slow)
+        return false;
+    /* Silence counts only if a leader check was waiting for its answer. */
+    return current->heard > began ||
+           (current->checked_at <= began &&
+            (current->check_started == 0 || current->check_started > began));
 }
 
 /* Returns the further time for writes that must stay with other nodes. A node that has only lost a
