@@ -41,7 +41,7 @@ static int read_access(struct local_cluster *cluster) {
 
 /* ---- connecting ---- */
 
-static bool uses_authority(const struct local_node *node, const char *directory) {
+static bool uses_authority(const struct local_node *node, const char *directory, bool or_private) {
     _cleanup_free_ char *of_node = xasprintf(CONFIG_DIRECTORY "/%s", node->name);
     _cleanup_free_ char *path = certificate_path(of_node, FILE_AUTHORITIES);
     _cleanup_(certificates_free) STACK_OF(X509) *trusted = NULL;
@@ -49,12 +49,13 @@ static bool uses_authority(const struct local_node *node, const char *directory)
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     _cleanup_(certificate_free) X509 *own = NULL;
     struct failure ignored;
+    bool is_set_up =
+        certificate_load(of_node, &own, &ignored) == 0 && certificate_terms(own, 0).renewable;
 
     if (signer_key_is_missing(directory))
-        return strcmp(directory, CONFIG_AUTHORITY_DIRECTORY) == 0 &&
-               certificate_load(of_node, &own, &ignored) == 0 &&
-               certificate_terms(own, 0).renewable;
-    return authority_is_shared(directory) && authority_load(directory, &authority, &ignored) == 0 &&
+        return strcmp(directory, CONFIG_AUTHORITY_DIRECTORY) == 0 && is_set_up;
+    return (authority_is_shared(directory) || (or_private && is_set_up)) &&
+           authority_load(directory, &authority, &ignored) == 0 &&
            certificates_load(path, &trusted, &text, &ignored) == 0 &&
            certificates_contain(trusted, authority.certificate);
 }
@@ -83,7 +84,8 @@ static void connect_through(struct local_cluster *cluster, const struct local_no
 
 /* Connects through this machine's nodes that use the CA, and fails if they are in different
  * clusters. That can happen because a restored cluster has the same CA as the original. */
-static bool connect_to_only_cluster(struct local_cluster *cluster, const char *authority) {
+static bool connect_to_only_cluster(struct local_cluster *cluster, const char *authority,
+                                    bool or_private) {
     _cleanup_free_ struct local_node *nodes = NULL;
     size_t count = local_nodes_list(&nodes);
     uint64_t id = 0;
@@ -91,7 +93,7 @@ static bool connect_to_only_cluster(struct local_cluster *cluster, const char *a
     for (size_t i = 0; i < count; i++) {
         _cleanup_(response_free) Response *status = NULL;
 
-        if (nodes[i].is_rehearsal || !uses_authority(&nodes[i], authority))
+        if (nodes[i].is_rehearsal || !uses_authority(&nodes[i], authority, or_private))
             continue;
         cluster->exists = true;
         connect_through(cluster, &nodes[i]);
@@ -109,16 +111,24 @@ static bool connect_to_only_cluster(struct local_cluster *cluster, const char *a
     return cluster->exists;
 }
 
-void local_cluster_open(struct local_cluster *cluster, const char *authority) {
+static void open_cluster(struct local_cluster *cluster, const char *authority, bool or_private) {
     Raftkv__V1__InvitationsRequest body = RAFTKV__V1__INVITATIONS_REQUEST__INIT;
 
     *cluster = (struct local_cluster){0};
     failure_set(&cluster->failure, ERROR_UNAVAILABLE,
                 "Run this command as root on a member that was set up with \"raftkvctl init\" or "
                 "\"raftkvctl join\".");
-    if (!connect_to_only_cluster(cluster, authority) || read_access(cluster) != 0 ||
+    if (!connect_to_only_cluster(cluster, authority, or_private) || read_access(cluster) != 0 ||
         call(cluster, REQUEST_OF(INVITATIONS, invitations, &body), &cluster->invitations) != 0)
         disconnect(cluster);
+}
+
+void local_cluster_open(struct local_cluster *cluster, const char *authority) {
+    open_cluster(cluster, authority, false);
+}
+
+void local_cluster_open_to_sign(struct local_cluster *cluster, const char *authority) {
+    open_cluster(cluster, authority, true);
 }
 
 void local_cluster_close(struct local_cluster *cluster) {

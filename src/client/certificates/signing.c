@@ -35,25 +35,26 @@ int sign_after_revocations(struct issuer *issuer, const char *authority,
                            X509 **ret, struct failure *failure) {
     _cleanup_(local_cluster_close) struct local_cluster cluster = {0};
     bool is_new_user = identity->kind == CERTIFICATE_USER && terms.first_issued == 0;
-    bool asks = is_new_user && authority_is_shared(authority);
     struct certificate_id id;
+    bool should_ask;
     int r;
 
     /* The cluster may take long, so it is asked before the CA is locked. */
-    if (asks) {
-        local_cluster_open(&cluster, authority);
+    if (is_new_user) {
+        local_cluster_open_to_sign(&cluster, authority);
         terms.last_revocation = local_cluster_look_up(&cluster, identity).revoked_until;
     }
     r = issuer_open(issuer, authority, failure)
             ?: issuer_sign(issuer, identity, key, &terms, ret, failure);
-    if (r != 0 || !(asks || (is_new_user && has_signed_for_set_up(issuer))))
+    if (r != 0 || !is_new_user)
         return r;
-    if (!cluster.transport)
+    should_ask = cluster.exists || authority_is_shared(authority);
+    if (!cluster.transport && (should_ask || has_signed_for_set_up(issuer)))
         warning("The cluster could not be asked for the last revocation of %s. If it refuses the "
                 "new certificate, create another with a member's own CA, while there is a leader.",
                 identity->name);
     id = certificate_identify(*ret);
-    if (asks && (int64_t)id.first_issued > terms.last_revocation + 1)
+    if (should_ask && (int64_t)id.first_issued > terms.last_revocation + 1)
         record(&cluster, &id);
     return 0;
 }

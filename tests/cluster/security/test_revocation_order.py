@@ -111,12 +111,30 @@ def test_signing_without_the_cluster_warns_and_escapes_no_revocation(pair):
     assert_admitted(first, sign(second, "again"))
 
 
-def test_signing_with_a_private_copy_of_the_ca_warns(network, directory):
-    [member] = form_cluster(network, 1)
+def test_signing_with_a_private_copy_of_the_ca_warns_on_another_machine(network, directory):
+    [member], other = form_cluster(network, 1), network.add()
     saved = shutil.copytree(member.etc / "authority", directory / "saved")
     (saved / "ca.key").chmod(0o600)
     words = "certificate", "user", "alice", f"--authority={saved}", f"--directory={directory}/alice"
-    assert UNASKED in run_with_clock(member, 0, *words).stderr
+    assert UNASKED in run_with_clock(other, 0, *words).stderr
+
+
+def test_a_ca_that_replaces_the_first_by_hand_follows_the_revocations(network):
+    [member] = form_cluster(network, 1)
+    member.ok("user", "set", "alice", "app")
+    revoke(member)
+    new, trusted = member.etc / "authority.new", member.etc / member.name / "ca.crt"
+    member.ok("certificate", "authority", f"--directory={new}")
+    both = trusted.read_text() + (new / "ca.crt").read_text()
+    trusted.write_text(both)
+    for label in "before the node", "after the node":
+        member.stop(member.name)
+        launch(member)
+        place = member.directory / label
+        member.ok("certificate", "user", "alice", f"--authority={new}", f"--directory={place}")
+        (place / "ca.crt").write_text(both)
+        assert_admitted(member, place)
+        member.ok("certificate", "renew", member.name, f"--authority={new}")
 
 
 def test_a_restored_node_follows_a_revocation_that_the_saved_ca_has_missed(network, directory):
