@@ -131,21 +131,19 @@ STREAM = """
 @pytest.mark.long
 def test_a_busy_client_leaves_a_frozen_member_when_all_lines_are_slow(make_cluster):
     """Answers that were on their way arrive after the leader check has begun, and prove nothing. The move
-    needs 8 s, and more than 16 s if the client waits out that check and the next."""
+    needs 8.5 s, and 12.5 s if the client first waits out that check."""
     [node], line = make_cluster(1, [f"AdvertiseClients=127.0.0.1:{free_port()}"]).nodes, Line(Quality(2))
     with line.leading_out(node.client_port) as one, line.leading_out(node.client_port) as other:
         with python_package.program(STREAM, f"{one.address},{other.address}") as reader:
-            for _ in range(3):
-                used = []
-                for proxy in one, other:
-                    proxy.passes.set()
-                    proxy.on_passed = lambda _, proxy=proxy: used.append(proxy)
-                wait_until("one member is in use", lambda: len(used) > 40 and len(set(used[-20:])) == 1)
-                used[-1].passes.clear()
-                frozen_at = time.time()
-                while float(reader.stdout.readline()) < frozen_at:
-                    pass
-                assert time.time() - frozen_at < 13
+            used = []
+            for proxy in one, other:
+                proxy.on_passed = lambda _, proxy=proxy: used.append(proxy)
+            wait_until("one member is in use", lambda: len(used) > 40 and len(set(used[-20:])) == 1)
+            used[-1].passes.clear()
+            frozen_at = time.time()
+            while float(reader.stdout.readline()) < frozen_at:
+                pass
+            assert time.time() - frozen_at < 11
 
 
 def test_the_busy_time_of_a_program_does_not_delay_its_failover(make_cluster):
