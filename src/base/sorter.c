@@ -119,6 +119,8 @@ static int flush(const struct sorter *sorter, struct run_file *file, struct fail
         file->fd = temporary_open(sorter->directory, failure);
     if (file->fd < 0)
         return file->fd;
+    /* XFS reserves up to the file's size again for a write that passes the end of the file. */
+    (void)!ftruncate(file->fd, (off_t)file->size);
     r = temporary_write(file->fd, sorter->directory, buffer_bytes(&file->unwritten), failure);
     file->unwritten.size = 0;
     return r;

@@ -17,7 +17,7 @@ from lib.etcd_command import RAFTKV_ETCD, Member, initial_cluster
 from lib.newer_etcdutl import find_etcdutl
 from lib.protocol import command, raftkv, snapshot
 from lib.real_etcd import ETCDUTL, RealEtcd, restore_member
-from lib.small_disks import needs_mounts, own_disk
+from lib.small_disks import MOUNT_XFS, needs_mounts, own_disk
 from lib.values import MIB
 from lib.waiting import wait_until
 
@@ -320,6 +320,23 @@ def test_the_node_only_lends_the_space(members, connect):
             finish(stream, first)
         client.call("Put", key=b"afterwards")
         assert "low on space" not in member.said()
+        member.stop()
+
+
+@pytest.mark.long
+@needs_mounts
+@pytest.mark.skipif(not Path("/dev/loop-control").exists(), reason="needs a loop device")
+def test_xfs_reserves_no_further_space_for_the_conversion(members, connect):
+    member = members[0]
+    with own_disk(member, 1500 * MIB, MOUNT_XFS):
+        member.start()
+        client = connect(member)
+        fill(client, b"key/", 14000, os.urandom(10000))
+        stream = client.stream("Snapshot", {})
+        first = stream.receive()
+        links = Path(f"/proc/{member.process.pid}/fd").iterdir()
+        used = sum(512 * link.stat().st_blocks for link in links if "/raftkv/#" in os.path.realpath(link))
+        assert 0.5 < used / len(finish(stream, first)) < 1.2
         member.stop()
 
 

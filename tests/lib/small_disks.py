@@ -13,11 +13,12 @@ from lib.values import MIB
 
 DISK = 320 * MIB
 MOUNT = 'mount -t tmpfs -o size=%d,nr_inodes=4096,mode=0700 tmpfs "$0" && exec "$@"'
+MOUNT_XFS = 'truncate -s %d "$0.xfs" && mkfs.xfs -q "$0.xfs" && mount -o loop "$0.xfs" "$0" && exec "$@"'
 
 
-def own_mounts(directory, size=DISK):
+def own_mounts(directory, size=DISK, mount=MOUNT):
     """Returns a command prefix that runs a command with a private file system mounted on `directory`."""
-    return ["unshare", "--mount", "--propagation", "private", "sh", "-c", MOUNT % size, directory]
+    return ["unshare", "--mount", "--propagation", "private", "sh", "-c", mount % size, directory]
 
 
 _REFUSAL = refusal_of(*own_mounts("/mnt"))
@@ -64,10 +65,10 @@ class Disk:
 
 
 @contextmanager
-def own_disk(node, size=DISK):
+def own_disk(node, size=DISK, mount=MOUNT):
     """Gives the node a file system that outlives its restarts."""
     node.data.mkdir(mode=0o700, exist_ok=True)
-    command = [*own_mounts(node.data, size), "sh", "-c", "echo; exec cat"]
+    command = [*own_mounts(node.data, size, mount), "sh", "-c", "echo; exec cat"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         holder.stdout.readline()
         launch, disk = node.launch, Disk(holder, node.data)
