@@ -159,7 +159,9 @@ static void prepare_done(struct job *job) {
     struct node *node = container_of(job, struct storage, merge.job)->node;
     struct merge *merge = &node->storage->merge;
 
-    merge->expected = merge->options.flush ? merge->backlog.weight + 1 : node->limits.table_bytes;
+    merge->expected = merge->options.flush
+                          ? merge->backlog.weight + 1
+                          : MAX(node->limits.table_bytes, merge->step.backlog.merge_weight);
     merge->backlog = merge->step.backlog;
     merge->start_weight = merge->backlog.weight;
     merge->running = true;

@@ -37,6 +37,7 @@ struct state_backlog state_get_backlog(const struct state *state) {
         .durable_index = state->layout ? state->layout->header.applied_index : 0,
         .weight = state->has_commits ? MAX(state_weight(state), 1) : 0,
         .copied = state->layout ? table_inherited_bytes(state->tables[STATE_ACTIVE]) : 0,
+        .merge_weight = state->sizes.file,
         .merge_steps = count_merge_steps(state),
         .changes_header = state->layout && changes_header(&state->header, &state->layout->header),
     };

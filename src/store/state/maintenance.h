@@ -13,8 +13,9 @@ struct state_backlog {
     uint64_t weight;        /* state_weight() of the active table; 0 if it has no commits */
     /* The part of `weight` that is copies of small values which were overwritten or deleted. */
     uint64_t copied;
-    unsigned merge_steps; /* the steps needed between two flushes for merges to keep up */
-    bool changes_header;  /* a flush would store a new floor, configuration or protocol */
+    uint64_t merge_weight; /* about where state_step_progress() ends in a merge step */
+    unsigned merge_steps;  /* the steps needed between two flushes for merges to keep up */
+    bool changes_header;   /* a flush would store a new floor, configuration or protocol */
 };
 struct state_backlog state_get_backlog(const struct state *state);
 

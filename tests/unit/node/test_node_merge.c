@@ -108,6 +108,26 @@ static void an_idle_node_takes_no_steps(void **state) {
     world.nodes[1].host.lanes[LANE_MERGE].held = false;
 }
 
+static bool runs_a_merge_step(void) {
+    return world_node(1)->storage->merge.running && !world_node(1)->storage->merge.options.flush;
+}
+
+/* Otherwise writes would be held from the expected end of the step until its real end. */
+static void a_merge_step_is_expected_to_write_a_file_however_small_the_table_is(void **state) {
+    struct node *node = world_node(1);
+    uint64_t done, total;
+
+    (void)state;
+    assert_true(node->limits.table_bytes < node->state->sizes.file);
+    world_fill(0, 3, VALUE_SIZE);
+    world.nodes[1].host.lanes[LANE_MERGE].held = true;
+    node->storage->merge.checked_mode = MERGE_BUSY;
+    assert_true(world_run(runs_a_merge_step, 500));
+    assert_true(merge_progress(node, &done, &total));
+    assert_int_equal(total, node->state->sizes.file);
+    world.nodes[1].host.lanes[LANE_MERGE].held = false;
+}
+
 /* A follower goes on applying until its stop is complete. */
 static void a_stopping_node_merges_only_to_keep_up_with_flushes(void **state) {
     struct node *node = world_node(1);
@@ -222,6 +242,7 @@ int main(void) {
         TEST(writes_that_never_pause_are_flushed_too),
         TEST(a_node_that_is_never_idle_is_busy_only_under_a_heavy_load),
         TEST(an_idle_node_takes_no_steps),
+        TEST(a_merge_step_is_expected_to_write_a_file_however_small_the_table_is),
         TEST(a_stopping_node_merges_only_to_keep_up_with_flushes),
         TEST(the_table_grows_only_while_small_values_are_overwritten),
         TEST(tables_are_flushed_at_varying_sizes),
