@@ -54,7 +54,8 @@ static bool uses_authority(const struct local_node *node, const char *directory,
 
     if (signer_key_is_missing(directory))
         return strcmp(directory, CONFIG_AUTHORITY_DIRECTORY) == 0 && is_set_up;
-    return (authority_is_shared(directory) || (or_private && is_set_up)) &&
+    return (authority_is_shared(directory) ||
+            (or_private && (is_set_up || authority_is_shared(CONFIG_AUTHORITY_DIRECTORY)))) &&
            authority_load(directory, &authority, &ignored) == 0 &&
            certificates_load(path, &trusted, &text, &ignored) == 0 &&
            certificates_contain(trusted, authority.certificate);

@@ -20,7 +20,7 @@ struct local_cluster {
  * On failure, cluster->transport is NULL. */
 void local_cluster_open(struct local_cluster *cluster, const char *authority);
 /* Does the same, but also for a CA that no node can read, such as one that replaces the cluster's
- * by hand. A node that "raftkvctl init" or "raftkvctl join" has set up must trust that CA. */
+ * by hand. A node that renews its certificate automatically must trust that CA. */
 void local_cluster_open_to_sign(struct local_cluster *cluster, const char *authority);
 void local_cluster_close(struct local_cluster *cluster);
 

@@ -134,7 +134,9 @@ def test_a_ca_that_replaces_the_first_by_hand_follows_the_revocations(network):
         member.ok("certificate", "user", "alice", f"--authority={new}", f"--directory={place}")
         (place / "ca.crt").write_text(both)
         assert_admitted(member, place)
-        member.ok("certificate", "renew", member.name, f"--authority={new}")
+        by_hand = "node", member.name, "--address=192.0.2.11", f"--authority={new}", "--force"
+        member.ok("certificate", *by_hand)
+        trusted.write_text(both)
 
 
 def test_a_restored_node_follows_a_revocation_that_the_saved_ca_has_missed(network, directory):
