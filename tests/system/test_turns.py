@@ -355,18 +355,41 @@ def test_a_reboot_and_a_restart_wait_for_each_other(site):
 
 @pytest.mark.long
 @on_each_release
-def test_a_reboot_that_has_the_turn_waits_for_apt(site, suite):
+@pytest.mark.parametrize("command", ["apt-get -y --reinstall install", "dpkg -i"], ids=["apt", "dpkg"])
+def test_a_reboot_that_has_the_turn_waits_for_apt(site, suite, command):
     """apt in turn waits for the restart, until its time is up."""
     first, second, _ = site.form(suite)
     follow_text(section(REBOOTS, "## Set it up"), [first], {"all": [first]})
     hook = 'pre-invoke="systemd-run -u pending-reboot reboot-in-turn || :"\n'
     first.write("/etc/dpkg/dpkg.cfg.d/reboot", hook)
-    first.run("sh", "-c", "apt-get -y --reinstall install /root/raftkv_*.deb", limit=ROLLOUT)
+    first.run("sh", "-c", f"{command} /root/raftkv_*.deb", limit=ROLLOUT)
     wait_until("the machine is down", lambda: not first.is_on())
     first.boot()
     assert first.run("dpkg", "--audit") == ""
     assert "the reboot is inhibited" in first.journal("--unit=pending-reboot")
     wait_until("the turn is free", lambda: second.run("raftkvctl", "get", TURN, ok=(NOT_FOUND,)) == "")
+
+
+@pytest.mark.long
+def test_a_node_whose_check_outlasts_its_turn_waits_again(site):
+    """The check waits for a service that stops. Meanwhile the next member meets a shared fault."""
+    first, second, third = hosts = site.form()
+    before_each_start(hosts, "test -e /run/mounted")
+    stop = "ExecStop=sh -c 'until test -e /run/stopped; do sleep 1; done'\nTimeoutStopSec=infinity"
+    service = f"[Unit]\nAfter={unit(first)}\n[Service]\nExecStart=sleep infinity\n{stop}\n"
+    first.write(f"{UNITS}/app.service", service)
+    first.run("sh", "-ec", "systemctl start app; systemctl --no-block stop app")
+    before = process(first)
+    request_restart(first)
+    wait_until("it has the turn", lambda: first.name in third.run("raftkvctl", "get", TURN))
+    request_restart(second)
+    wait_until("the next node is down", lambda: process(second) == "0", limit=ROLLOUT)
+    first.write("/run/stopped", "")
+    wait_until("it waits", lambda: "not all voters are well" in first.show(job(first), "StatusText"))
+    assert process(first) == before
+    for host in hosts:
+        host.write("/run/mounted", "")
+    wait_until("it has restarted", lambda: process(first) not in (before, "0"), limit=ROLLOUT)
 
 
 @pytest.mark.long
