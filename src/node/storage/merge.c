@@ -19,6 +19,7 @@ enum {
     TIGHT_AGE_MS = 250, /* replaces AGE_MS on a nearly full disk, where only a flush frees space */
     IDLE_AGE_MS = 600 * 1000, /* replaces AGE_MS for a small table without changes */
     BUSY_FILL_MS = 500,       /* a node is busy if writes fill half a table in this time */
+    LONG_STEP_ROOM = 8,       /* in files: twice what such a step writes */
     SMALL_WEIGHT = 256 * 1024,
     PROMPT_FLUSHES = 3,      /* this many small tables in a row wait only for QUIET_MS */
     THROTTLE_MS = 2,         /* how often to check a step's progress while applying is held up */
@@ -180,6 +181,15 @@ static uint64_t quiet_at(const struct merge *merge) {
     return merge->last_applied_at + QUIET_MS;
 }
 
+/* Whether a long step, which combines files, would neither hold up writes nor use the reserve. */
+static bool can_spare_long_step(const struct node *node, uint64_t now) {
+    const struct merge *merge = &node->storage->merge;
+    uint64_t needed = space_reserved(node) + LONG_STEP_ROOM * merge->backlog.merge_weight;
+
+    return now >= merge->busy_until && merge->backlog.weight < space_for_table(node) / 2 &&
+           node->storage->space.free > needed;
+}
+
 static enum merge_mode current_mode(const struct node *node, uint64_t now) {
     const struct merge *merge = &node->storage->merge;
 
@@ -187,7 +197,7 @@ static enum merge_mode current_mode(const struct node *node, uint64_t now) {
         return MERGE_TIGHT;
     if (now >= MIN(merge->steady_until, quiet_at(merge)))
         return MERGE_QUIET;
-    return now < merge->busy_until ? MERGE_BUSY : MERGE_STEADY;
+    return can_spare_long_step(node, now) ? MERGE_STEADY : MERGE_BUSY;
 }
 
 /* Returns the space that merges may use. It includes three quarters of the ballast, which merges

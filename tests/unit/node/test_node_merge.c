@@ -216,6 +216,44 @@ static void a_node_that_is_never_idle_is_busy_only_under_a_heavy_load(void **sta
     assert_int_equal(world_node(1)->storage->merge.checked_mode, MERGE_QUIET);
 }
 
+static bool may_combine_files(void) {
+    const struct merge *merge = &world_node(1)->storage->merge;
+
+    return merge->under_way && !merge->options.flush && merge->options.mode == MERGE_STEADY;
+}
+
+/* Asks for a merge step, and returns whether that may be a long one. */
+static bool starts_long_step(void) {
+    bool starts;
+
+    world.nodes[1].host.lanes[LANE_MERGE].held = true;
+    world_node(1)->storage->merge.checked_mode = MERGE_BUSY;
+    starts = world_run(may_combine_files, 100);
+    world.nodes[1].host.lanes[LANE_MERGE].held = false;
+    world_pass(10);
+    return starts;
+}
+
+static void a_long_step_needs_room_in_the_table_and_on_the_disk(void **state) {
+    struct node *node = world_node(1);
+    uint64_t reserve = node->storage->space.reserve;
+
+    (void)state;
+    assert_int_equal(mode_after_writes(10000), MERGE_STEADY);
+    for (unsigned i = 0; backlog().weight < space_for_table(node) / 2; i++) {
+        world_fill(i, 1, VALUE_SIZE);
+        world_pass(100);
+    }
+    assert_false(starts_long_step());
+    for (unsigned i = 0; backlog().weight >= space_for_table(node) / 2; i++) {
+        world_fill(i, 1, VALUE_SIZE);
+        world_pass(100);
+    }
+    assert_true(starts_long_step());
+    node->storage->space.free = reserve + 4 * backlog().merge_weight;
+    assert_false(starts_long_step());
+}
+
 static void an_idle_lease_causes_few_entries_and_no_flush(void **state) {
     Raftkv__V1__GrantLeaseRequest grant = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
@@ -241,6 +279,7 @@ int main(void) {
         TEST(a_trickle_of_writes_is_flushed_rarely),
         TEST(writes_that_never_pause_are_flushed_too),
         TEST(a_node_that_is_never_idle_is_busy_only_under_a_heavy_load),
+        TEST(a_long_step_needs_room_in_the_table_and_on_the_disk),
         TEST(an_idle_node_takes_no_steps),
         TEST(a_merge_step_is_expected_to_write_a_file_however_small_the_table_is),
         TEST(a_stopping_node_merges_only_to_keep_up_with_flushes),
