@@ -501,6 +501,9 @@ void trials_turn(struct raftkv_client *client, uint64_t now);
 void trials_ask_again(struct raftkv_client *client, uint64_t now);
 /* Cancels all connection attempts. Their connections close at the end of the loop iteration. */
 void trials_stop(struct raftkv_client *client);
+/* Ends a search for a good line, because the current node has failed. Its unanswered attempts are
+ * cancelled: they may be old and lead nowhere, and would delay new ones. */
+void trials_end_competition(struct raftkv_client *client);
 
 /* ---- search.c ---- */
 

@@ -199,6 +199,7 @@ void client_release(struct connection *connection) {
     if (client->current != connection)
         return;
     client->current = NULL;
+    trials_end_competition(client);
     if (connection->has_answered)
         candidates_forget_failures(client);
 }

@@ -58,8 +58,8 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
         client_suspect(connection, failure);
     } else if (candidates_count(client) > 1) {
         /* The node answers, but has no leader. It keeps its calls until a better node is found. */
+        trials_end_competition(client);
         client->seeks_leader = true;
-        client->seeks_good_line = false;
         candidates_forget_failures(client);
     }
 }

@@ -57,20 +57,20 @@ static enum pace choose_pace(const struct raftkv_client *client, enum demand dem
 
 /* ---- attempts ---- */
 
-/* If ATTEMPTS_MAX attempts to the candidate's address are open, closes the newest. The older ones
- * keep their places in the node's queue. */
+/* If ATTEMPTS_MAX attempts to the candidate's address are open, closes the one in the middle. The
+ * older ones keep their places in the node's queue, and the newer ones get time for a slow line. */
 static void make_room(const struct candidate *candidate) {
-    struct connection *connection;
+    struct connection *connection, *middle = NULL;
     size_t count = 0;
 
     TAILQ_FOREACH (connection, &candidate->endpoint->client->connections, entry) {
         if (connection_is_attempt(connection) &&
             socket_addresses_equal(&connection->peer, &candidate->address) &&
-            ++count == ATTEMPTS_MAX) {
-            client_close(connection);
-            return;
-        }
+            count++ == ATTEMPTS_MAX / 2)
+            middle = connection;
     }
+    if (count >= ATTEMPTS_MAX)
+        client_close(middle);
 }
 
 static void on_dialled(struct dial *dial, int result) {

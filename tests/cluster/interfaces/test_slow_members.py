@@ -1,6 +1,7 @@
 """While any address answers promptly, a client does not stay with a slow or frozen one. The client is given
 only a proxy, and learns the node's own address from the list of members."""
 
+import math
 import signal
 import time
 
@@ -144,6 +145,32 @@ def test_a_busy_client_leaves_a_frozen_member_when_all_lines_are_slow(make_clust
             while float(reader.stdout.readline()) < frozen_at:
                 pass
             assert time.time() - frozen_at < 11
+
+
+@pytest.mark.long
+def test_attempts_that_led_nowhere_on_a_slow_line_do_not_delay_a_later_failover(make_cluster):
+    line, port = Line(Quality(2)), free_port()
+    [node] = make_cluster(1, [f"AdvertiseClients=127.0.0.1:{port}"]).nodes
+    with line.leading_out(node.client_port, listen=("127.0.0.1", port)) as member:
+        with line.leading_out(node.client_port) as given:
+            member.swallows = 100
+            with python_package.program(READER % 13, given.address) as reader:
+                wait_until("it tries the member", lambda: read(reader) or member.swallows < 100)
+                read(reader)
+                member.swallows, given.swallows = 0, math.inf
+                given.cut()
+                read(reader)
+
+
+@pytest.mark.long
+def test_a_client_on_a_slow_line_gets_past_more_dead_connections_than_it_keeps(make_cluster):
+    [node] = make_cluster(1, [f"AdvertiseClients=127.0.0.1:{free_port()}"]).nodes
+    with Line(Quality(3)).leading_out(node.client_port) as balancer:
+        with python_package.program(READER % 90, balancer.address) as reader:
+            read(reader)
+            balancer.swallows = 10
+            balancer.cut()
+            read(reader)
 
 
 def test_the_busy_time_of_a_program_does_not_delay_its_failover(make_cluster):
