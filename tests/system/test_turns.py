@@ -360,7 +360,7 @@ def test_a_reboot_that_has_the_turn_waits_for_apt(site, suite, command):
     """apt in turn waits for the restart, until its time is up."""
     first, second, _ = site.form(suite)
     follow_text(section(REBOOTS, "## Set it up"), [first], {"all": [first]})
-    hook = 'pre-invoke="systemd-run -u pending-reboot reboot-in-turn || :"\n'
+    hook = 'pre-invoke="systemd-run -u pending-reboot /usr/local/sbin/reboot-in-turn || :"\n'
     first.write("/etc/dpkg/dpkg.cfg.d/reboot", hook)
     first.run("sh", "-c", f"{command} /root/raftkv_*.deb", limit=ROLLOUT)
     wait_until("the machine is down", lambda: not first.is_on())
