@@ -58,7 +58,7 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
         client_suspect(connection, failure);
     } else if (candidates_count(client) > 1) {
         /* The node answers, but has no leader. It keeps its calls until a better node is found. */
-        trials_end_competition(client);
+        client_end_competition(client);
         client->seeks_leader = true;
         candidates_forget_failures(client);
     }

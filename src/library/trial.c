@@ -47,18 +47,6 @@ void trials_stop(struct raftkv_client *client) {
     }
 }
 
-void trials_end_competition(struct raftkv_client *client) {
-    struct connection *connection;
-
-    if (!client->seeks_good_line)
-        return;
-    client->seeks_leader = client->seeks_good_line = false;
-    TAILQ_FOREACH (connection, &client->connections, entry) {
-        if (connection_is_attempt(connection) && connection->received == 0)
-            end(connection);
-    }
-}
-
 /* Makes the connection the current one. If `is_good` is false, its node is used only for lack of a
  * better one, so the other attempts continue. */
 static void adopt(struct connection *connection, bool is_good) {
@@ -248,6 +236,8 @@ void trials_turn(struct raftkv_client *client, uint64_t now) {
     struct connection *connection;
 
     TAILQ_FOREACH (connection, &client->connections, entry) {
+        if (connection->trial.is_dropped)
+            end(connection);
         if (connection->trial.is_wanted)
             trial_begin(connection);
         if (connection->trial.awaits_handshake && !connection_in_handshake(connection))
