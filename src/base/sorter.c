@@ -119,8 +119,9 @@ static int flush(const struct sorter *sorter, struct run_file *file, struct fail
         file->fd = temporary_open(sorter->directory, failure);
     if (file->fd < 0)
         return file->fd;
-    /* XFS reserves up to the file's size again for a write that passes the end of the file. */
-    (void)!ftruncate(file->fd, (off_t)file->size);
+    /* XFS reserves up to the file's size again for a write that passes the end of the file. If
+     * that end is inside a block, moving it waits for the disk. */
+    (void)!ftruncate(file->fd, (off_t)roundup(file->size, BLOCK_SIZE));
     r = temporary_write(file->fd, sorter->directory, buffer_bytes(&file->unwritten), failure);
     file->unwritten.size = 0;
     return r;
