@@ -466,7 +466,7 @@ bool endpoints_prefer(struct raftkv_client *client, const char *address);
 void leader_follow(struct connection *connection, const char *address);
 /* Stops using the connection for new calls. */
 void client_release(struct connection *connection);
-/* Ends a search for a good line, because the current node has failed. Its unanswered attempts are
+/* Ends a search for a good line, because the current node has failed. Its attempts are
  * cancelled: they may be old and lead nowhere, and would delay new ones. */
 void client_end_competition(struct raftkv_client *client);
 /* Stops using the connection for new calls. If its address is that of a known member, it stays open
