@@ -208,7 +208,6 @@ struct trial {
     /* When the node may be asked again to confirm its leader. */
     uint64_t ask_at;
     uint64_t report_at; /* when to record a timeout if the node has not answered */
-    bool is_dropped;    /* trials_turn() is to cancel this attempt */
     bool is_wanted;     /* trials_turn() must start testing this connection again */
     /* The test sends no request: it passes after the TLS handshake, or at once without TLS. */
     bool awaits_handshake;
@@ -466,8 +465,8 @@ bool endpoints_prefer(struct raftkv_client *client, const char *address);
 void leader_follow(struct connection *connection, const char *address);
 /* Stops using the connection for new calls. */
 void client_release(struct connection *connection);
-/* Ends a search for a good line, because the current node has failed. Its attempts are
- * cancelled: they may be old and lead nowhere, and would delay new ones. */
+/* Ends a search for a good line, because the current node has failed. Its attempts go on, but no
+ * longer delay new ones (connection_is_attempt()), because they may lead nowhere. */
 void client_end_competition(struct raftkv_client *client);
 /* Stops using the connection for new calls. If its address is that of a known member, it stays open
  * for 5 s, so that the client can return to that member without a new handshake. */

@@ -200,7 +200,7 @@ void client_end_competition(struct raftkv_client *client) {
         return;
     client->seeks_leader = client->seeks_good_line = false;
     TAILQ_FOREACH (connection, &client->connections, entry) {
-        connection->trial.is_dropped = connection_is_attempt(connection);
+        connection->abandoned |= connection->on_trial;
     }
 }
 

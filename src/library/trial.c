@@ -236,8 +236,6 @@ void trials_turn(struct raftkv_client *client, uint64_t now) {
     struct connection *connection;
 
     TAILQ_FOREACH (connection, &client->connections, entry) {
-        if (connection->trial.is_dropped)
-            end(connection);
         if (connection->trial.is_wanted)
             trial_begin(connection);
         if (connection->trial.awaits_handshake && !connection_in_handshake(connection))
