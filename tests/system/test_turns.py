@@ -370,17 +370,34 @@ def test_a_reboot_that_has_the_turn_waits_for_apt(site, suite, command):
     wait_until("the turn is free", lambda: second.run("raftkvctl", "get", TURN, ok=(NOT_FOUND,)) == "")
 
 
+def request_delayed_restart(host):
+    """The check waits for a service that stops once /run/stopped exists. Returns the node's process."""
+    stop = "ExecStop=sh -c 'until test -e /run/stopped; do sleep 1; done'\nTimeoutStopSec=infinity"
+    service = f"[Unit]\nAfter={unit(host)}\n[Service]\nExecStart=sleep infinity\n{stop}\n"
+    host.write(f"{UNITS}/app.service", service)
+    host.run("sh", "-ec", "systemctl start app; systemctl --no-block stop app")
+    before = process(host)
+    request_restart(host)
+    wait_until("the check is queued", lambda: host.show(unit(host), "Job"))
+    return before
+
+
+@pytest.mark.long
+def test_a_node_that_loses_its_leader_during_a_delayed_check_keeps_waiting(site):
+    first, *others = site.form()
+    before = request_delayed_restart(first)
+    each(lambda host: host.run("systemctl", "stop", unit(host)), others)
+    first.run("sh", "-c", "sleep 60; touch /run/stopped", limit=ROLLOUT)  # the script's patience has run out
+    wait_until("it has no leader", lambda: "no leader" in first.show(job(first), "StatusText"))
+    assert process(first) == before
+
+
 @pytest.mark.long
 def test_a_node_whose_check_outlasts_its_turn_waits_again(site):
-    """The check waits for a service that stops. Meanwhile the next member meets a shared fault."""
+    """Meanwhile the next member meets a shared fault."""
     first, second, third = hosts = site.form()
     before_each_start(hosts, "test -e /run/mounted")
-    stop = "ExecStop=sh -c 'until test -e /run/stopped; do sleep 1; done'\nTimeoutStopSec=infinity"
-    service = f"[Unit]\nAfter={unit(first)}\n[Service]\nExecStart=sleep infinity\n{stop}\n"
-    first.write(f"{UNITS}/app.service", service)
-    first.run("sh", "-ec", "systemctl start app; systemctl --no-block stop app")
-    before = process(first)
-    request_restart(first)
+    before = request_delayed_restart(first)
     wait_until("it has the turn", lambda: first.name in third.run("raftkvctl", "get", TURN))
     request_restart(second)
     wait_until("the next node is down", lambda: process(second) == "0", limit=ROLLOUT)
