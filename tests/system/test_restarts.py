@@ -228,7 +228,7 @@ def test_needrestart_checks_only_a_node_that_it_would_restart(host):
     assert not restarts(host, "needrestart", "-l", "-r", "l")
     assert "raftkv" not in host.complete("needrestart", "-l", "-p", ok=(1, 2)).stderr
     assert reloads() == before
-    assert not restarts(host, *automatic) and reloads() == before + 1
+    assert not restarts(host, *automatic) and reloads() == before + 2  # a failed check is repeated
     host.run("rm", SETTINGS)
     exclusion = "/etc/needrestart/conf.d/zz-local.conf"
     host.write(exclusion, "$nrconf{override_rc}{qr(raftkv)} = 0;\n")
