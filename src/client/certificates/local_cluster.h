@@ -19,8 +19,8 @@ struct local_cluster {
  * the CA's key is missing, any node that "raftkvctl init" or "raftkvctl join" has set up matches.
  * On failure, cluster->transport is NULL. */
 void local_cluster_open(struct local_cluster *cluster, const char *authority);
-/* Does the same, but also for a CA that no node can read, such as one that replaces the cluster's
- * by hand. A node that renews its certificate automatically must trust that CA. */
+/* Like local_cluster_open(), but also accepts a CA that no node can read, such as one that replaces
+ * the cluster's by hand. A local node with automatic renewal must trust that CA. */
 void local_cluster_open_to_sign(struct local_cluster *cluster, const char *authority);
 void local_cluster_close(struct local_cluster *cluster);
 

@@ -20,7 +20,8 @@ struct lsm_sizes {
 /* Derives the sizes from a file size; 0 selects the default. */
 struct lsm_sizes lsm_sizes_for(size_t file_size);
 
-/* Writes are paced by a step's progress, which should end near the size of one file. */
+/* How many files' worth a long step writes. Its progress is divided by this, because writes are
+ * paced by a progress that ends near the size of one file. */
 enum { LONG_STEP_FILES = 4 };
 
 struct merge_step {
