@@ -111,6 +111,7 @@ static void close_retired_files(struct state *state) {
 
 void state_prepare_step(struct state *state, const struct state_step_options *options) {
     struct maintenance *maintenance = &state->maintenance;
+    struct file_totals retired = {0};
     struct layout *layout;
 
     check(!state->in_transaction && !maintenance->step.layout);
@@ -120,6 +121,7 @@ void state_prepare_step(struct state *state, const struct state_step_options *op
     if (options->flush && !state->tables[STATE_FROZEN] && state->has_commits)
         freeze(state);
     close_retired_files(state);
+    file_list_add_totals(&maintenance->retired, &retired);
     layout = layout_copy(state->layout);
     maintenance->flushes = options->flush && state->tables[STATE_FROZEN];
     if (maintenance->flushes) {
@@ -137,6 +139,7 @@ void state_prepare_step(struct state *state, const struct state_step_options *op
         .mode = options->mode,
         .open_files_max = state_open_files_max(),
         .scratch = options->scratch,
+        .held_by_views = retired.size,
         .merges_all = maintenance->merges_all,
         .progress = &maintenance->progress,
     };

@@ -6,6 +6,7 @@
 
 #include "base/limits.h"
 #include "store/state/history.h"
+#include "store/lsm/merge/step.h"
 #include "store/state/maintenance.h"
 #include "store/state/stage.h"
 #include "store/state/view.h"
@@ -206,6 +207,26 @@ static void many_value_files_are_combined_once_writes_pause(void **fixture) {
 static void more_files_than_can_be_open_are_combined_under_a_steady_load(void **fixture) {
     (void)fixture;
     check_combining(MERGE_STEADY);
+}
+
+/* Combining all files would double the state on the disk. */
+static void combining_pauses_while_a_view_keeps_the_replaced_files(void **fixture) {
+    static const enum merge_mode modes[] = {MERGE_STEADY, MERGE_QUIET};
+    struct state *view;
+    uint64_t before;
+
+    (void)fixture;
+    write_files(330);
+    before = merged_bytes();
+    view = state_view_open(test.state);
+    for (size_t i = 0; i < 2; i++) {
+        settle(modes[i]);
+        assert_in_range(merged_bytes() - before, 1, 4 * LONG_STEP_FILES * test.options.file_size);
+    }
+    state_view_close(view);
+    assert_true(state_wants_merge(test.state));
+    settle(MERGE_STEADY);
+    assert_in_range(count_files(), 170, 200);
 }
 
 /* A node holds all writes from the expected end of a step until its real end. */
@@ -504,6 +525,7 @@ int main(void) {
         TEST(more_files_than_can_be_open_are_combined_under_a_steady_load),
         TEST(the_progress_of_combining_ends_at_the_size_of_one_file),
         TEST(under_a_steady_load_files_are_combined_only_if_reads_would_suffer),
+        TEST(combining_pauses_while_a_view_keeps_the_replaced_files),
         TEST(combining_writes_a_new_value_only_once_more),
         TEST(a_scan_fills_in_the_values_that_are_requested),
         TEST(located_values_are_read_in_one_pass),

@@ -34,6 +34,7 @@ struct merge_step {
     enum merge_mode mode;
     size_t open_files_max;      /* of the state's readers */
     uint64_t scratch;           /* bytes of disk that a merge may use */
+    uint64_t held_by_views;     /* bytes of replaced files that cannot be unlinked yet */
     bool merges_all;            /* merge all runs to drop tombstones; merge_keys() clears it */
     _Atomic uint64_t *progress; /* grows by the weight of each row written; may be NULL */
 

@@ -221,11 +221,13 @@ static size_t tolerated_files(const struct merge_step *step) {
     return step->mode == MERGE_QUIET ? FILES_TOLERATED : SIZE_MAX;
 }
 
-/* Files that hold mostly old versions are left to expire. */
+/* Files that hold mostly old versions are left to expire. During a backup, the replaced files stay
+ * on the disk, so combining could double the state. A short read holds those of one step. */
 static bool wants_fewer_files(const struct merge_step *step, uint64_t weight) {
     const struct layout *layout = step->layout;
 
     return layout->values.count > tolerated_files(step) && layout->header.live_bytes > weight / 4 &&
+           step->held_by_views < 2 * READ_FILES_MAX * step->sizes.file &&
            lsm_has_format_6(layout->header.protocol);
 }
 
