@@ -357,9 +357,13 @@ def test_a_reboot_and_a_restart_wait_for_each_other(site):
 @on_each_release
 @pytest.mark.parametrize("command", ["apt-get -y --reinstall install", "dpkg -i"], ids=["apt", "dpkg"])
 def test_a_reboot_that_has_the_turn_waits_for_apt(site, suite, command):
-    """apt in turn waits for the restart, until its time is up."""
+    """apt in turn waits for the restart, until its time is up. A zombie and a dpkg in a chroot do not count."""
     first, second, _ = site.form(suite)
     follow_text(section(REBOOTS, "## Set it up"), [first], {"all": [first]})
+    first.run("systemd-run", "sh", "-c", "(sleep 1; exec dpkg --version) & exec sleep infinity")
+    in_chroot = 'chroot "/srv" or die; $0 = "dpkg"; sleep'
+    first.run("systemd-run", "perl", "-e", in_chroot)
+    wait_until("both exist", lambda: first.run("sh", "-c", "grep -lsx dpkg /proc/*/comm | wc -l") == "2\n")
     hook = 'pre-invoke="systemd-run -u pending-reboot /usr/local/sbin/reboot-in-turn || :"\n'
     first.write("/etc/dpkg/dpkg.cfg.d/reboot", hook)
     first.run("sh", "-c", f"{command} /root/raftkv_*.deb", limit=ROLLOUT)
