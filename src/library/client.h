@@ -300,8 +300,6 @@ struct raftkv_client {
 
     /* The search for a node. */
     bool seeks_leader;          /* the current or last node could not confirm a leader */
-    bool seeks_good_line;       /* with seeks_leader: the current node works, but on a slow line */
-    uint64_t compare_at;        /* when a good line may next be sought */
     uint32_t jitter_percent;    /* a random factor for the delay between connection attempts */
     struct endpoint *preferred; /* an endpoint to dial at once, or NULL */
     uint64_t attempts;          /* the number of connection attempts so far */
@@ -465,9 +463,6 @@ bool endpoints_prefer(struct raftkv_client *client, const char *address);
 void leader_follow(struct connection *connection, const char *address);
 /* Stops using the connection for new calls. */
 void client_release(struct connection *connection);
-/* Ends a search for a good line, because the current node has failed. Its attempts go on, but no
- * longer delay new ones (connection_is_attempt()), because they may lead nowhere. */
-void client_end_competition(struct raftkv_client *client);
 /* Stops using the connection for new calls. If its address is that of a known member, it stays open
  * for 5 s, so that the client can return to that member without a new handshake. */
 void client_keep(struct connection *connection);

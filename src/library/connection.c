@@ -262,9 +262,11 @@ static void take_last_word(struct connection *connection, const Raftkv__V1__Resp
 }
 
 static void note_answer(struct connection *connection, const struct raftkv_pending *call) {
-    bool is_prompt = call->kind == RAFTKV__V1__REQUEST__BODY_MEMBERS && call->retry == RETRY_NEVER;
+    enum line_answer kind = LINE_ANY;
 
-    line_note_answer(&connection->line, call->sent_at, is_prompt, connection->heard);
+    if (call->kind == RAFTKV__V1__REQUEST__BODY_MEMBERS && call->retry == RETRY_NEVER)
+        kind = call == connection->trial.members ? LINE_TRIAL : LINE_PROMPT;
+    line_note_answer(&connection->line, call->sent_at, kind, connection->heard);
     if (call->size >= RECEIPT_REQUEST_MIN)
         connection->line.upload = (struct line_transfer){0};
 }

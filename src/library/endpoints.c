@@ -193,24 +193,12 @@ bool endpoints_prefer(struct raftkv_client *client, const char *address) {
     return true;
 }
 
-void client_end_competition(struct raftkv_client *client) {
-    struct connection *connection;
-
-    if (!client->seeks_good_line)
-        return;
-    client->seeks_leader = client->seeks_good_line = false;
-    TAILQ_FOREACH (connection, &client->connections, entry) {
-        connection->abandoned |= connection->on_trial;
-    }
-}
-
 void client_release(struct connection *connection) {
     struct raftkv_client *client = connection->client;
 
     if (client->current != connection)
         return;
     client->current = NULL;
-    client_end_competition(client);
     if (connection->has_answered)
         candidates_forget_failures(client);
 }

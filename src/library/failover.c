@@ -180,11 +180,10 @@ static void note_unanswered(const struct connection *connection, const struct fa
 void client_abandon(struct connection *connection, const struct failure *failure) {
     struct call_list *const lists[] = {&connection->sent, &connection->watches,
                                        &connection->output};
-    bool was_current = connection->client->current == connection;
 
     connection->abandoned = true;
+    connection->client->seeks_leader |= connection->client->current == connection;
     client_release(connection);
-    connection->client->seeks_leader |= was_current;
     for (size_t i = 0; i < 3; i++) {
         struct raftkv_pending *call, *next;
 

@@ -5,22 +5,32 @@
 enum {
     ROUND_TRIP_GOOD_MS = 300, /* the library's fixed deadlines allow for this much */
     ROUND_TRIP_MAX_MS = 5000,
-    RECEIPT_MS = 2000, /* an upload counts as moving for at least this long after a receipt */
+    RECOVERED_MS = 30000, /* slow trials are forgotten once the line has been good for this long */
+    RECEIPT_MS = 2000,    /* an upload counts as moving for at least this long after a receipt */
     GAP_MAX_MS = 30000,
     HELD_UP_MS = 1000,
 };
 
 void line_note_handshake(struct line *line, bool is_first, uint64_t now) {
     if (is_first)
-        line->round_trip = MIN(now - line->opened_at, ROUND_TRIP_MAX_MS);
+        line->round_trip = line->in_trials = MIN(now - line->opened_at, ROUND_TRIP_MAX_MS);
     line->opened_at = now;
 }
 
-void line_note_answer(struct line *line, uint64_t sent_at, bool is_prompt, uint64_t now) {
-    uint64_t since = MAX(sent_at, line->opened_at), taken = now > since ? now - since : 0;
+void line_note_answer(struct line *line, uint64_t sent_at, enum line_answer kind, uint64_t now) {
+    uint64_t since = MAX(sent_at, line->opened_at);
+    uint64_t taken = now > since ? MIN(now - since, ROUND_TRIP_MAX_MS) : 0;
 
-    if (taken < line->round_trip || (is_prompt && line->loaded_at < sent_at))
-        line->round_trip = MIN(taken, ROUND_TRIP_MAX_MS);
+    if (line->loaded_at >= sent_at)
+        kind = LINE_ANY;
+    if (line->round_trip > ROUND_TRIP_GOOD_MS)
+        line->slow_at = now;
+    else if (now > line->slow_at + RECOVERED_MS)
+        line->in_trials = 0;
+    if (kind == LINE_TRIAL)
+        line->in_trials = MAX(line->in_trials, taken);
+    if (taken < line->round_trip || kind != LINE_ANY)
+        line->round_trip = taken;
 }
 
 /* A transfer may pause for as long as it has run, which is the work that a new start would lose. So
@@ -48,9 +58,17 @@ void line_note_part(struct line *line, uint64_t now) {
     line->download.moved = line->loaded_at = now;
 }
 
-uint64_t line_allowance(const struct line *line) {
+static uint64_t allowance_for(uint64_t round_trip) {
     /* Twice the excess, because a long round trip also varies more. */
-    return 2 * (MAX(line->round_trip, ROUND_TRIP_GOOD_MS) - ROUND_TRIP_GOOD_MS);
+    return 2 * (MAX(round_trip, ROUND_TRIP_GOOD_MS) - ROUND_TRIP_GOOD_MS);
+}
+
+uint64_t line_allowance(const struct line *line) {
+    return allowance_for(line->round_trip);
+}
+
+uint64_t line_health_allowance(const struct line *line) {
+    return allowance_for(MIN(line->round_trip, line->in_trials));
 }
 
 uint64_t line_transfers_until(const struct line *line) {

@@ -13,13 +13,10 @@
  * If the client has only one address, the trial is just the TLS handshake, if any. Even such a
  * client runs the full trial once a node has been silent or a cluster has been replaced.
  */
-#include <sys/param.h>
-
 #include "library/client.h"
 
 enum {
     QUESTION_INTERVAL_MS = 500,
-    ALL_SLOW_MS = 30 * 1000, /* for how long the client trusts that no node is on a good line */
     /* After a handshake has taken this long, calls that do not wait for nodes fail. */
     HOPELESS_MS = 60 * 1000,
 };
@@ -36,7 +33,7 @@ static void end(struct connection *connection) {
 void trials_stop(struct raftkv_client *client) {
     struct connection *connection;
 
-    client->seeks_leader = client->seeks_good_line = false;
+    client->seeks_leader = false;
     client->preferred = NULL;
     client->attempt_at = client->refresh_at = 0;
     CANDIDATES_EACH (candidate, client) {
@@ -57,37 +54,10 @@ static void adopt(struct connection *connection, bool is_good) {
         trials_stop(client);
     candidates_put_last(connection);
     client->current = connection;
-    client->seeks_good_line = false;
     connection->abandoned = false;
     connection->kept_until = 0;
     connection->checked_at = loop_now();
     connection_log_in(connection);
-}
-
-/* Whether this node is on a slow line too, and the current one has not been silent meanwhile. On a
- * line that varies, one quick answer proves nothing, so the whole trial must have been quick. */
-static bool is_no_better(const struct connection *connection) {
-    const struct connection *current = connection->client->current;
-    uint64_t began = connection->trial.started;
-    bool is_slow = line_allowance(&connection->line) > 0 || loop_now() - began > LEADER_QUESTION_MS;
-
-    if (!current || !connection->client->seeks_good_line || !is_slow)
-        return false;
-    /* Silence counts only if a leader check was waiting for its answer. */
-    return current->heard > began ||
-           (current->checked_at <= began &&
-            (current->check_started == 0 || current->check_started > began));
-}
-
-/* Returns the further time for writes that must stay with other nodes. A node that has only lost a
- * competition may still work, so its writes get as long as its leader check. */
-static uint64_t allowance_for_writes(const struct connection *connection) {
-    const struct connection *current = connection->client->current;
-    uint64_t allowance = line_allowance(&connection->line);
-
-    if (!current || !connection->client->seeks_good_line)
-        return allowance;
-    return MAX(allowance, LEADER_QUESTION_MS + 2 * line_allowance(&current->line));
 }
 
 static void take_leader(void *data, Raftkv__V1__Response **response,
@@ -101,14 +71,8 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
     connection->trial.lacks_leader = !leader_is_confirmed(failure);
     if (connection->trial.lacks_leader && connection->client->current)
         return;
-    /* This node has answered before the others, so none of them is better either. */
-    if (is_no_better(connection)) {
-        trials_stop(connection->client);
-        connection->client->compare_at = loop_now() + ALL_SLOW_MS;
-        return;
-    }
     connection->abandoned = false;
-    client_evacuate(connection->client, allowance_for_writes(connection));
+    client_evacuate(connection->client, line_allowance(&connection->line));
     adopt(connection, leader_is_confirmed(failure));
 }
 

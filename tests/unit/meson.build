@@ -91,7 +91,7 @@ unit_tests = [
 
   {
     'folder': 'library',
-    'names': ['library', 'library_login', 'library_mirror'],
+    'names': ['library', 'library_line', 'library_login', 'library_mirror'],
     'link': [support['library_node'], lib_library, lib_tls, proto_libraries],
   },
 
