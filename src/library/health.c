@@ -3,7 +3,7 @@
  * and accepts requests, but cannot confirm that it has a leader.
  *
  * The timeouts below are short enough for search.c to find another node within 3 s of the failure.
- * A line that was slow in a trial extends them (line.h).
+ * A slow line extends them, once the other nodes have had the chance to answer first (line.h).
  */
 #include <linux/sockios.h>
 #include <sys/ioctl.h>
@@ -31,6 +31,14 @@ static bool is_transferring(const struct connection *connection, bool was_silent
            (!was_silent && (connection->input.size > 0 || connection->unacknowledged > 0));
 }
 
+/* The current node keeps its calls until another one confirms a leader. */
+static void seek_better_node(struct raftkv_client *client) {
+    if (candidates_count(client) <= 1)
+        return;
+    client->seeks_leader = true;
+    candidates_forget_failures(client);
+}
+
 static void take_answer(void *data, Raftkv__V1__Response **response,
                         const struct failure *failure) {
     struct connection *connection = data;
@@ -53,12 +61,14 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     if (leader_is_confirmed(failure) || (!*response && has_served)) {
         if (client->current == connection && client->seeks_leader)
             trials_stop(client);
+    } else if (!*response && client->current == connection && line_accept(&connection->line)) {
+        /* All lines may have grown slow. Another node wins only if it beats a second check. */
+        connection->check_due = true;
+        seek_better_node(client);
     } else if (was_silent || client->current != connection) {
         client_suspect(connection, failure);
-    } else if (candidates_count(client) > 1) {
-        /* The node answers, but has no leader. It keeps its calls until a better node is found. */
-        client->seeks_leader = true;
-        candidates_forget_failures(client);
+    } else {
+        seek_better_node(client); /* the node answers, but has no leader */
     }
 }
 

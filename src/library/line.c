@@ -5,15 +5,16 @@
 enum {
     ROUND_TRIP_GOOD_MS = 300, /* the library's fixed deadlines allow for this much */
     ROUND_TRIP_MAX_MS = 5000,
-    RECOVERED_MS = 30000, /* slow trials are forgotten once the line has been good for this long */
-    RECEIPT_MS = 2000,    /* an upload counts as moving for at least this long after a receipt */
+    RECOVERED_MS =
+        30000,         /* a line that has been good for this long is no longer accepted as slow */
+    RECEIPT_MS = 2000, /* an upload counts as moving for at least this long after a receipt */
     GAP_MAX_MS = 30000,
     HELD_UP_MS = 1000,
 };
 
 void line_note_handshake(struct line *line, bool is_first, uint64_t now) {
     if (is_first)
-        line->round_trip = line->in_trials = MIN(now - line->opened_at, ROUND_TRIP_MAX_MS);
+        line->round_trip = line->accepted = MIN(now - line->opened_at, ROUND_TRIP_MAX_MS);
     line->opened_at = now;
 }
 
@@ -26,9 +27,9 @@ void line_note_answer(struct line *line, uint64_t sent_at, enum line_answer kind
     if (line->round_trip > ROUND_TRIP_GOOD_MS)
         line->slow_at = now;
     else if (now > line->slow_at + RECOVERED_MS)
-        line->in_trials = 0;
+        line->accepted = 0;
     if (kind == LINE_TRIAL)
-        line->in_trials = MAX(line->in_trials, taken);
+        line->accepted = MAX(line->accepted, taken);
     if (taken < line->round_trip || kind != LINE_ANY)
         line->round_trip = taken;
 }
@@ -68,7 +69,14 @@ uint64_t line_allowance(const struct line *line) {
 }
 
 uint64_t line_health_allowance(const struct line *line) {
-    return allowance_for(MIN(line->round_trip, line->in_trials));
+    return allowance_for(MIN(line->round_trip, line->accepted));
+}
+
+bool line_accept(struct line *line) {
+    bool has_grown = line_allowance(line) > line_health_allowance(line);
+
+    line->accepted = MAX(line->accepted, line->round_trip);
+    return has_grown;
 }
 
 uint64_t line_transfers_until(const struct line *line) {

@@ -15,7 +15,7 @@ struct line_transfer {
 
 struct line {
     uint64_t round_trip;
-    uint64_t in_trials; /* the longest round trip that a trial or its handshake has measured */
+    uint64_t accepted;  /* the longest round trip at which no other node was faster */
     uint64_t slow_at;   /* when round_trip was last longer than on a good line */
     uint64_t opened_at; /* when the connection was made, or its TLS handshake last advanced */
     uint64_t loaded_at; /* when a transfer last moved; it delays the answers behind it */
@@ -39,9 +39,11 @@ void line_note_part(struct line *line, uint64_t now);
 
 /* Returns what to add to a fixed deadline for one answer. */
 uint64_t line_allowance(const struct line *line);
-/* Likewise, but no more than a trial has justified. Otherwise a node that grows slow, or a busy
+/* Likewise, but for at most the accepted round trip. Otherwise a node that grows slow, or a busy
  * program, would extend the deadlines after which the client looks for another node. */
 uint64_t line_health_allowance(const struct line *line);
+/* Accepts the measured round trip. Returns whether that has raised line_health_allowance(). */
+bool line_accept(struct line *line);
 /* Returns until when the line counts as carrying a large request or response, or 0. */
 uint64_t line_transfers_until(const struct line *line);
 /* Whether one request or response has been holding up the connection for a second or more. */

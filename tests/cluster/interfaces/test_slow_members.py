@@ -8,8 +8,9 @@ import time
 import pytest
 
 from lib import python_package
-from lib.cluster import free_port
+from lib.cluster import RAFTKVCTL, free_port
 from lib.lines import MBIT, Line, Quality
+from lib.locks import Program
 from lib.proxy import Proxy
 from lib.waiting import SANITIZED, wait_until
 
@@ -71,7 +72,7 @@ def test_a_client_stays_with_a_member_that_works_through_its_burst(make_cluster)
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("round_trips", [[1.7], [0.2, 2, 0.7, 1.4]], ids=["steady", "varying"])
+@pytest.mark.parametrize("round_trips", [[1.7], [1, 2, 1.3, 2.4]], ids=["steady", "varying"])
 def test_a_client_stops_searching_when_all_lines_are_slow(make_cluster, round_trips):
     """The handshakes of many clients that keep searching would fill a narrow line."""
     line, port, lengths = Line(), free_port(), itertools.cycle(round_trips)
@@ -89,6 +90,25 @@ def test_a_client_stops_searching_when_all_lines_are_slow(make_cluster, round_tr
 
                 read(reader)
                 assert any(reads_without_dialling() for _ in range(3))
+
+
+@pytest.mark.long
+def test_a_lock_stays_held_when_all_lines_grow_slow(make_cluster, directory):
+    """The renewals must go on while the client tries the other member."""
+    line, port = Line(), free_port()
+    [node] = make_cluster(1, [f"AdvertiseClients=127.0.0.1:{port}"]).nodes
+    with line.leading_out(node.client_port, listen=("127.0.0.1", port)) as member:
+        with line.leading_out(node.client_port) as given:
+            words = f"--endpoints={given.address}", "lock", "job", "--", "sh", "-c", "echo; exec sleep 600"
+            with Program(directory, "lock", RAFTKVCTL, *words) as holder:
+                holder.lines(1)
+                passed = []
+                given.on_passed = member.on_passed = passed.append
+                for round_trip in 1.2, 2.8:
+                    line.set(Quality(round_trip))
+                    passed.clear()
+                    wait_until("it renews", lambda: len(passed) > 24 or holder.process.poll() is not None)
+                assert holder.process.poll() is None, holder.said()
 
 
 @pytest.mark.long

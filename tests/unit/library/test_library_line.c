@@ -30,8 +30,9 @@ static void a_node_that_grows_slow_gets_more_time_only_for_requests(void **fixtu
     answer(LINE_PROMPT, SLOW_MS);
     assert_true(line_allowance(&line) > SLOW_MS);
     assert_int_equal(line_health_allowance(&line), 0);
-    answer(LINE_TRIAL, SLOW_MS);
+    assert_true(line_accept(&line));
     assert_int_equal(line_health_allowance(&line), line_allowance(&line));
+    assert_false(line_accept(&line));
 }
 
 static void a_line_that_varies_needs_only_one_slow_trial(void **fixture) {
