@@ -47,6 +47,7 @@ class Machine:
         self.fleet, self.name, self.directory = fleet, name, fleet.directory / name
         self.output = fleet.directory / f"{name}.output"
         self.broken = fleet.directory / f"{name}.broken"
+        self.folder = f".rollouts/{prefix.rstrip('/')}//"
         self.command = [program, *where, "pull", prefix, self.directory, "--follow", *words]
         self.start()
 
@@ -79,7 +80,7 @@ class Machine:
             os.close(work)
 
     def lease(self):
-        for item in self.fleet.records("running/"):
+        for item in self.fleet.call("list", prefix=f"{self.folder}running/".encode()).items:
             if json.loads(item.value)["directory"] == str(self.directory):
                 return item.lease
 

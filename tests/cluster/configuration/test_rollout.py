@@ -196,6 +196,7 @@ def test_each_prefix_below_the_given_one_is_judged(fleet):
     _, y = (fleet.add(name, prefix=fleet.prefix + name) for name in "xy")
     fleet.wait_for_states(x="current", y="current")
     fleet.ctl("rollout", fleet.prefix)
+    assert y.lease()
     y.stop()
     assert f"pull {fleet.prefix}y/ are absent" in fleet.ctl("rollout", fleet.prefix, status=NOT_FOUND).stderr
     fleet.ctl("rollout", f"{fleet.prefix}x")
