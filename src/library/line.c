@@ -5,9 +5,8 @@
 enum {
     ROUND_TRIP_GOOD_MS = 300, /* the library's fixed deadlines allow for this much */
     ROUND_TRIP_MAX_MS = 5000,
-    RECOVERED_MS =
-        30000,         /* a line that has been good for this long is no longer accepted as slow */
-    RECEIPT_MS = 2000, /* an upload counts as moving for at least this long after a receipt */
+    RECOVERED_MS = 30000, /* a line that stays good for this long loses its accepted round trip */
+    RECEIPT_MS = 2000,    /* an upload counts as moving for at least this long after a receipt */
     GAP_MAX_MS = 30000,
     HELD_UP_MS = 1000,
 };
