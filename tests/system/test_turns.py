@@ -357,7 +357,7 @@ def test_a_reboot_and_a_restart_wait_for_each_other(site):
 @on_each_release
 @pytest.mark.parametrize("command", ["apt-get -y --reinstall install", "dpkg -i"], ids=["apt", "dpkg"])
 def test_a_reboot_that_has_the_turn_waits_for_apt(site, suite, command):
-    """apt in turn waits for the restart, until its time is up. A zombie and a dpkg in a chroot do not count."""
+    """apt in turn waits for the restart, until its time is up. A dead or chrooted dpkg does not count."""
     first, second, _ = site.form(suite)
     follow_text(section(REBOOTS, "## Set it up"), [first], {"all": [first]})
     first.run("systemd-run", "sh", "-c", "(sleep 1; exec dpkg --version) & exec sleep infinity")

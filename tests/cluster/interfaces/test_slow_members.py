@@ -104,10 +104,10 @@ def test_a_lock_stays_held_when_all_lines_grow_slow(make_cluster, directory):
                 holder.lines(1)
                 passed = []
                 given.on_passed = member.on_passed = passed.append
-                for round_trip in 1.2, 2.8:
+                for round_trip, count in (0.6, 8), (1.2, 16), (2.8, 48):
                     line.set(Quality(round_trip))
                     passed.clear()
-                    wait_until("it renews", lambda: len(passed) > 24 or holder.process.poll() is not None)
+                    wait_until("it renews", lambda: len(passed) > count or holder.process.poll() is not None)
                 assert holder.process.poll() is None, holder.said()
 
 
