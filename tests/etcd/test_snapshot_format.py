@@ -369,6 +369,8 @@ def test_the_conversion_leaves_the_reserve_alone(members, connect):
         keys = fill(connect(member), b"key/", 200, os.urandom(100000))
         assert not is_of_raftkv(save(member))
         wait_until("the files are closed", lambda: not unnamed_files(member))
+        with member.client() as native:
+            native.call("snapshot")
         wait_until("the ballast exists", lambda: (disk.path / "raftkv/ballast").stat().st_size >= 32 * MIB)
         disk.fill(leave=85 * MIB)  # the ballast leaves 80 MiB free
         file = save(member)
