@@ -113,6 +113,7 @@ static void on_turned(struct loop *loop) {
     client->after_callback = LIST_EMPTY(&client->sessions) ? NULL : after_callback;
     spare_trim(client);
     replaced_turn(client);
+    comparison_turn(client, now);
     trials_turn(client, now);
     leader_check(client, now);
     dispatch(client);

@@ -9,8 +9,8 @@
  *     client_lost            failover.c     retries or fails all calls of a connection
  *
  * watch.c, session.c, lock.c and mirror.c implement the objects that outlive a single response.
- * health.c and leader.c decide when to change nodes, search.c finds the next node, and members.c
- * learns the addresses of further nodes.
+ * health.c, comparison.c and leader.c decide when to change nodes, search.c finds the next node,
+ * and members.c learns the addresses of further nodes.
  *
  * Calls and connections never call watches, sessions, locks or mirrors, except through a call's
  * receiver and hooks.
@@ -39,7 +39,7 @@ enum {
     FRAME_HEAD_MAX = 64,
     BUCKETS = 1024,
     CALLS_MAX = 100000,
-    ATTEMPTS_MAX = 8,             /* the limit on simultaneous connection attempts to one address */
+    ATTEMPTS_MAX = 8,             /* further attempts to one address start OVERDUE_MS apart */
     DIALS_MAX = ATTEMPTS_MAX + 1, /* an overdue dial does not count as an attempt */
     LEADER_QUESTION_MS = 1000,    /* the time that a node has to confirm its leader */
     /* A connection attempt or name lookup is reported as timed out after this long, but goes on. */
@@ -246,6 +246,7 @@ struct connection {
     int unacknowledged;
     bool has_answered; /* a response has arrived */
     bool check_due;    /* a leader check is due at once */
+    bool is_late;      /* a comparison starts unless the leader check is answered soon */
     /* The connection gets no new calls, but stays open for the calls that cannot be repeated. */
     bool abandoned;
     enum stage stage; /* how far the connection got, for ranking its error if it fails */
@@ -275,6 +276,12 @@ struct connection {
     bool accepts_passwords;
 };
 
+/* A search for a faster node than the current one (comparison.c). It ends with `current`. */
+struct comparison {
+    uint64_t started;       /* 0: none is running */
+    uint64_t first_attempt; /* from candidates_next_number() */
+};
+
 struct raftkv_client {
     struct loop loop;
     pid_t process;          /* the process that created the client or last ran its loop */
@@ -299,7 +306,8 @@ struct raftkv_client {
     bool was_restored;        /* sessions_turn() has yet to handle a detected restore */
 
     /* The search for a node. */
-    bool seeks_leader;          /* the current or last node could not confirm a leader */
+    struct comparison comparison;
+    bool seeks_leader;          /* the current or last node is slow, or confirmed no leader */
     uint32_t jitter_percent;    /* a random factor for the delay between connection attempts */
     struct endpoint *preferred; /* an endpoint to dial at once, or NULL */
     uint64_t attempts;          /* the number of connection attempts so far */
@@ -535,6 +543,17 @@ void client_fail_watches(struct raftkv_client *client, const struct failure *fai
 void client_lost(struct connection *connection, const struct failure *failure, bool untouched);
 /* Closes an unneeded connection. It must not be client->current, or carry the program's calls. */
 void client_close(struct connection *connection);
+
+/* ---- comparison.c ---- */
+
+/* Starts a comparison if one is due. On a good line, data would have arrived by `awaited_at`. */
+void comparison_consider(struct connection *connection, uint64_t awaited_at, uint64_t now);
+/* Whether a running comparison has already dialed the candidate. */
+bool comparison_has_tried(const struct candidate *candidate);
+/* Whether a running comparison has no use for a connection whose dial has taken `duration`. */
+bool comparison_rejects_dial(const struct raftkv_client *client, uint64_t duration);
+/* Ends a comparison that no other node has won in time. Call it in each loop iteration. */
+void comparison_turn(struct raftkv_client *client, uint64_t now);
 
 /* ---- health.c ---- */
 

@@ -3,7 +3,7 @@
  * and accepts requests, but cannot confirm that it has a leader.
  *
  * The timeouts below are short enough for search.c to find another node within 3 s of the failure.
- * A slow line extends them, once the other nodes have had the chance to answer first (line.h).
+ * A slow line extends them (line.h).
  */
 #include <linux/sockios.h>
 #include <sys/ioctl.h>
@@ -14,6 +14,8 @@
 enum {
     ANSWER_MS = 500,   /* a request triggers a leader check if unanswered for this long */
     SILENCE_MS = 1500, /* so does this much silence on a connection with only watches */
+    /* See comparison.c. A shorter time would add a check to each request on a slow line. */
+    LATE_MS = LEADER_QUESTION_MS,
 };
 
 /* The bytes in the socket that are unread (SIOCINQ) or unacknowledged (SIOCOUTQ). */
@@ -31,14 +33,6 @@ static bool is_transferring(const struct connection *connection, bool was_silent
            (!was_silent && (connection->input.size > 0 || connection->unacknowledged > 0));
 }
 
-/* The current node keeps its calls until another one confirms a leader. */
-static void seek_better_node(struct raftkv_client *client) {
-    if (candidates_count(client) <= 1)
-        return;
-    client->seeks_leader = true;
-    candidates_forget_failures(client);
-}
-
 static void take_answer(void *data, Raftkv__V1__Response **response,
                         const struct failure *failure) {
     struct connection *connection = data;
@@ -49,6 +43,7 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     bool has_served = connection->served_at > connection->check_started;
 
     connection->check_started = 0;
+    connection->is_late = false;
     connection->checked_at = loop_now();
     if (connection->source.fd < 0)
         return;
@@ -59,24 +54,24 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     if (!*response && is_transferring(connection, was_silent))
         return;
     if (leader_is_confirmed(failure) || (!*response && has_served)) {
-        if (client->current == connection && client->seeks_leader)
+        if (client->current == connection && client->seeks_leader && !client->comparison.started)
             trials_stop(client);
-    } else if (!*response && client->current == connection && line_accept(&connection->line)) {
-        /* All lines may have grown slow. Another node wins only if it beats a second check. */
-        connection->check_due = true;
-        seek_better_node(client);
     } else if (was_silent || client->current != connection) {
         client_suspect(connection, failure);
-    } else {
-        seek_better_node(client); /* the node answers, but has no leader */
+    } else if (candidates_count(client) > 1) {
+        /* The node answers, but has no leader. It keeps its calls until a better node is found. */
+        client->seeks_leader = true;
+        client->comparison.started = 0;
+        candidates_forget_failures(client);
     }
 }
 
-static void ask(struct connection *connection, uint64_t now) {
-    uint64_t deadline = now + LEADER_QUESTION_MS + line_health_allowance(&connection->line);
+/* A check that starts before it is due gets that much more time. */
+static void ask(struct connection *connection, uint64_t due, uint64_t now) {
+    struct raftkv_pending *call = connection_ask_for_leader(connection, take_answer);
 
+    call_set_deadline(call, call->deadline + MAX(due, now) - now);
     connection->unacknowledged = queued(connection, SIOCOUTQ);
-    call_set_deadline(connection_ask_for_leader(connection, take_answer), deadline);
     connection->check_started = now;
     connection->check_due = false;
     connection_flush(connection);
@@ -84,15 +79,21 @@ static void ask(struct connection *connection, uint64_t now) {
 
 void connection_check(struct connection *connection, uint64_t now) {
     const struct raftkv_pending *oldest;
-    uint64_t due, allowance = line_health_allowance(&connection->line);
+    uint64_t due, allowance = line_allowance(&connection->line);
 
     if (!LIST_EMPTY(&connection->client->sessions) && line_is_held_up(&connection->line, now))
         client_divert_renewals(connection);
-    if (connection->abandoned || connection->on_trial || connection->check_started)
+    if (connection->abandoned || connection->on_trial)
         return;
     oldest = TAILQ_FIRST(&connection->sent);
     if (!oldest && connection->blocked)
         oldest = TAILQ_FIRST(&connection->output);
+    if (oldest)
+        comparison_consider(connection, MAX(oldest->sent_at, connection->heard) + LATE_MS, now);
+    else if (!TAILQ_EMPTY(&connection->watches))
+        comparison_consider(connection, connection->heard + SILENCE_MS, now);
+    if (connection->check_started)
+        return;
     if (connection->check_due)
         due = now;
     else if (oldest)
@@ -101,8 +102,6 @@ void connection_check(struct connection *connection, uint64_t now) {
         due = MAX(connection->heard, connection->checked_at) + SILENCE_MS + allowance;
     else
         return;
-    if (due <= now)
-        ask(connection, now);
-    else
-        loop_wake(&connection->client->loop, due);
+    if (connection->is_late || loop_is_due(&connection->client->loop, due, now))
+        ask(connection, due, now);
 }

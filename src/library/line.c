@@ -67,15 +67,12 @@ uint64_t line_allowance(const struct line *line) {
     return allowance_for(line->round_trip);
 }
 
-uint64_t line_health_allowance(const struct line *line) {
+uint64_t line_accepted_allowance(const struct line *line) {
     return allowance_for(MIN(line->round_trip, line->accepted));
 }
 
-bool line_accept(struct line *line) {
-    bool has_grown = line_allowance(line) > line_health_allowance(line);
-
+void line_accept(struct line *line) {
     line->accepted = MAX(line->accepted, line->round_trip);
-    return has_grown;
 }
 
 uint64_t line_transfers_until(const struct line *line) {

@@ -39,11 +39,10 @@ void line_note_part(struct line *line, uint64_t now);
 
 /* Returns what to add to a fixed deadline for one answer. */
 uint64_t line_allowance(const struct line *line);
-/* Likewise, but for at most the accepted round trip. Otherwise a node that grows slow, or a busy
- * program, would extend the deadlines after which the client looks for another node. */
-uint64_t line_health_allowance(const struct line *line);
-/* Accepts the measured round trip. Returns whether that has raised line_health_allowance(). */
-bool line_accept(struct line *line);
+/* Likewise, but for at most the accepted round trip; see comparison.c. */
+uint64_t line_accepted_allowance(const struct line *line);
+/* Accepts the measured round trip. */
+void line_accept(struct line *line);
 /* Returns until when the line counts as carrying a large request or response, or 0. */
 uint64_t line_transfers_until(const struct line *line);
 /* Whether one request or response has been holding up the connection for a second or more. */

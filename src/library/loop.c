@@ -104,6 +104,12 @@ void loop_wake(struct loop *loop, uint64_t when) {
         arm(loop);
 }
 
+bool loop_is_due(struct loop *loop, uint64_t when, uint64_t now) {
+    if (when > now)
+        loop_wake(loop, when);
+    return when <= now;
+}
+
 /* Tries to read a response without epoll_wait(). A program that runs the loop with a timeout of 0
  * has already seen an event, and that event is nearly always a response. EXPECTED_MAX keeps the
  * other sources from starving. */

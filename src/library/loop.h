@@ -58,6 +58,8 @@ void loop_remove(struct loop *loop, struct source *source);
 void loop_close(struct loop *loop, struct source *source);
 /* Makes the loop call woken() no later than `when`; 0 means as soon as possible. */
 void loop_wake(struct loop *loop, uint64_t when);
+/* Returns whether `when` has come. If not, makes the loop wake then. */
+bool loop_is_due(struct loop *loop, uint64_t when, uint64_t now);
 /* Between loop_begin_work() and loop_end_work(), loop_wake() does not set the timer, which saves a
  * system call. The caller must run loop_turn() afterwards, so that the scheduled work is done.
  * `next_turn` says how that turn looks for an event. */

@@ -6,12 +6,15 @@
  * picks the winner.
  */
 #include <errno.h>
+#include <unistd.h>
 
 #include "library/client.h"
 
 enum {
     PREFERRED_DELAY_MS = 750, /* how long only the preferred endpoint is tried */
     REFRESH_MS = 1000,
+    OLDEST_KEPT = ATTEMPTS_MAX - 1,
+    NEWEST_KEPT = 4,
 };
 
 /* ---- who needs a node ---- */
@@ -57,8 +60,8 @@ static enum pace choose_pace(const struct raftkv_client *client, enum demand dem
 
 /* ---- attempts ---- */
 
-/* If ATTEMPTS_MAX attempts to the candidate's address are open, closes the one in the middle. The
- * older ones keep their places in the node's queue, and the newer ones get time for a slow line. */
+/* Limits the open attempts to the candidate's address. The oldest ones keep their places in the
+ * node's queue, and the newest ones get time for a slow line. */
 static void make_room(const struct candidate *candidate) {
     struct connection *connection, *middle = NULL;
     size_t count = 0;
@@ -66,10 +69,10 @@ static void make_room(const struct candidate *candidate) {
     TAILQ_FOREACH (connection, &candidate->endpoint->client->connections, entry) {
         if (connection_is_attempt(connection) &&
             socket_addresses_equal(&connection->peer, &candidate->address) &&
-            count++ == ATTEMPTS_MAX / 2)
+            count++ == OLDEST_KEPT)
             middle = connection;
     }
-    if (count >= ATTEMPTS_MAX)
+    if (count >= OLDEST_KEPT + NEWEST_KEPT)
         client_close(middle);
 }
 
@@ -79,6 +82,10 @@ static void on_dialled(struct dial *dial, int result) {
     struct connection *connection = NULL;
     struct failure failure = {0};
 
+    if (result >= 0 && comparison_rejects_dial(endpoint->client, loop_now() - dial->started)) {
+        close(result);
+        return;
+    }
     if (result < 0)
         failure_set(&failure, ERROR_UNAVAILABLE, "%s: %s.", endpoint->address, strerror(-result));
     else
@@ -139,24 +146,19 @@ static void attempt(struct candidate *candidate, uint64_t now) {
     loop_wake(&client->loop, 0); /* to schedule the next attempt */
 }
 
-static bool is_due(struct raftkv_client *client, uint64_t when, uint64_t now) {
-    if (when > now)
-        loop_wake(&client->loop, when);
-    return when <= now;
-}
-
 static bool is_available(const struct candidate *candidate, enum pace pace, uint64_t now) {
     const struct endpoint *endpoint = candidate->endpoint;
     struct raftkv_client *client = endpoint->client;
 
     /* While the client has a current node, each other address is tried only once for each failed
      * leader check (health.c). */
-    if (endpoint->origin == ORIGIN_NONE || (client->current && candidate->failures > 0))
+    if (endpoint->origin == ORIGIN_NONE || (client->current && candidate->failures > 0) ||
+        comparison_has_tried(candidate))
         return false;
     if (!candidate_is_resolved(candidate) && endpoint->lookup)
         return candidate->failures == 0 && name_awaited_until(endpoint) > now;
-    return is_due(client, candidate->retry_at, now) &&
-           is_due(client, pace_next_attempt_at(candidate, pace), now);
+    return loop_is_due(&client->loop, candidate->retry_at, now) &&
+           loop_is_due(&client->loop, pace_next_attempt_at(candidate, pace), now);
 }
 
 static struct candidate *choose(const struct raftkv_client *client, enum pace pace, uint64_t now) {
@@ -177,7 +179,7 @@ static bool attempt_preferred(struct raftkv_client *client, uint64_t now) {
     if (endpoint->name && endpoint->lookup_at == 0)
         name_look_up(endpoint);
     if (endpoint->lookup && candidate_unresolved(endpoint))
-        return is_due(client, name_awaited_until(endpoint), now);
+        return loop_is_due(&client->loop, name_awaited_until(endpoint), now);
     client->preferred = NULL;
     CANDIDATES_EACH (candidate, client) {
         if (candidate->endpoint != endpoint || !candidate_is_resolved(candidate) ||
@@ -199,7 +201,7 @@ void search_turn(struct raftkv_client *client, uint64_t now) {
     if ((client->preferred && !attempt_preferred(client, now)) || demand == DEMAND_NONE)
         return;
     trials_ask_again(client, now);
-    if (!is_due(client, client->attempt_at, now))
+    if (!loop_is_due(&client->loop, client->attempt_at, now))
         return;
     if (client->refresh_at <= now) {
         client->refresh_at = now + REFRESH_MS;
@@ -207,10 +209,10 @@ void search_turn(struct raftkv_client *client, uint64_t now) {
         names_refresh(client, true, now);
     }
     loop_wake(&client->loop, client->refresh_at);
-    if (!is_due(client, pace_next_attempt(client, pace), now))
+    if (!loop_is_due(&client->loop, pace_next_attempt(client, pace), now))
         return;
     candidate = choose(client, pace, now);
-    if (candidate && is_due(client, name_awaited_until(candidate->endpoint), now))
+    if (candidate && loop_is_due(&client->loop, name_awaited_until(candidate->endpoint), now))
         attempt(candidate, now);
 }
 

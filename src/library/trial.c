@@ -34,6 +34,7 @@ void trials_stop(struct raftkv_client *client) {
     struct connection *connection;
 
     client->seeks_leader = false;
+    client->comparison.started = 0;
     client->preferred = NULL;
     client->attempt_at = client->refresh_at = 0;
     CANDIDATES_EACH (candidate, client) {
@@ -213,11 +214,8 @@ void trials_ask_again(struct raftkv_client *client, uint64_t now) {
     struct connection *connection;
 
     TAILQ_FOREACH (connection, &client->connections, entry) {
-        if (!connection->trial.is_accepted)
-            continue;
-        if (connection->trial.ask_at <= now)
+        if (connection->trial.is_accepted &&
+            loop_is_due(&client->loop, connection->trial.ask_at, now))
             ask_for_leader(connection);
-        else
-            loop_wake(&client->loop, connection->trial.ask_at);
     }
 }

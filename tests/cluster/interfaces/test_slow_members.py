@@ -3,16 +3,21 @@ only a proxy, and learns the node's own address from the list of members."""
 
 import itertools
 import signal
+import socket
 import time
+from contextlib import ExitStack, closing, suppress
+from pathlib import Path
 
 import pytest
 
 from lib import python_package
 from lib.cluster import RAFTKVCTL, free_port
+from lib.fake_node import FakeNode
 from lib.lines import MBIT, Line, Quality
 from lib.locks import Program
+from lib.protocol import raftkv
 from lib.proxy import Proxy
-from lib.waiting import SANITIZED, wait_until
+from lib.waiting import LIMIT, SANITIZED, wait_until
 
 pytestmark = pytest.mark.skipif(SANITIZED, reason="python3 lacks the sanitizer's runtime")
 
@@ -92,6 +97,86 @@ def test_a_client_stops_searching_when_all_lines_are_slow(make_cluster, round_tr
                 assert any(reads_without_dialling() for _ in range(3))
 
 
+def read_while_the_line_grows(reader, line, *round_trips):
+    for round_trip in round_trips:
+        line.set(Quality(round_trip))
+        read(reader)
+
+
+def test_a_line_that_has_grown_slow_carries_no_further_leader_checks(make_cluster):
+    """They would lengthen the queue of a line that is slow because it is full."""
+    check, passed = raftkv.Request(verify_leader={}).SerializeToString(), []
+    line, [node] = Line(), make_cluster(1, [f"AdvertiseClients=127.0.0.1:{free_port()}"]).nodes
+    with line.leading_out(node.client_port) as given:
+        given.on_passed = passed.append
+        with python_package.program(READER % 60, given.address) as reader:
+
+            def has_checked(*round_trips):
+                passed.clear()
+                read_while_the_line_grows(reader, line, *round_trips)
+                return any(data.endswith(check) for data in passed)
+
+            assert has_checked(0, 0.8, 0.8, 0.8)
+            assert not all(has_checked(0.8, 0.8) for _ in range(3))
+
+
+def test_a_client_whose_line_grows_slow_dials_a_balancer_once(make_cluster):
+    line, [node] = Line(), make_cluster(1, [f"AdvertiseClients=127.0.0.1:{free_port()}"]).nodes
+    with line.leading_out(node.client_port) as balancer:
+        with python_package.program(READER % 60, balancer.address) as reader:
+            read_while_the_line_grows(reader, line, 0, 0.8, 0.8, 0.8, 0.8, 1.7, 1.7)
+            assert balancer.connections == 2
+
+
+class NodeWithSlowRequests(FakeNode):
+    def _reaction(self, request):
+        if request.HasField("verify_leader"):
+            return self._frame(raftkv.Response(id=request.id, verify_leader={}))
+        answer = raftkv.Response(id=request.id, get={"item": {"value": b"done"}})
+        return b"" if self.behaviour == "busy" else self._frame(answer)
+
+
+def test_a_slow_request_after_slow_answers_does_not_move_the_client():
+    """A move would end a write without a session with an unknown outcome."""
+
+    def stays():
+        with closing(NodeWithSlowRequests("idle")) as node, closing(NodeWithSlowRequests("idle")) as other:
+            with (line := Line()).leading_out(node.listener.getsockname()[1]) as given:
+                with python_package.program(READER % 600, f"{given.address},{other.address}") as reader:
+                    read_while_the_line_grows(reader, line, 0, 0.9, 0.9, 0.9)
+                    time.sleep(1)  # so that the next read measures the line, and the one after it does not
+                    read(reader)
+                    line.set(Quality())
+                    node.behaviour, enough = "busy", len(node.requests) + 5
+                    start_read(reader)
+                    wait_until("it keeps checking", lambda: len(node.requests) > enough or other.connections)
+                    return not other.connections
+
+    assert any(stays() for _ in range(3))
+
+
+def test_a_slow_dial_gets_no_handshake_until_the_member_has_failed(make_cluster):
+    """A full queue drops the first SYN, so the dial takes a second."""
+
+    def bytes_after_a_slow_dial():
+        with socket.create_server(("127.0.0.1", 0), backlog=0) as other, ExitStack() as stack:
+            other.settimeout(LIMIT)
+            line, port = Line(), other.getsockname()[1]
+            [node] = make_cluster(1, [f"AdvertiseClients=127.0.0.1:{port}"]).nodes
+            stack.enter_context(socket.create_connection(other.getsockname()))
+            given = stack.enter_context(line.leading_out(node.client_port))
+            reader = stack.enter_context(python_package.program(READER % 60, given.address))
+            read_while_the_line_grows(reader, line, 0, 0.8, 0.8, 0.8)
+            given.passes.clear()
+            start_read(reader)
+            wait_until("it dials", lambda: f":{port:04X} 02 " in Path("/proc/net/tcp").read_text())
+            _, slow, later = (stack.enter_context(other.accept()[0]) for _ in range(3))
+            assert later.recv(1)
+            return slow.recv(1)
+
+    assert not all(bytes_after_a_slow_dial() for _ in range(3))
+
+
 @pytest.mark.long
 def test_a_lock_stays_held_when_all_lines_grow_slow(make_cluster, directory):
     """The renewals must go on while the client tries the other member."""
@@ -117,9 +202,27 @@ def test_a_client_on_a_slow_line_gets_past_more_dead_connections_than_it_keeps(m
     with Line(Quality(3)).leading_out(node.client_port) as balancer:
         with python_package.program(READER % 90, balancer.address) as reader:
             read(reader)
-            balancer.swallows = 10
+            balancer.swallows = 13
             balancer.cut()
             read(reader)
+
+
+@pytest.mark.long
+def test_the_seven_oldest_attempts_keep_their_places_in_a_queue(directory):
+    def is_open(attempt):
+        with suppress(BlockingIOError):
+            while attempt.recv(4096, socket.MSG_DONTWAIT):
+                pass
+            return False
+        return True
+
+    with socket.create_server(("127.0.0.1", 0)) as balancer, ExitStack() as stack:
+        balancer.settimeout(LIMIT)
+        endpoints = f"--endpoints=127.0.0.1:{balancer.getsockname()[1]},127.0.0.1:{free_port()}"
+        with Program(directory, "lock", RAFTKVCTL, endpoints, "lock", "job", "--retry", "--", "true"):
+            attempts = [stack.enter_context(balancer.accept()[0]) for _ in range(13)]
+            assert all(map(is_open, attempts[:7]))
+            wait_until("it keeps only eleven", lambda: sum(map(is_open, attempts)) <= 11)
 
 
 def test_the_busy_time_of_a_program_does_not_delay_its_failover(make_cluster):

@@ -1,4 +1,4 @@
-/* Which answers give a node more time for its health check. */
+/* Which answers make a client accept a slow line. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -24,15 +24,14 @@ static void answer(enum line_answer kind, uint64_t round_trip) {
     line_note_answer(&line, now - round_trip, kind, now);
 }
 
-static void a_node_that_grows_slow_gets_more_time_only_for_requests(void **fixture) {
+static void a_line_that_grows_slow_is_not_accepted_by_itself(void **fixture) {
     (void)fixture;
     answer(LINE_TRIAL, GOOD_MS);
     answer(LINE_PROMPT, SLOW_MS);
     assert_true(line_allowance(&line) > SLOW_MS);
-    assert_int_equal(line_health_allowance(&line), 0);
-    assert_true(line_accept(&line));
-    assert_int_equal(line_health_allowance(&line), line_allowance(&line));
-    assert_false(line_accept(&line));
+    assert_int_equal(line_accepted_allowance(&line), 0);
+    line_accept(&line);
+    assert_int_equal(line_accepted_allowance(&line), line_allowance(&line));
 }
 
 static void a_line_that_varies_needs_only_one_slow_trial(void **fixture) {
@@ -40,9 +39,9 @@ static void a_line_that_varies_needs_only_one_slow_trial(void **fixture) {
     answer(LINE_TRIAL, SLOW_MS);
     for (unsigned i = 0; i < 100; i++) {
         answer(i % 2 ? LINE_ANY : LINE_TRIAL, GOOD_MS);
-        assert_int_equal(line_health_allowance(&line), 0);
+        assert_int_equal(line_accepted_allowance(&line), 0);
         answer(LINE_PROMPT, SLOW_MS);
-        assert_true(line_health_allowance(&line) > SLOW_MS);
+        assert_true(line_accepted_allowance(&line) > SLOW_MS);
     }
 }
 
@@ -52,16 +51,16 @@ static void a_slow_handshake_is_forgotten_once_the_line_has_recovered(void **fix
     line_note_handshake(&line, true, now);
     now += 60 * SECOND;
     answer(LINE_PROMPT, SLOW_MS);
-    assert_true(line_health_allowance(&line) > SLOW_MS);
+    assert_true(line_accepted_allowance(&line) > SLOW_MS);
     answer(LINE_ANY, GOOD_MS);
     now += 60 * SECOND;
     answer(LINE_PROMPT, SLOW_MS);
-    assert_int_equal(line_health_allowance(&line), 0);
+    assert_int_equal(line_accepted_allowance(&line), 0);
 }
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(a_node_that_grows_slow_gets_more_time_only_for_requests, setup),
+        cmocka_unit_test_setup(a_line_that_grows_slow_is_not_accepted_by_itself, setup),
         cmocka_unit_test_setup(a_line_that_varies_needs_only_one_slow_trial, setup),
         cmocka_unit_test_setup(a_slow_handshake_is_forgotten_once_the_line_has_recovered, setup),
     };

@@ -1,0 +1,58 @@
+/*
+ * comparison: looks for a faster node when the current one has grown slow.
+ *
+ * The measured round trip extends the deadlines of health.c, so a client would stay with a node
+ * that grows slower and slower. A program's own busy time extends them too. So if the node is
+ * later than its accepted round trip explains, the client tries the others. The node keeps its
+ * calls meanwhile, and its round trip counts as accepted from then on.
+ *
+ * All lines may have grown slow, and the traffic of many clients may nearly fill them. So search.c
+ * dials each address only once, and starts a handshake only where the dial has been quick.
+ */
+#include <sys/param.h>
+
+#include "library/client.h"
+
+void comparison_consider(struct connection *connection, uint64_t awaited_at, uint64_t now) {
+    struct raftkv_client *client = connection->client;
+    struct line *line = &connection->line;
+    uint64_t allowance = line_accepted_allowance(line);
+
+    if (line_allowance(line) == allowance || client->current != connection ||
+        client->seeks_leader || candidates_count(client) <= 1 ||
+        !loop_is_due(&client->loop, line_transfers_until(line), now))
+        return;
+    if (!connection->is_late && !loop_is_due(&client->loop, awaited_at + 2 * allowance, now))
+        return;
+    /* This starts a leader check, which ends in time if only the request is slow. */
+    connection->is_late = true;
+    if (!loop_is_due(&client->loop,
+                     (connection->check_started ?: now) + LEADER_QUESTION_MS + allowance, now))
+        return;
+    line_accept(line);
+    client->comparison = (struct comparison){now, candidates_next_number(client)};
+    client->seeks_leader = true;
+    candidates_forget_failures(client);
+    loop_wake(&client->loop, 0); /* to start the search */
+}
+
+bool comparison_has_tried(const struct candidate *candidate) {
+    const struct comparison *comparison = &candidate->endpoint->client->comparison;
+
+    return comparison->started && candidate->tried > comparison->first_attempt;
+}
+
+bool comparison_rejects_dial(const struct raftkv_client *client, uint64_t duration) {
+    /* An attempt takes at least two round trips. */
+    return client->comparison.started && 2 * duration > client->current->line.round_trip;
+}
+
+void comparison_turn(struct raftkv_client *client, uint64_t now) {
+    uint64_t started = client->comparison.started;
+
+    /* If the node stays silent, health.c ends the comparison and starts a full search. */
+    if (started && client->current->heard > started &&
+        loop_is_due(&client->loop,
+                    started + MAX(client->current->line.round_trip, LEADER_QUESTION_MS), now))
+        trials_stop(client);
+}
