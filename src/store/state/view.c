@@ -146,9 +146,13 @@ struct state *state_view_close(struct state *view) {
 }
 
 void state_view_read_once(struct state *view) {
+    const struct layout *layout = view->layout;
+
     view->reads_once = true;
-    if (view->layout)
-        view->reader.ahead = read_ahead_new(view->reader.pages, view->layout->values.count);
+    if (layout)
+        view->reader.ahead = read_ahead_new(view->reader.pages, layout->values.count,
+                                            layout->header.live_bytes >
+                                                layout_totals(layout, FILE_VALUES).weight / 2);
 }
 
 bool state_view_is_stale(const struct state *view) {

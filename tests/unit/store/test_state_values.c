@@ -511,12 +511,33 @@ a_snapshot_of_more_files_than_can_be_open_does_not_open_one_for_each_value(void 
     assert_in_range(test.opens, FILES, 8 * FILES);
 }
 
+/* Each file has a few current values between the old versions of other keys. */
+static void a_snapshot_reads_few_of_the_old_versions(void **fixture) {
+    enum { FILES = 24, VALUES = 256, SPACING = 64, SIZE = 2000 };
+    uint64_t listed = 0;
+    struct state *view;
+
+    (void)fixture;
+    for (unsigned file = 0; file < FILES; file++) {
+        for (unsigned i = 0; i < VALUES; i++)
+            put(i * FILES + (i % SPACING == 0 ? file : 0), SIZE);
+        assert_int_equal(state_flush(test.state), 0);
+    }
+    view = state_view_open(test.state);
+    state_view_read_once(view);
+    system_call_hook = count_reads;
+    assert_int_equal(state_walk(view, NULL, 0, add_size, &listed), 0);
+    state_view_close(view);
+    assert_in_range(test.bytes_read, listed, 5 * listed);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_list_of_values_of_400_bytes_reads_at_most_twice_its_size),
         TEST(a_snapshot_of_more_files_than_can_be_open_does_not_open_one_for_each_value),
+        TEST(a_snapshot_reads_few_of_the_old_versions),
         TEST(the_values_of_a_large_received_state_are_not_written_again),
         TEST(a_list_of_values_of_1_kib_reads_at_most_twice_its_size),
         TEST(a_list_of_values_of_4_kib_reads_at_most_twice_its_size),

@@ -20,10 +20,12 @@ struct read_ahead {
     struct window windows[]; /* a hash table with linear probing, at most half full */
 };
 
-struct read_ahead *read_ahead_new(struct pages *pages, size_t files) {
+struct read_ahead *read_ahead_new(struct pages *pages, size_t files, bool are_current) {
     struct read_ahead *ahead;
 
-    if (files <= FEW_FILES)
+    /* Windows full of old versions pay only if they save opening files. An eighth of that limit is
+     * left for key files. */
+    if (files <= (are_current ? FEW_FILES : pages->open_max - pages->open_max / 8))
         return NULL;
     ahead = xcalloc(1, sizeof *ahead + 2 * files * sizeof *ahead->windows);
     ahead->pages = pages;

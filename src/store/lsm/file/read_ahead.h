@@ -11,8 +11,9 @@
 
 struct read_ahead;
 
-/* Creates windows for at most `files` files. Returns NULL if there are too few to gain. */
-struct read_ahead *read_ahead_new(struct pages *pages, size_t files);
+/* Creates windows for at most `files` files. Returns NULL if there are too few to gain.
+ * `are_current` says whether the files hold mostly current values. */
+struct read_ahead *read_ahead_new(struct pages *pages, size_t files, bool are_current);
 struct read_ahead *read_ahead_free(struct read_ahead *ahead);
 /* Reads a part of the file through its window, and may wait for the disk. Returns false if the
  * caller has to read that part itself. */
