@@ -186,6 +186,31 @@ def test_needrestart_stops_at_a_shared_fault_too(site, suite):
 
 
 @pytest.mark.long
+@on_each_release
+def test_needrestart_takes_turns_with_an_edited_rule_of_the_latest_release(site, suite):
+    """That rule also lacks the exemption of the restart units."""
+    hosts = site.form(suite, released=True)
+
+    def edit_and_upgrade(host):
+        install(host, "needrestart")
+        host.run("sh", "-c", "echo '# reviewed' >> /etc/needrestart/conf.d/raftkv-nodes.conf")
+        command = INSTALL.replace("install", "-y -o Dpkg::Options::=--force-confold install")
+        host.run("sh", "-c", f"cd /root; {command}", limit=ROLLOUT)
+
+    each(edit_and_upgrade, hosts)
+    wait_for_the_rollout(hosts)
+
+    def patch(host):
+        said = upgrade_a_library(host)
+        host.run("sh", "-ec", "cd /usr/lib/*-linux-gnu*/; cp libc.so.6 new; mv new libc.so.6")
+        listed = host.run("sh", "-c", "needrestart -l -r l 2>&1")
+        assert f"restart {job(host)}" not in listed
+        return said
+
+    break_and_repair(hosts, patch)
+
+
+@pytest.mark.long
 def test_a_shared_fault_costs_only_one_of_five_voters(site):
     break_and_repair(site.form(count=5), upgrade)
 
@@ -499,7 +524,7 @@ def test_a_node_keeps_its_turn_while_a_service_that_requires_it_stops(site):
     seen = [remaining()]
     wait_until("the turn is renewed", lambda: seen.append(remaining()) or seen[-1] > seen[-2])
     host.run("systemctl", "stop", job(host))  # as an upgrade does
-    assert host.name in other.run("raftkvctl", "get", TURN)
+    assert host.name in other.run("raftkvctl", "get", TURN) and "Terminated" not in errors(host)
     host.write("/run/may-stop", "")
     wait_until("the node is restarted", lambda: not host.show(unit(host), "Job"), ROLLOUT)
     wait_for_the_rollout([host])
