@@ -60,9 +60,7 @@ static bool is_idle(const struct connection *connection) {
 static void close_if_unused(struct connection *connection, uint64_t now) {
     if (connection == connection->client->current || connection->on_trial || !is_idle(connection))
         return;
-    if (connection->kept_until > now)
-        loop_wake(&connection->client->loop, connection->kept_until);
-    else
+    if (loop_is_due(&connection->client->loop, connection->kept_until, now))
         client_close(connection);
 }
 

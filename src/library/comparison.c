@@ -47,6 +47,17 @@ bool comparison_rejects_dial(const struct raftkv_client *client, uint64_t durati
     return client->comparison.started && 2 * duration > client->current->line.round_trip;
 }
 
+bool comparison_must_stay(const struct raftkv_client *client) {
+    const struct raftkv_pending *call;
+
+    if (!client->comparison.started)
+        return false;
+    TAILQ_FOREACH (call, &client->current->sent, entry)
+        if (fits_a_session(call->kind) && !call_may_retry(call, call->may_move))
+            return true;
+    return false;
+}
+
 void comparison_turn(struct raftkv_client *client, uint64_t now) {
     uint64_t started = client->comparison.started;
 

@@ -82,8 +82,6 @@ void dial_woken(struct dial *dial) {
         finish(dial, dial->error);
     else if (poll(&entry, 1, 0) > 0) /* check before timing out: the loop may not have run */
         on_ready(&dial->source, 0);
-    else if (end <= loop_now())
+    else if (loop_is_due(dial->loop, end, loop_now()))
         time_out(dial);
-    else
-        loop_wake(dial->loop, end);
 }

@@ -44,12 +44,9 @@ static void take_status(void *data, Raftkv__V1__Response **response,
 void leader_check(struct raftkv_client *client, uint64_t now) {
     Raftkv__V1__StatusRequest body = RAFTKV__V1__STATUS_REQUEST__INIT;
 
-    if (!client->follow_leader || !client->current || client->looks_for_leader)
+    if (!client->follow_leader || !client->current || client->looks_for_leader ||
+        !loop_is_due(&client->loop, client->leader_at, now))
         return;
-    if (now < client->leader_at) {
-        loop_wake(&client->loop, client->leader_at);
-        return;
-    }
     client->looks_for_leader = true;
     begin(client, REQUEST_OF(STATUS, status, &body), take_status);
 }

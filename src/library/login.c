@@ -191,9 +191,8 @@ static struct raftkv_pending *next_public_call(struct connection *connection) {
 
         if (!request_is_public(call->kind))
             continue;
-        if (due <= loop_now())
+        if (loop_is_due(&connection->client->loop, due, loop_now()))
             return call;
-        loop_wake(&connection->client->loop, due);
     }
     return NULL;
 }

@@ -101,10 +101,8 @@ static void send_delayed(struct raftkv_client *client, uint64_t now) {
 
     for (call = TAILQ_FIRST(&client->delayed); call; call = next) {
         next = TAILQ_NEXT(call, entry);
-        if (call->not_before <= now)
+        if (loop_is_due(&client->loop, call->not_before, now))
             call_move(call, &client->waiting);
-        else
-            loop_wake(&client->loop, call->not_before);
     }
 }
 

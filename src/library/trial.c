@@ -72,6 +72,10 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
     connection->trial.lacks_leader = !leader_is_confirmed(failure);
     if (connection->trial.lacks_leader && connection->client->current)
         return;
+    if (comparison_must_stay(connection->client)) {
+        trials_stop(connection->client);
+        return;
+    }
     connection->abandoned = false;
     client_evacuate(connection->client, line_allowance(&connection->line));
     adopt(connection, leader_is_confirmed(failure));

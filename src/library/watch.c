@@ -180,10 +180,8 @@ void watches_turn(struct raftkv_client *client, uint64_t now) {
     while (!list_empty(&client->unserved_watches)) {
         struct watch *watch = container_of(client->unserved_watches.next, struct watch, unserved);
 
-        if (watch->report_at > now) {
-            loop_wake(&client->loop, watch->report_at);
+        if (!loop_is_due(&client->loop, watch->report_at, now))
             return;
-        }
         list_remove(&watch->unserved);
         report_no_leader(watch->call);
     }

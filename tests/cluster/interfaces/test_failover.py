@@ -14,6 +14,7 @@ import pytest
 from lib.client import Refused
 from lib.cluster import BUILD, RAFTKVCTL, environment, free_port, run
 from lib.fake_node import BusyNode, FakeNode
+from lib.lines import Line, Quality
 from lib.locks import Program, queue, waits_for
 from lib.proxy import Proxy
 from lib.waiting import PATIENT, wait_until
@@ -77,6 +78,15 @@ def test_dials_overlap_when_a_balancer_forwards_packets_to_a_dead_machine(direct
         syn_sent = f":{port:04X} 02 "
         with start(directory, f"127.0.0.1:{port}", "lock", "job", "--retry", "--", "true"):
             wait_until("three dials run", lambda: Path("/proc/net/tcp").read_text().count(syn_sent) >= 3)
+
+
+def test_no_write_without_a_session_fails_while_its_node_grows_slow(make_cluster):
+    """The client also knows the node's own address, which stays fast."""
+    line, [node] = Line(), make_cluster(1).nodes
+    with line.leading_out(node.client_port) as proxy, writer(proxy.address) as put:
+        for round_trip in 0.8, 0.8, 0.8, 0.8, 1.7, 1.7, 1.7:
+            line.set(Quality(round_trip))
+            assert put().startswith("ok ")
 
 
 def test_the_next_node_is_asked_for_its_leader_without_a_further_round_trip(directory):
