@@ -239,6 +239,31 @@ def test_needrestart_checks_only_a_node_that_it_would_restart(host):
     said = host.run("sh", "-c", 'exec "$@" 2>&1', "sh", *automatic)
     assert f"raftkv-try-restart {UNIT}" in said and f"systemctl restart {UNIT}" not in said
     assert host.show(UNIT, "MainPID") not in (before, "0")
+    for rule in "nodes", "turns":  # dpkg does not bring back a deleted file
+        path = f"/etc/needrestart/conf.d/raftkv-{rule}.conf"
+        host.run("mv", path, "/root/rule")
+        replace_the_program(host)
+        said = host.run("sh", "-c", 'exec "$@" 2>&1', "sh", *automatic)
+        host.run("mv", "/root/rule", path)
+        assert f"raftkv-try-restart {UNIT}" in said
+
+
+@pytest.mark.parametrize("step", ["reload", "try-restart"])
+def test_a_restart_outlasts_a_reexecution_of_systemd_at_its_last_steps(host, step):
+    """needrestart causes one after it has stopped waiting for the restart. A wrapper chooses the moment."""
+    wrapper = "/usr/local/sbin/systemctl"
+    reexecute = "rm /run/armed && /bin/systemctl daemon-reexec & sleep $delay"
+    script = f'case "$*" in *" {step} "*) {reexecute} ;; esac\nexec /bin/systemctl "$@"\n'
+    try:
+        for delay in 0.02, 0.05, 0.1:
+            host.write(wrapper, f"#!/bin/sh\ndelay={delay}\n{script}")
+            host.run("sh", "-c", f"chmod 755 {wrapper}; touch /run/armed")
+            before = host.show(UNIT, "MainPID")
+            host.run("systemctl", "start", "--no-block", JOB)
+            wait_until("it has ended", lambda: host.show(JOB, "ActiveState") == "inactive")
+            assert host.show(UNIT, "MainPID") not in (before, "0"), host.journal(f"--unit={JOB}", "--lines=9")
+    finally:
+        host.run("rm", wrapper)
 
 
 def test_the_recipe_for_a_downgrade_fails_while_the_old_program_runs(host):
