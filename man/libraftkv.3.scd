@@ -94,9 +94,10 @@ When a client that follows the members moves to another cluster, its watches fai
 If a request is unanswered for 0.5 s, or a watch is silent for 1.5 s, the client asks the node to confirm that it has a leader. If the
 node does not confirm that within 1 s, the client moves to a node that does. A write without a session cannot be sent again to the new
 node, and fails soon afterwards with Timeout and _outcome_unknown_. A round trip above 0.3 s extends these times, but not the
-request's timeout. If a node grows slow, the client tries the others once, and moves if one is much faster. It stays with a slow node
-that it has chosen, even if a faster one returns. It also stays if a write without a session is in flight at that moment, or if a load
-balancer leads it to the same node again. The client does not leave a node during a large request or response. Through a proxy, it
+request's timeout. If the round trip grows beyond 2 s, the client tries the others once, and moves if one is much faster. The new node
+may be behind, as after any move. The client stays with a slow node that it has chosen, even if a faster one returns. It also
+stays if a write without a session is in flight at that moment, or if a load balancer leads it to the same node again.
+The client does not leave a node during a large request or response. Through a proxy, it
 sees a request's progress only if the node runs 0.6.0 or later.
 
 For a program that must also start after the original machines are gone, pass NULL as the endpoints. The list then has 127.0.0.1:4711,

@@ -546,8 +546,8 @@ void client_close(struct connection *connection);
 
 /* ---- comparison.c ---- */
 
-/* Starts a comparison if one is due. On a good line, data would have arrived by `awaited_at`. */
-void comparison_consider(struct connection *connection, uint64_t awaited_at, uint64_t now);
+/* Starts a comparison if one is due. The node has owed an answer, silently, since `silent_at`. */
+void comparison_consider(struct connection *connection, uint64_t silent_at, uint64_t now);
 /* Whether a running comparison has already dialed the candidate. */
 bool comparison_has_tried(const struct candidate *candidate);
 /* Whether a running comparison has no use for a connection whose dial has taken `duration`. */

@@ -13,7 +13,10 @@
 
 #include "library/client.h"
 
-void comparison_consider(struct connection *connection, uint64_t awaited_at, uint64_t now) {
+/* A line that guide/two-sites.md supports is no reason to move: a faster node may serve worse. */
+enum { LATE_MS = 2000 };
+
+void comparison_consider(struct connection *connection, uint64_t silent_at, uint64_t now) {
     struct raftkv_client *client = connection->client;
     struct line *line = &connection->line;
     uint64_t allowance = line_accepted_allowance(line);
@@ -22,7 +25,7 @@ void comparison_consider(struct connection *connection, uint64_t awaited_at, uin
         client->seeks_leader || candidates_count(client) <= 1 ||
         !loop_is_due(&client->loop, line_transfers_until(line), now))
         return;
-    if (!connection->is_late && !loop_is_due(&client->loop, awaited_at + 2 * allowance, now))
+    if (!connection->is_late && !loop_is_due(&client->loop, silent_at + LATE_MS + allowance, now))
         return;
     /* This starts a leader check, which ends in time if only the request is slow. */
     connection->is_late = true;
@@ -55,7 +58,7 @@ bool comparison_must_stay(const struct raftkv_client *client) {
     TAILQ_FOREACH (call, &client->current->sent, entry)
         if (fits_a_session(call->kind) && !call_may_retry(call, call->may_move))
             return true;
-    return false;
+    return client->current->written > 0; /* a large request is partly sent */
 }
 
 void comparison_turn(struct raftkv_client *client, uint64_t now) {

@@ -14,8 +14,6 @@
 enum {
     ANSWER_MS = 500,   /* a request triggers a leader check if unanswered for this long */
     SILENCE_MS = 1500, /* so does this much silence on a connection with only watches */
-    /* See comparison.c. A shorter time would add a check to each request on a slow line. */
-    LATE_MS = LEADER_QUESTION_MS,
 };
 
 /* The bytes in the socket that are unread (SIOCINQ) or unacknowledged (SIOCOUTQ). */
@@ -89,9 +87,7 @@ void connection_check(struct connection *connection, uint64_t now) {
     if (!oldest && connection->blocked)
         oldest = TAILQ_FIRST(&connection->output);
     if (oldest)
-        comparison_consider(connection, MAX(oldest->sent_at, connection->heard) + LATE_MS, now);
-    else if (!TAILQ_EMPTY(&connection->watches))
-        comparison_consider(connection, connection->heard + SILENCE_MS, now);
+        comparison_consider(connection, MAX(oldest->sent_at, connection->heard), now);
     if (connection->check_started)
         return;
     if (connection->check_due)

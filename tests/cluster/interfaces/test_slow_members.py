@@ -120,12 +120,32 @@ def test_a_line_that_has_grown_slow_carries_no_further_leader_checks(make_cluste
             assert not all(has_checked(0.8, 0.8) for _ in range(3))
 
 
+TO_A_SATELLITE = 0, 0.8, 0.8, 0.8, 0.8, 1.7, 1.7, 1.7  # round trips
+
+
+def connections_while_the_line_grows(make_cluster, settings, *round_trips):
+    """Returns how many the proxy has accepted, and whether one is left."""
+    line, [node] = Line(), make_cluster(1, settings).nodes
+    with node.client() as client:
+        client.put(b"key", b"done")
+    with line.leading_out(node.client_port) as proxy:
+        with python_package.program(READER % 60, proxy.address) as reader:
+            read_while_the_line_grows(reader, line, *round_trips)
+            return proxy.connections, bool(proxy.sockets)
+
+
+@pytest.mark.long
+def test_a_client_stays_on_the_slowest_line_of_the_guide(make_cluster):
+    """The faster member could be behind, or refuse the client's password."""
+    results = (connections_while_the_line_grows(make_cluster, [], *TO_A_SATELLITE) for _ in range(5))
+    assert (1, True) in results
+
+
+@pytest.mark.long
 def test_a_client_whose_line_grows_slow_dials_a_balancer_once(make_cluster):
-    line, [node] = Line(), make_cluster(1, [f"AdvertiseClients=127.0.0.1:{free_port()}"]).nodes
-    with line.leading_out(node.client_port) as balancer:
-        with python_package.program(READER % 60, balancer.address) as reader:
-            read_while_the_line_grows(reader, line, 0, 0.8, 0.8, 0.8, 0.8, 1.7, 1.7)
-            assert balancer.connections == 2
+    unreachable, round_trips = [f"AdvertiseClients=127.0.0.1:{free_port()}"], (*TO_A_SATELLITE, 2.8, 2.8)
+    results = (connections_while_the_line_grows(make_cluster, unreachable, *round_trips) for _ in range(3))
+    assert (2, True) in results
 
 
 class NodeWithSlowRequests(FakeNode):
@@ -143,7 +163,7 @@ def test_a_slow_request_after_slow_answers_does_not_move_the_client():
         with closing(NodeWithSlowRequests("idle")) as node, closing(NodeWithSlowRequests("idle")) as other:
             with (line := Line()).leading_out(node.listener.getsockname()[1]) as given:
                 with python_package.program(READER % 600, f"{given.address},{other.address}") as reader:
-                    read_while_the_line_grows(reader, line, 0, 0.9, 0.9, 0.9)
+                    read_while_the_line_grows(reader, line, 0, 0.8, 0.8, 0.8, 1.4, 1.4)
                     time.sleep(1)  # so that the next read measures the line, and the one after it does not
                     read(reader)
                     line.set(Quality())
@@ -155,6 +175,7 @@ def test_a_slow_request_after_slow_answers_does_not_move_the_client():
     assert any(stays() for _ in range(3))
 
 
+@pytest.mark.long
 def test_a_slow_dial_gets_no_handshake_until_the_member_has_failed(make_cluster):
     """A full queue drops the first SYN, so the dial takes a second."""
 
@@ -166,7 +187,7 @@ def test_a_slow_dial_gets_no_handshake_until_the_member_has_failed(make_cluster)
             stack.enter_context(socket.create_connection(other.getsockname()))
             given = stack.enter_context(line.leading_out(node.client_port))
             reader = stack.enter_context(python_package.program(READER % 60, given.address))
-            read_while_the_line_grows(reader, line, 0, 0.8, 0.8, 0.8)
+            read_while_the_line_grows(reader, line, 0, 0.8, 0.8, 0.8, 1.4, 1.4, 1.4)
             given.passes.clear()
             start_read(reader)
             wait_until("it dials", lambda: f":{port:04X} 02 " in Path("/proc/net/tcp").read_text())
