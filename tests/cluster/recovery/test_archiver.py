@@ -266,6 +266,8 @@ def test_files_that_are_truncated_under_the_archiver_lead_to_a_new_base(make_clu
     with Archiver(directory, over_tcp(node)) as archiver:
         archiver.start()
         archiver.wait_until_it_says("Saved a base")
+        # Within one second and at one revision, a new base would get the name of the damaged one.
+        archiver.wait_until_it_has(cluster.put(node, b"before the damage", b"").revision)
         os.truncate(archiver.files("base")[0], 0)
         archiver.wait_until_it_says("needs a new base: The last base is damaged")
         wait_until("a second base", lambda: archiver.said().count("Saved a base") == 2)
