@@ -27,7 +27,7 @@ void comparison_consider(struct connection *connection, uint64_t silent_at, uint
         return;
     if (!connection->is_late && !loop_is_due(&client->loop, silent_at + LATE_MS + allowance, now))
         return;
-    /* This starts a leader check, which ends in time if only the request is slow. */
+    /* health.c then starts a leader check, which ends in time if only the request is slow. */
     connection->is_late = true;
     if (!loop_is_due(&client->loop,
                      (connection->check_started ?: now) + LEADER_QUESTION_MS + allowance, now))

@@ -23,8 +23,8 @@ struct read_ahead {
 struct read_ahead *read_ahead_new(struct pages *pages, size_t files, bool are_current) {
     struct read_ahead *ahead;
 
-    /* Windows full of old versions pay only if they save opening files. An eighth of that limit is
-     * left for key files. */
+    /* Windows full of old versions pay only if the value files cannot all stay open. An eighth of
+     * the limit on open files is left for key files. */
     if (files <= (are_current ? FEW_FILES : pages->open_max - pages->open_max / 8))
         return NULL;
     ahead = xcalloc(1, sizeof *ahead + 2 * files * sizeof *ahead->windows);
