@@ -115,15 +115,8 @@ static void print_table(const struct bench_options *options, const struct protoc
             printf("  %-20s %" PRIu64 "\n", error_label(protocol, code), result->errors[code]);
 }
 
-void report_print(const struct bench_options *options, const struct protocol *protocol,
-                  const struct result *result) {
-    if (options->json)
-        print_json(options, protocol, result);
-    else
-        print_table(options, protocol, result);
-}
-
-void report_progress(void *data, const struct progress *progress) {
+/* A progress_cb: one line on standard error that is written over. */
+static void report_progress(void *data, const struct progress *progress) {
     (void)data;
     fprintf(stderr, "\r\033[K%s %.0f", progress->phase, progress->elapsed);
     if (progress->total > 0)
@@ -144,7 +137,10 @@ int bench_main(const struct bench_options *options, const struct protocol *proto
         fprintf(stderr, "%s: %s\n", options->program, failure.message);
         return 1;
     }
-    report_print(options, protocol, result);
+    if (options->json)
+        print_json(options, protocol, result);
+    else
+        print_table(options, protocol, result);
     if (fflush(stdout) != 0)
         return 1;
     return result->latency.count > 0 ? 0 : 1;

@@ -12,10 +12,6 @@
 
 #include "bench/engine.h"
 
-void report_print(const struct bench_options *options, const struct protocol *protocol,
-                  const struct result *result);
-/* A progress_cb: one line on standard error that is written over. */
-void report_progress(void *data, const struct progress *progress);
 /* Runs the bench and prints its report; progress only when standard error is a terminal. Returns
  * the exit status. */
 int bench_main(const struct bench_options *options, const struct protocol *protocol);
