@@ -392,7 +392,8 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		Wait until the node has applied this revision.
 
 	*--stale*
-		Read the node's local state, which may be out of date.
+		Read the node's local state, which may be out of date. No page is older than the previous one: if the command changes to a
+		node that is behind, it waits for that node to catch up.
 
 	*--from*=_KEY_
 		Start of the key range (inclusive).

@@ -167,17 +167,28 @@ static Raftkv__V1__ListRequest list_request(const struct arguments *arguments,
     body.reverse = arguments->reverse;
     body.stale = arguments->stale;
     body.keys_only = arguments->keys_only;
+    body.count_only = arguments->count;
     body.min_revision = arguments->min_revision;
     body.revision = last && arguments->consistent ? last->revision : arguments->revision;
     return body;
 }
 
-static int ask_for_page(struct invocation *invocation, Raftkv__V1__ListRequest *body,
-                        Response **ret) {
+static int ask_for_page(struct invocation *invocation, const Raftkv__V1__ListResponse *last,
+                        uint32_t limit, Response **ret) {
+    Raftkv__V1__ListRequest body = list_request(invocation->arguments, last);
+    int r;
+
+    body.limit = limit;
     /* The default timeout applies to each page, so that it does not cut off a large list. */
     if (!invocation->arguments->timeout_given)
         invocation_restart_timeout(invocation);
-    return invocation_call(invocation, REQUEST_OF(LIST, list, body), ret);
+    r = invocation_call(invocation, REQUEST_OF(LIST, list, &body), ret);
+    if (r != 0 || !last || !body.stale || (*ret)->list->revision >= last->revision)
+        return r;
+    /* The client has moved to a node that is behind, on which the list could end early. */
+    response_free(ret);
+    body.min_revision = last->revision;
+    return invocation_call(invocation, REQUEST_OF(LIST, list, &body), ret);
 }
 
 /* Where a list that was cut at its limit goes on: the key that --from= takes or, with --reverse,
@@ -186,7 +197,6 @@ static int ask_for_page(struct invocation *invocation, Raftkv__V1__ListRequest *
 static int find_next(struct invocation *invocation, const struct arguments *arguments,
                      const Raftkv__V1__ListResponse *last, Response **ret,
                      const ProtobufCBinaryData **ret_key) {
-    Raftkv__V1__ListRequest body = list_request(arguments, last);
     int r;
 
     if (arguments->reverse) {
@@ -197,8 +207,7 @@ static int find_next(struct invocation *invocation, const struct arguments *argu
         *ret_key = &last->next;
         return 0;
     }
-    body.limit = 1;
-    r = ask_for_page(invocation, &body, ret);
+    r = ask_for_page(invocation, last, 1, ret);
     if (r == 0)
         *ret_key = (*ret)->list->n_items > 0 ? &(*ret)->list->items[0]->key : NULL;
     return r;
@@ -218,12 +227,10 @@ static int count_keys(struct invocation *invocation, const struct arguments *arg
 
     do {
         _cleanup_(response_free) Response *previous = TAKE(page);
-        Raftkv__V1__ListRequest body = list_request(arguments, previous ? previous->list : NULL);
         int r;
 
         progress_count("counting", count, 0, "keys");
-        body.count_only = true;
-        r = ask_for_page(invocation, &body, &page);
+        r = ask_for_page(invocation, previous ? previous->list : NULL, 0, &page);
         if (r != 0)
             return r;
         count += page->list->count;
@@ -247,12 +254,11 @@ int run_list(struct invocation *invocation, const struct arguments *arguments) {
         return count_keys(invocation, arguments);
     for (bool first = true;; first = false) {
         _cleanup_(response_free) Response *previous = TAKE(page);
-        Raftkv__V1__ListRequest body = list_request(arguments, previous ? previous->list : NULL);
+        uint32_t limit = left && left < LIST_ITEMS_DEFAULT ? (uint32_t)left : LIST_ITEMS_DEFAULT;
         int r;
 
         progress_count("listing", listed, 0, "keys");
-        body.limit = left && left < LIST_ITEMS_DEFAULT ? (uint32_t)left : LIST_ITEMS_DEFAULT;
-        r = ask_for_page(invocation, &body, &page);
+        r = ask_for_page(invocation, previous ? previous->list : NULL, limit, &page);
         if (r != 0) {
             if (!first)
                 list.table = table_free(list.table);

@@ -13,11 +13,12 @@ import pytest
 
 from lib.client import Refused
 from lib.cluster import BUILD, RAFTKVCTL, environment, free_port, run
+from lib.contenders import Network
 from lib.fake_node import BusyNode, FakeNode
 from lib.lines import Line, Quality
 from lib.locks import Program, queue, waits_for
 from lib.proxy import Proxy
-from lib.waiting import PATIENT, wait_until
+from lib.waiting import LIMIT, PATIENT, wait_until
 
 USER = BUILD / "tests/lib/programs/library-user"
 
@@ -213,3 +214,30 @@ def test_a_forwarded_write_ends_soon_when_its_answer_is_lost_with_the_leaders_co
             proxy.passes.set()
             with pytest.raises(Refused, match="lost before it answered"):
                 put.result()
+
+
+@pytest.mark.parametrize("catches_up", [True, False], ids=["catches-up", "stays-behind"])
+def test_a_stale_list_does_not_end_early_on_a_node_that_is_behind(make_cluster, catches_up):
+    """The first page fills the pipe, so the command asks for the second one after its node has died."""
+    cluster = make_cluster(0)
+    with closing(Network(cluster, hidden=True)) as network:
+        first, behind = cluster.followers()
+        network.cut_off(behind)
+        cluster.put_each(first, [(b"prefix/%d" % number, b"x" * 600_000) for number in range(3)])
+        wait_until("it has all keys", lambda: len(first.contents()) == 3)
+        with Proxy(first.client_port) as given, Proxy(behind.client_port) as other:
+            words = f"--endpoints={given.address},{other.address}", "list", "prefix/", "--stale"
+            command = [RAFTKVCTL, *words, f"--timeout={LIMIT if catches_up else 5}"]
+            passed = []
+            other.on_passed = passed.append
+            other.passes.clear()
+            with subprocess.Popen(command, env=environment(), stdout=subprocess.PIPE) as lister:
+                assert lister.stdout.read(1)
+                first.kill()
+                other.passes.set()
+                lines = [lister.stdout.readline(), lister.stdout.readline()]  # the header, and the first page
+                if catches_up:
+                    wait_until("it has asked twice", lambda: sum(b"prefix/" in data for data in passed) > 1)
+                    network.heal()
+                lines += lister.stdout.readlines()
+            assert (len(lines), lister.returncode == 0) == ((4, True) if catches_up else (2, False))
