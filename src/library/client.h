@@ -552,8 +552,8 @@ void comparison_consider(struct connection *connection, uint64_t silent_at, uint
 bool comparison_has_tried(const struct candidate *candidate);
 /* Whether a running comparison has no use for a connection whose dial has taken `duration`. */
 bool comparison_rejects_dial(const struct raftkv_client *client, uint64_t duration);
-/* Whether the winner of a comparison is refused, because a move would cut a write short. */
-bool comparison_must_stay(const struct raftkv_client *client);
+/* Whether the winner of a comparison is refused, because a move could make a call fail. */
+bool comparison_must_stay(const struct raftkv_client *client, const struct failure *leader_check);
 /* Ends a comparison that no other node has won in time. Call it in each loop iteration. */
 void comparison_turn(struct raftkv_client *client, uint64_t now);
 

@@ -50,7 +50,7 @@ bool comparison_rejects_dial(const struct raftkv_client *client, uint64_t durati
     return client->comparison.started && 2 * duration > client->current->line.round_trip;
 }
 
-bool comparison_must_stay(const struct raftkv_client *client) {
+bool comparison_must_stay(const struct raftkv_client *client, const struct failure *leader_check) {
     const struct raftkv_pending *call;
 
     if (!client->comparison.started)
@@ -58,7 +58,9 @@ bool comparison_must_stay(const struct raftkv_client *client) {
     TAILQ_FOREACH (call, &client->current->sent, entry)
         if (fits_a_session(call->kind) && !call_may_retry(call, call->may_move))
             return true;
-    return client->current->written > 0; /* a large request is partly sent */
+    return client->current->written > 0 ||          /* a large request is partly sent */
+           leader_check ||                          /* Unauthenticated does not prove a leader */
+           (client->user && !client->current->tls); /* most nodes refuse a plain password */
 }
 
 void comparison_turn(struct raftkv_client *client, uint64_t now) {

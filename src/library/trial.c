@@ -72,7 +72,7 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
     connection->trial.lacks_leader = !leader_is_confirmed(failure);
     if (connection->trial.lacks_leader && connection->client->current)
         return;
-    if (comparison_must_stay(connection->client)) {
+    if (comparison_must_stay(connection->client, failure)) {
         trials_stop(connection->client);
         return;
     }

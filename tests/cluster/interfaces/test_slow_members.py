@@ -261,3 +261,69 @@ def test_the_busy_time_of_a_program_does_not_delay_its_failover(make_cluster):
         assert reader.stdout.readline() == "done\n"
         proxy.passes.clear()
         read(reader)
+
+
+class NodeWithPasswords(NodeWithSlowRequests):
+    def _reaction(self, request):
+        if request.HasField("verify_leader") and self.behaviour == "hides-its-leader":
+            error = {"code": raftkv.ERROR_CODE_UNAUTHENTICATED}
+            return self._frame(raftkv.Response(id=request.id, error=error))
+        if request.HasField("authenticate"):
+            return self._frame(raftkv.Response(id=request.id, authenticate={}))
+        return super()._reaction(request)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("obstacle", [None, "plain-password", "hides-its-leader"])
+def test_a_client_stays_if_the_faster_member_may_not_serve_it(obstacle):
+    """By default, only the local node accepts a password without TLS. With EtcdAccessRules=, a node
+    answers a leader check with Unauthenticated even if it has no leader."""
+    text = READER % 60
+    if obstacle == "plain-password":
+        text = text.replace("Client(", "Client(user='alice', password='secret', ")
+
+    def moves():
+        with ExitStack() as stack:
+            node, other = (stack.enter_context(closing(NodeWithPasswords(way))) for way in ("idle", obstacle))
+            given = stack.enter_context((line := Line()).leading_out(node.listener.getsockname()[1]))
+            reader = stack.enter_context(python_package.program(text, f"{given.address},{other.address}"))
+            read_while_the_line_grows(reader, line, *TO_A_SATELLITE, 3.6, 3.6)
+            assert other.requests
+            return any(request.HasField("get") for request in other.requests)
+
+    assert any(moves() == (obstacle is None) for _ in range(3))
+
+
+UPLOADER = """
+    import sys
+    store = raftkv.Client(timeout=60)
+    store.put("key", "done")
+    while sys.stdin.readline() == "\\n":
+        print(store.get("key"))
+    store.put("large", "x" * 1000000)
+    print("done")
+"""
+
+
+@pytest.mark.long
+def test_a_gap_in_a_large_request_does_not_move_the_client(make_cluster):
+    """A move would send the request again from its start."""
+
+    def bytes_to_the_other():
+        line, fast, port = Line(), Line(), free_port()
+        [node] = make_cluster(1, [f"AdvertiseClients=127.0.0.1:{port}"]).nodes
+        with ExitStack() as stack:
+            other = stack.enter_context(fast.leading_out(node.client_port, listen=("127.0.0.1", port)))
+            given = stack.enter_context(line.leading_out(node.client_port))
+            program = stack.enter_context(python_package.program(UPLOADER, given.address))
+            read_while_the_line_grows(program, line, *TO_A_SATELLITE)
+            line.set(Quality(1.7, MBIT / 10))
+            given.passes.clear()
+            print("upload", file=program.stdin, flush=True)
+            wait_until("it has tried the other", lambda: fast.carried["in"])
+            line.set(Quality())
+            given.passes.set()
+            assert program.stdout.readline() == "done\n" and other.connections
+            return fast.carried["out"]
+
+    assert any(bytes_to_the_other() < 1000 for _ in range(3))
