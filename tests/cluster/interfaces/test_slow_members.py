@@ -124,14 +124,16 @@ TO_A_SATELLITE = 0, 0.8, 0.8, 0.8, 0.8, 1.7, 1.7, 1.7  # round trips
 
 
 def connections_while_the_line_grows(make_cluster, settings, *round_trips):
-    """Returns how many the proxy has accepted, and whether one is left."""
+    """Returns how many the proxy has accepted, and whether the client still uses it."""
     line, [node] = Line(), make_cluster(1, settings).nodes
     with node.client() as client:
         client.put(b"key", b"done")
     with line.leading_out(node.client_port) as proxy:
         with python_package.program(READER % 60, proxy.address) as reader:
             read_while_the_line_grows(reader, line, *round_trips)
-            return proxy.connections, bool(proxy.sockets)
+            before = line.carried["out"]
+            read(reader)
+            return proxy.connections, line.carried["out"] > before
 
 
 @pytest.mark.long
