@@ -187,6 +187,7 @@ struct candidate {
     struct dial dials[DIALS_MAX];
     /* The position in the order of attempts: the candidate with the lowest value is tried next. */
     uint64_t tried;
+    uint64_t compared; /* `comparison_started` at the last attempt */
     uint64_t retry_at;
     unsigned failures; /* failed attempts since the client last had a working node */
     /* Connecting to this address has failed, and waiting for it is unlikely to help. Once that is
@@ -276,12 +277,6 @@ struct connection {
     bool accepts_passwords;
 };
 
-/* A search for a faster node than the current one (comparison.c). It ends with `current`. */
-struct comparison {
-    uint64_t started;       /* 0: none is running */
-    uint64_t first_attempt; /* from candidates_next_number() */
-};
-
 struct raftkv_client {
     struct loop loop;
     pid_t process;          /* the process that created the client or last ran its loop */
@@ -306,15 +301,15 @@ struct raftkv_client {
     bool was_restored;        /* sessions_turn() has yet to handle a detected restore */
 
     /* The search for a node. */
-    struct comparison comparison;
-    bool seeks_leader;          /* the current or last node is slow, or confirmed no leader */
-    uint32_t jitter_percent;    /* a random factor for the delay between connection attempts */
-    struct endpoint *preferred; /* an endpoint to dial at once, or NULL */
-    uint64_t attempts;          /* the number of connection attempts so far */
-    uint64_t attempt_at;        /* the earliest time for the next connection attempt */
-    uint64_t recovered_at;      /* when a silent node last turned out to be only busy; 0: never */
-    uint64_t refresh_at;        /* when to read the saved endpoints again */
-    struct failure unreachable; /* the most informative error of any endpoint */
+    uint64_t comparison_started; /* 0: no comparison (comparison.c) is running */
+    bool seeks_leader;           /* the current or last node is slow, or confirmed no leader */
+    uint32_t jitter_percent;     /* a random factor for the delay between connection attempts */
+    struct endpoint *preferred;  /* an endpoint to dial at once, or NULL */
+    uint64_t attempts;           /* the number of connection attempts so far */
+    uint64_t attempt_at;         /* the earliest time for the next connection attempt */
+    uint64_t recovered_at;       /* when a silent node last turned out to be only busy; 0: never */
+    uint64_t refresh_at;         /* when to read the saved endpoints again */
+    struct failure unreachable;  /* the most informative error of any endpoint */
     /* When the nodes apparently began to refuse the client's certificate; 0 if they do not. */
     uint64_t refused_since;
     uint64_t answered_at; /* when a node last answered a call */

@@ -33,27 +33,26 @@ void comparison_consider(struct connection *connection, uint64_t silent_at, uint
                      (connection->check_started ?: now) + LEADER_QUESTION_MS + allowance, now))
         return;
     line_accept(line);
-    client->comparison = (struct comparison){now, candidates_next_number(client)};
+    client->comparison_started = now;
     client->seeks_leader = true;
     candidates_forget_failures(client);
     loop_wake(&client->loop, 0); /* to start the search */
 }
 
 bool comparison_has_tried(const struct candidate *candidate) {
-    const struct comparison *comparison = &candidate->endpoint->client->comparison;
-
-    return comparison->started && candidate->tried > comparison->first_attempt;
+    return candidate->compared &&
+           candidate->compared == candidate->endpoint->client->comparison_started;
 }
 
 bool comparison_rejects_dial(const struct raftkv_client *client, uint64_t duration) {
     /* An attempt takes at least two round trips. */
-    return client->comparison.started && 2 * duration > client->current->line.round_trip;
+    return client->comparison_started && 2 * duration > client->current->line.round_trip;
 }
 
 bool comparison_must_stay(const struct raftkv_client *client, const struct failure *leader_check) {
     const struct raftkv_pending *call;
 
-    if (!client->comparison.started)
+    if (!client->comparison_started)
         return false;
     TAILQ_FOREACH (call, &client->current->sent, entry)
         if (fits_a_session(call->kind) && !call_may_retry(call, call->may_move))
@@ -64,7 +63,7 @@ bool comparison_must_stay(const struct raftkv_client *client, const struct failu
 }
 
 void comparison_turn(struct raftkv_client *client, uint64_t now) {
-    uint64_t started = client->comparison.started;
+    uint64_t started = client->comparison_started;
 
     /* If the node stays silent, health.c ends the comparison and starts a full search. */
     if (started && client->current->heard > started &&

@@ -199,7 +199,7 @@ void client_release(struct connection *connection) {
     if (client->current != connection)
         return;
     client->current = NULL;
-    client->comparison.started = 0;
+    client->comparison_started = 0;
     if (connection->has_answered)
         candidates_forget_failures(client);
 }

@@ -52,14 +52,14 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     if (!*response && is_transferring(connection, was_silent))
         return;
     if (leader_is_confirmed(failure) || (!*response && has_served)) {
-        if (client->current == connection && client->seeks_leader && !client->comparison.started)
+        if (client->current == connection && client->seeks_leader && !client->comparison_started)
             trials_stop(client);
     } else if (was_silent || client->current != connection) {
         client_suspect(connection, failure);
     } else if (candidates_count(client) > 1) {
         /* The node answers, but has no leader. It keeps its calls until a better node is found. */
         client->seeks_leader = true;
-        client->comparison.started = 0;
+        client->comparison_started = 0;
         candidates_forget_failures(client);
     }
 }

@@ -135,7 +135,10 @@ static void attempt(struct candidate *candidate, uint64_t now) {
     struct raftkv_client *client = candidate->endpoint->client;
     struct connection *kept = find_kept(candidate, now);
 
-    candidate->tried = candidates_next_number(client);
+    /* A comparison keeps the order, so that the current node stays last for a failover. */
+    candidate->compared = client->comparison_started;
+    if (!client->comparison_started)
+        candidate->tried = candidates_next_number(client);
     client->jitter_percent = jitter(100);
     if (kept)
         trial_begin(kept);

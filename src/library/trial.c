@@ -34,7 +34,7 @@ void trials_stop(struct raftkv_client *client) {
     struct connection *connection;
 
     client->seeks_leader = false;
-    client->comparison.started = 0;
+    client->comparison_started = 0;
     client->preferred = NULL;
     client->attempt_at = client->refresh_at = 0;
     CANDIDATES_EACH (candidate, client) {

@@ -265,11 +265,16 @@ def test_the_busy_time_of_a_program_does_not_delay_its_failover(make_cluster):
         read(reader)
 
 
+READER_WITH_A_PASSWORD = (READER % 60).replace("Client(", "Client(user='alice', password='secret', ")
+
+
 class NodeWithPasswords(NodeWithSlowRequests):
     def _reaction(self, request):
         if request.HasField("verify_leader") and self.behaviour == "hides-its-leader":
             error = {"code": raftkv.ERROR_CODE_UNAUTHENTICATED}
             return self._frame(raftkv.Response(id=request.id, error=error))
+        if self.behaviour == "no-leader":
+            return self._frame(self._answer(request))
         if request.HasField("authenticate"):
             return self._frame(raftkv.Response(id=request.id, authenticate={}))
         return super()._reaction(request)
@@ -280,9 +285,7 @@ class NodeWithPasswords(NodeWithSlowRequests):
 def test_a_client_stays_if_the_faster_member_may_not_serve_it(obstacle):
     """By default, only the local node accepts a password without TLS. With EtcdAccessRules=, a node
     answers a leader check with Unauthenticated even if it has no leader."""
-    text = READER % 60
-    if obstacle == "plain-password":
-        text = text.replace("Client(", "Client(user='alice', password='secret', ")
+    text = READER_WITH_A_PASSWORD if obstacle == "plain-password" else READER % 60
 
     def moves():
         with ExitStack() as stack:
@@ -294,6 +297,25 @@ def test_a_client_stays_if_the_faster_member_may_not_serve_it(obstacle):
             return any(request.HasField("get") for request in other.requests)
 
     assert any(moves() == (obstacle is None) for _ in range(3))
+
+
+@pytest.mark.long
+def test_a_client_that_has_tried_the_others_still_prefers_them_to_a_member_without_a_leader():
+    """On a slow line, a return to that member takes long enough to lose a lock."""
+
+    def dials_its_member_again():
+        with ExitStack() as stack:
+            node, other = (stack.enter_context(closing(NodeWithPasswords("idle"))) for _ in range(2))
+            given = stack.enter_context((line := Line()).leading_out(node.listener.getsockname()[1]))
+            endpoints = f"{given.address},{other.address}"
+            reader = stack.enter_context(python_package.program(READER_WITH_A_PASSWORD, endpoints))
+            read_while_the_line_grows(reader, line, *TO_A_SATELLITE, 3.6, 3.6)
+            assert other.requests
+            node.behaviour, before = "no-leader", given.connections
+            read(reader)
+            return given.connections > before
+
+    assert not all(dials_its_member_again() for _ in range(3))
 
 
 UPLOADER = """
