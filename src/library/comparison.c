@@ -13,7 +13,8 @@
 
 #include "library/client.h"
 
-/* A line that guide/two-sites.md supports is no reason to move: a faster node may serve worse. */
+/* No comparison starts on a line that guide/two-sites.md supports. A faster node may serve worse,
+ * and the early leader check can delay a failover by more than the guide's TTLs allow. */
 enum { LATE_MS = 2000 };
 
 void comparison_consider(struct connection *connection, uint64_t silent_at, uint64_t now) {
@@ -21,8 +22,8 @@ void comparison_consider(struct connection *connection, uint64_t silent_at, uint
     struct line *line = &connection->line;
     uint64_t allowance = line_accepted_allowance(line);
 
-    if (line_allowance(line) == allowance || client->current != connection ||
-        client->seeks_leader || candidates_count(client) <= 1 ||
+    if (line->round_trip <= LATE_MS || line_allowance(line) == allowance ||
+        client->current != connection || client->seeks_leader || candidates_count(client) <= 1 ||
         !loop_is_due(&client->loop, line_transfers_until(line), now))
         return;
     if (!connection->is_late && !loop_is_due(&client->loop, silent_at + LATE_MS + allowance, now))

@@ -85,7 +85,7 @@ def test_no_write_without_a_session_fails_while_its_node_grows_slow(make_cluster
     """The client also knows the node's own address, which stays fast."""
     line, [node] = Line(), make_cluster(1).nodes
     with line.leading_out(node.client_port) as proxy, writer(proxy.address) as put:
-        for round_trip in 0.8, 0.8, 0.8, 0.8, 1.7, 1.7, 1.7, 2.8, 2.8:
+        for round_trip in 0.8, 0.8, 0.8, 0.8, 1.7, 1.7, 1.7, 2.8, 2.8, 2.8:
             line.set(Quality(round_trip))
             assert put().startswith("ok ")
 

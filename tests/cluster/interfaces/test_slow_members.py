@@ -121,6 +121,7 @@ def test_a_line_that_has_grown_slow_carries_no_further_leader_checks(make_cluste
 
 
 TO_A_SATELLITE = 0, 0.8, 0.8, 0.8, 0.8, 1.7, 1.7, 1.7  # round trips
+BEYOND_THE_GUIDE = *TO_A_SATELLITE, 2.4  # the last read measures the line, so the next one may be too slow
 
 
 def connections_while_the_line_grows(make_cluster, settings, *round_trips):
@@ -137,15 +138,16 @@ def connections_while_the_line_grows(make_cluster, settings, *round_trips):
 
 
 @pytest.mark.long
-def test_a_client_stays_on_the_slowest_line_of_the_guide(make_cluster):
-    """The faster member could be behind, or refuse the client's password."""
-    results = (connections_while_the_line_grows(make_cluster, [], *TO_A_SATELLITE) for _ in range(5))
+@pytest.mark.parametrize("then", [(), (2.4, 1.7)], ids=["steady", "one-late-answer"])
+def test_a_client_stays_on_the_slowest_line_of_the_guide(make_cluster, then):
+    """The faster member could be behind. If the member has frozen, a comparison could delay the failover."""
+    results = (connections_while_the_line_grows(make_cluster, [], *TO_A_SATELLITE, *then) for _ in range(5))
     assert (1, True) in results
 
 
 @pytest.mark.long
 def test_a_client_whose_line_grows_slow_dials_a_balancer_once(make_cluster):
-    unreachable, round_trips = [f"AdvertiseClients=127.0.0.1:{free_port()}"], (*TO_A_SATELLITE, 2.8, 2.8)
+    unreachable, round_trips = [f"AdvertiseClients=127.0.0.1:{free_port()}"], (*BEYOND_THE_GUIDE, 2.8, 2.8)
     results = (connections_while_the_line_grows(make_cluster, unreachable, *round_trips) for _ in range(3))
     assert (2, True) in results
 
@@ -165,9 +167,7 @@ def test_a_slow_request_after_slow_answers_does_not_move_the_client():
         with closing(NodeWithSlowRequests("idle")) as node, closing(NodeWithSlowRequests("idle")) as other:
             with (line := Line()).leading_out(node.listener.getsockname()[1]) as given:
                 with python_package.program(READER % 600, f"{given.address},{other.address}") as reader:
-                    read_while_the_line_grows(reader, line, 0, 0.8, 0.8, 0.8, 1.4, 1.4)
-                    time.sleep(1)  # so that the next read measures the line, and the one after it does not
-                    read(reader)
+                    read_while_the_line_grows(reader, line, *BEYOND_THE_GUIDE)
                     line.set(Quality())
                     node.behaviour, enough = "busy", len(node.requests) + 5
                     start_read(reader)
@@ -189,7 +189,7 @@ def test_a_slow_dial_gets_no_handshake_until_the_member_has_failed(make_cluster)
             stack.enter_context(socket.create_connection(other.getsockname()))
             given = stack.enter_context(line.leading_out(node.client_port))
             reader = stack.enter_context(python_package.program(READER % 60, given.address))
-            read_while_the_line_grows(reader, line, 0, 0.8, 0.8, 0.8, 1.4, 1.4, 1.4)
+            read_while_the_line_grows(reader, line, *BEYOND_THE_GUIDE)
             given.passes.clear()
             start_read(reader)
             wait_until("it dials", lambda: f":{port:04X} 02 " in Path("/proc/net/tcp").read_text())
@@ -292,7 +292,7 @@ def test_a_client_stays_if_the_faster_member_may_not_serve_it(obstacle):
             node, other = (stack.enter_context(closing(NodeWithPasswords(way))) for way in ("idle", obstacle))
             given = stack.enter_context((line := Line()).leading_out(node.listener.getsockname()[1]))
             reader = stack.enter_context(python_package.program(text, f"{given.address},{other.address}"))
-            read_while_the_line_grows(reader, line, *TO_A_SATELLITE, 3.6, 3.6)
+            read_while_the_line_grows(reader, line, *BEYOND_THE_GUIDE, 3.6, 3.6)
             assert other.requests
             return any(request.HasField("get") for request in other.requests)
 
@@ -309,7 +309,7 @@ def test_a_client_that_has_tried_the_others_still_prefers_them_to_a_member_witho
             given = stack.enter_context((line := Line()).leading_out(node.listener.getsockname()[1]))
             endpoints = f"{given.address},{other.address}"
             reader = stack.enter_context(python_package.program(READER_WITH_A_PASSWORD, endpoints))
-            read_while_the_line_grows(reader, line, *TO_A_SATELLITE, 3.6, 3.6)
+            read_while_the_line_grows(reader, line, *BEYOND_THE_GUIDE, 3.6, 3.6)
             assert other.requests
             node.behaviour, before = "no-leader", given.connections
             read(reader)
@@ -340,7 +340,7 @@ def test_a_gap_in_a_large_request_does_not_move_the_client(make_cluster):
             other = stack.enter_context(fast.leading_out(node.client_port, listen=("127.0.0.1", port)))
             given = stack.enter_context(line.leading_out(node.client_port))
             program = stack.enter_context(python_package.program(UPLOADER, given.address))
-            read_while_the_line_grows(program, line, *TO_A_SATELLITE)
+            read_while_the_line_grows(program, line, *BEYOND_THE_GUIDE)
             line.set(Quality(1.7, MBIT / 10))
             given.passes.clear()
             print("upload", file=program.stdin, flush=True)
