@@ -2,6 +2,7 @@
 only a proxy, and learns the node's own address from the list of members."""
 
 import itertools
+import re
 import signal
 import socket
 import time
@@ -179,7 +180,7 @@ def test_a_slow_request_after_slow_answers_does_not_move_the_client():
 
 @pytest.mark.long
 def test_a_slow_dial_gets_no_handshake_until_the_member_has_failed(make_cluster):
-    """A full queue drops the first SYN, so the dial takes a second."""
+    """A full queue drops the first two SYNs, so the dial takes at least two seconds."""
 
     def bytes_after_a_slow_dial():
         with socket.create_server(("127.0.0.1", 0), backlog=0) as other, ExitStack() as stack:
@@ -192,7 +193,8 @@ def test_a_slow_dial_gets_no_handshake_until_the_member_has_failed(make_cluster)
             read_while_the_line_grows(reader, line, *BEYOND_THE_GUIDE)
             given.passes.clear()
             start_read(reader)
-            wait_until("it dials", lambda: f":{port:04X} 02 " in Path("/proc/net/tcp").read_text())
+            repeated_syn = re.compile(rf":{port:04X} 02 \S+ \S+ 0*[1-9]")
+            wait_until("it dials", lambda: repeated_syn.search(Path("/proc/net/tcp").read_text()))
             _, slow, later = (stack.enter_context(other.accept()[0]) for _ in range(3))
             assert later.recv(1)
             return slow.recv(1)
