@@ -56,7 +56,6 @@ enum snapshot_section {
     SECTION_SHARED,
     SECTION_OLD_VERSIONS,
     SECTION_CHANGES,
-    SECTION_COUNT,
 };
 
 /* Reading chunks, in the order they were made: what a stage and a backup share. */
