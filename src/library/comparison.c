@@ -13,8 +13,7 @@
 
 #include "library/client.h"
 
-/* No comparison starts on a line that guide/two-sites.md supports. A faster node may serve worse,
- * and the early leader check can delay a failover by more than the guide's TTLs allow. */
+/* A line that guide/two-sites.md supports is no reason to move: a faster node may serve worse. */
 enum { LATE_MS = 2000 };
 
 void comparison_consider(struct connection *connection, uint64_t silent_at, uint64_t now) {

@@ -70,6 +70,7 @@ static void ask(struct connection *connection, uint64_t due, uint64_t now) {
 
     call_set_deadline(call, call->deadline + MAX(due, now) - now);
     connection->unacknowledged = queued(connection, SIOCOUTQ);
+    connection->recount_at = loop_is_due(&connection->client->loop, due, now) ? LOOP_NEVER : due;
     connection->check_started = now;
     connection->check_due = false;
     connection_flush(connection);
@@ -88,6 +89,10 @@ void connection_check(struct connection *connection, uint64_t now) {
         oldest = TAILQ_FIRST(&connection->output);
     if (oldest)
         comparison_consider(connection, MAX(oldest->sent_at, connection->heard), now);
+    if (loop_is_due(&connection->client->loop, connection->recount_at, now)) {
+        connection->unacknowledged = queued(connection, SIOCOUTQ);
+        connection->recount_at = LOOP_NEVER;
+    }
     if (connection->check_started)
         return;
     if (connection->check_due)

@@ -22,6 +22,7 @@ from lib.waiting import LIMIT, SANITIZED, wait_until
 
 pytestmark = pytest.mark.skipif(SANITIZED, reason="python3 lacks the sanitizer's runtime")
 
+LEADER_CHECK = raftkv.Request(verify_leader={}).SerializeToString()
 READER = """
     import sys
     store = raftkv.Client(timeout=%d)
@@ -106,7 +107,7 @@ def read_while_the_line_grows(reader, line, *round_trips):
 
 def test_a_line_that_has_grown_slow_carries_no_further_leader_checks(make_cluster):
     """They would lengthen the queue of a line that is slow because it is full."""
-    check, passed = raftkv.Request(verify_leader={}).SerializeToString(), []
+    passed = []
     line, [node] = Line(), make_cluster(1, [f"AdvertiseClients=127.0.0.1:{free_port()}"]).nodes
     with line.leading_out(node.client_port) as given:
         given.on_passed = passed.append
@@ -115,7 +116,7 @@ def test_a_line_that_has_grown_slow_carries_no_further_leader_checks(make_cluste
             def has_checked(*round_trips):
                 passed.clear()
                 read_while_the_line_grows(reader, line, *round_trips)
-                return any(data.endswith(check) for data in passed)
+                return any(data.endswith(LEADER_CHECK) for data in passed)
 
             assert has_checked(0, 0.8, 0.8, 0.8)
             assert not all(has_checked(0.8, 0.8) for _ in range(3))
@@ -326,7 +327,7 @@ UPLOADER = """
     store.put("key", "done")
     while sys.stdin.readline() == "\\n":
         print(store.get("key"))
-    store.put("large", "x" * 1000000)
+    store.put("large", "x" * %d)
     print("done")
 """
 
@@ -341,7 +342,7 @@ def test_a_gap_in_a_large_request_does_not_move_the_client(make_cluster):
         with ExitStack() as stack:
             other = stack.enter_context(fast.leading_out(node.client_port, listen=("127.0.0.1", port)))
             given = stack.enter_context(line.leading_out(node.client_port))
-            program = stack.enter_context(python_package.program(UPLOADER, given.address))
+            program = stack.enter_context(python_package.program(UPLOADER % 1_000_000, given.address))
             read_while_the_line_grows(program, line, *BEYOND_THE_GUIDE)
             line.set(Quality(1.7, MBIT / 10))
             given.passes.clear()
@@ -353,3 +354,24 @@ def test_a_gap_in_a_large_request_does_not_move_the_client(make_cluster):
             return fast.carried["out"]
 
     assert any(bytes_to_the_other() < 1000 for _ in range(3))
+
+
+@pytest.mark.long
+def test_an_early_leader_check_does_not_give_a_frozen_member_a_second_one(make_cluster):
+    """The request is acknowledged by TCP after the early check has started, but before a check is due."""
+
+    def checks_until_it_searches():
+        line, [node] = Line(), make_cluster(1, [f"AdvertiseClients=127.0.0.1:{free_port()}"]).nodes
+        with line.leading_out(node.client_port) as given:
+            with python_package.program(UPLOADER % 170_000, given.address) as program:
+                read_while_the_line_grows(program, line, *BEYOND_THE_GUIDE)
+                line.set(Quality(2.4, 30_000))
+                node.pause()
+                passed = []
+                given.on_passed, given.swallows = passed.append, 100
+                print("upload", file=program.stdin, flush=True)
+                wait_until("it dials again after the comparison", lambda: given.swallows < 99)
+                node.resume()
+                return b"".join(passed).count(LEADER_CHECK)
+
+    assert any(checks_until_it_searches() == 1 for _ in range(3))
