@@ -242,10 +242,10 @@ struct connection {
     uint64_t served_at;     /* when a call that needs a leader last succeeded */
     uint64_t checked_at;    /* when the last leader check ended */
     uint64_t check_started; /* when the running leader check started; 0: none is running */
+    uint64_t recount_at;    /* when an early check is due, and `unacknowledged` is counted again */
     /* How many sent bytes TCP had not acknowledged when the last leader check (health.c) started.
      * If the number has fallen since, the connection is slow but not dead. */
     int unacknowledged;
-    uint64_t recount_at; /* if the check started early, they are counted again when it is due */
     bool has_answered;   /* a response has arrived */
     bool check_due;      /* a leader check is due at once */
     bool is_late;        /* a comparison starts unless the leader check is answered soon */
