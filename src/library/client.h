@@ -246,9 +246,9 @@ struct connection {
     /* How many sent bytes TCP had not acknowledged when the last leader check (health.c) started.
      * If the number has fallen since, the connection is slow but not dead. */
     int unacknowledged;
-    bool has_answered;   /* a response has arrived */
-    bool check_due;      /* a leader check is due at once */
-    bool is_late;        /* a comparison starts unless the leader check is answered soon */
+    bool has_answered; /* a response has arrived */
+    bool check_due;    /* a leader check is due at once */
+    bool is_late;      /* a comparison starts unless the leader check is answered soon */
     /* The connection gets no new calls, but stays open for the calls that cannot be repeated. */
     bool abandoned;
     enum stage stage; /* how far the connection got, for ranking its error if it fails */
