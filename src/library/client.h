@@ -242,13 +242,11 @@ struct connection {
     uint64_t served_at;     /* when a call that needs a leader last succeeded */
     uint64_t checked_at;    /* when the last leader check ended */
     uint64_t check_started; /* when the running leader check started; 0: none is running */
-    uint64_t recount_at;    /* when an early check is due, and `unacknowledged` is counted again */
     /* How many sent bytes TCP had not acknowledged when the last leader check (health.c) started.
      * If the number has fallen since, the connection is slow but not dead. */
     int unacknowledged;
     bool has_answered; /* a response has arrived */
     bool check_due;    /* a leader check is due at once */
-    bool is_late;      /* a comparison starts unless the leader check is answered soon */
     /* The connection gets no new calls, but stays open for the calls that cannot be repeated. */
     bool abandoned;
     enum stage stage; /* how far the connection got, for ranking its error if it fails */
@@ -303,6 +301,7 @@ struct raftkv_client {
 
     /* The search for a node. */
     uint64_t comparison_started; /* 0: no comparison (comparison.c) is running */
+    uint64_t move_at;            /* when its winner may take over; 0: it has no winner yet */
     bool seeks_leader;           /* the current or last node is slow, or confirmed no leader */
     uint32_t jitter_percent;     /* a random factor for the delay between connection attempts */
     struct endpoint *preferred;  /* an endpoint to dial at once, or NULL */
@@ -548,8 +547,8 @@ void comparison_consider(struct connection *connection, uint64_t silent_at, uint
 bool comparison_has_tried(const struct candidate *candidate);
 /* Whether a running comparison has no use for a connection whose dial has taken `duration`. */
 bool comparison_rejects_dial(const struct raftkv_client *client, uint64_t duration);
-/* Whether the winner of a comparison is refused, because a move could make a call fail. */
-bool comparison_must_stay(const struct raftkv_client *client, const struct failure *leader_check);
+/* Whether a running comparison keeps the winner of the trials from becoming current now. */
+bool comparison_holds_back(struct connection *winner, const struct failure *leader_check);
 /* Ends a comparison that no other node has won in time. Call it in each loop iteration. */
 void comparison_turn(struct raftkv_client *client, uint64_t now);
 

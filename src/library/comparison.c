@@ -8,6 +8,9 @@
  *
  * All lines may have grown slow, and the traffic of many clients may nearly fill them. So search.c
  * dials each address only once, and starts a handshake only where the dial has been quick.
+ *
+ * The delay may be one request's, so the node gets a leader check before the client leaves. Without
+ * a winner, none is sent: health.c could take its TCP acknowledgement for a frozen node's progress.
  */
 #include <sys/param.h>
 
@@ -23,17 +26,12 @@ void comparison_consider(struct connection *connection, uint64_t silent_at, uint
 
     if (line->round_trip <= LATE_MS || line_allowance(line) == allowance ||
         client->current != connection || client->seeks_leader || candidates_count(client) <= 1 ||
-        !loop_is_due(&client->loop, line_transfers_until(line), now))
-        return;
-    if (!connection->is_late && !loop_is_due(&client->loop, silent_at + LATE_MS + allowance, now))
-        return;
-    /* health.c then starts a leader check, which ends in time if only the request is slow. */
-    connection->is_late = true;
-    if (!loop_is_due(&client->loop,
-                     (connection->check_started ?: now) + LEADER_QUESTION_MS + allowance, now))
+        !loop_is_due(&client->loop, line_transfers_until(line), now) ||
+        !loop_is_due(&client->loop, silent_at + LATE_MS + allowance, now))
         return;
     line_accept(line);
     client->comparison_started = now;
+    client->move_at = 0;
     client->seeks_leader = true;
     candidates_forget_failures(client);
     loop_wake(&client->loop, 0); /* to start the search */
@@ -49,11 +47,10 @@ bool comparison_rejects_dial(const struct raftkv_client *client, uint64_t durati
     return client->comparison_started && 2 * duration > client->current->line.round_trip;
 }
 
-bool comparison_must_stay(const struct raftkv_client *client, const struct failure *leader_check) {
+/* Whether a move could make a call fail. */
+static bool must_stay(const struct raftkv_client *client, const struct failure *leader_check) {
     const struct raftkv_pending *call;
 
-    if (!client->comparison_started)
-        return false;
     TAILQ_FOREACH (call, &client->current->sent, entry)
         if (fits_a_session(call->kind) && !call_may_retry(call, call->may_move))
             return true;
@@ -62,12 +59,42 @@ bool comparison_must_stay(const struct raftkv_client *client, const struct failu
            (client->user && !client->current->tls); /* most nodes refuse a plain password */
 }
 
+static void take_answer(void *data, Raftkv__V1__Response **response,
+                        const struct failure *failure) {
+    struct connection *connection = data;
+    struct raftkv_client *client = connection->client;
+
+    if (*response && leader_is_confirmed(failure) && client->current == connection &&
+        client->comparison_started) {
+        line_accept(&connection->line);
+        trials_stop(client);
+    }
+}
+
+bool comparison_holds_back(struct connection *winner, const struct failure *leader_check) {
+    struct raftkv_client *client = winner->client;
+    uint64_t now = loop_now();
+
+    if (!client->comparison_started)
+        return false;
+    if (must_stay(client, leader_check)) {
+        trials_stop(client);
+        return true;
+    }
+    if (client->move_at == 0) {
+        connection_ask_for_leader(client->current, take_answer);
+        client->move_at = now + LEADER_QUESTION_MS + line_allowance(&winner->line);
+    }
+    winner->trial.ask_at = client->move_at;
+    return now < client->move_at;
+}
+
 void comparison_turn(struct raftkv_client *client, uint64_t now) {
-    uint64_t started = client->comparison_started;
+    uint64_t started = client->comparison_started, since = MAX(started, client->move_at);
 
     /* If the node stays silent, health.c ends the comparison and starts a full search. */
     if (started && client->current->heard > started &&
         loop_is_due(&client->loop,
-                    started + MAX(client->current->line.round_trip, LEADER_QUESTION_MS), now))
+                    since + MAX(client->current->line.round_trip, LEADER_QUESTION_MS), now))
         trials_stop(client);
 }

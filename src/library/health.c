@@ -41,7 +41,6 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     bool has_served = connection->served_at > connection->check_started;
 
     connection->check_started = 0;
-    connection->is_late = false;
     connection->checked_at = loop_now();
     if (connection->source.fd < 0)
         return;
@@ -64,13 +63,9 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     }
 }
 
-/* A check that starts before it is due gets that much more time. */
-static void ask(struct connection *connection, uint64_t due, uint64_t now) {
-    struct raftkv_pending *call = connection_ask_for_leader(connection, take_answer);
-
-    call_set_deadline(call, call->deadline + MAX(due, now) - now);
+static void ask(struct connection *connection, uint64_t now) {
     connection->unacknowledged = queued(connection, SIOCOUTQ);
-    connection->recount_at = loop_is_due(&connection->client->loop, due, now) ? LOOP_NEVER : due;
+    connection_ask_for_leader(connection, take_answer);
     connection->check_started = now;
     connection->check_due = false;
     connection_flush(connection);
@@ -89,10 +84,6 @@ void connection_check(struct connection *connection, uint64_t now) {
         oldest = TAILQ_FIRST(&connection->output);
     if (oldest)
         comparison_consider(connection, MAX(oldest->sent_at, connection->heard), now);
-    if (loop_is_due(&connection->client->loop, connection->recount_at, now)) {
-        connection->unacknowledged = queued(connection, SIOCOUTQ);
-        connection->recount_at = LOOP_NEVER;
-    }
     if (connection->check_started)
         return;
     if (connection->check_due)
@@ -103,6 +94,6 @@ void connection_check(struct connection *connection, uint64_t now) {
         due = MAX(connection->heard, connection->checked_at) + SILENCE_MS + allowance;
     else
         return;
-    if (connection->is_late || loop_is_due(&connection->client->loop, due, now))
-        ask(connection, due, now);
+    if (loop_is_due(&connection->client->loop, due, now))
+        ask(connection, now);
 }

@@ -72,7 +72,7 @@ uint64_t line_accepted_allowance(const struct line *line) {
 }
 
 void line_accept(struct line *line) {
-    line->accepted = MAX(line->accepted, line->round_trip);
+    line->accepted = line->round_trip;
 }
 
 uint64_t line_transfers_until(const struct line *line) {

@@ -72,10 +72,8 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
     connection->trial.lacks_leader = !leader_is_confirmed(failure);
     if (connection->trial.lacks_leader && connection->client->current)
         return;
-    if (comparison_must_stay(connection->client, failure)) {
-        trials_stop(connection->client);
+    if (comparison_holds_back(connection, failure))
         return;
-    }
     connection->abandoned = false;
     client_evacuate(connection->client, line_allowance(&connection->line));
     adopt(connection, leader_is_confirmed(failure));

@@ -154,12 +154,33 @@ def test_a_client_whose_line_grows_slow_dials_a_balancer_once(make_cluster):
     assert (2, True) in results
 
 
+@pytest.mark.long
+def test_a_comparison_without_a_winner_sends_the_member_nothing(make_cluster):
+    """Any further request can delay the failover from a member that freezes just then."""
+
+    def has_checked():
+        line, [node] = Line(), make_cluster(1, [f"AdvertiseClients=127.0.0.1:{free_port()}"]).nodes
+        with line.leading_out(node.client_port) as given:
+            with python_package.program(READER % 60, given.address) as reader:
+                read_while_the_line_grows(reader, line, *BEYOND_THE_GUIDE)
+                passed = []
+                given.on_passed, given.swallows = passed.append, 100
+                read_while_the_line_grows(reader, line, 3.4, 3.4)
+                return given.swallows == 100 or LEADER_CHECK in b"".join(passed)
+
+    assert not all(has_checked() for _ in range(3))
+
+
 class NodeWithSlowRequests(FakeNode):
     def _reaction(self, request):
         if request.HasField("verify_leader"):
             return self._frame(raftkv.Response(id=request.id, verify_leader={}))
         answer = raftkv.Response(id=request.id, get={"item": {"value": b"done"}})
         return b"" if self.behaviour == "busy" else self._frame(answer)
+
+
+def has_read(node):
+    return any(request.HasField("get") for request in node.requests)
 
 
 def test_a_slow_request_after_slow_answers_does_not_move_the_client():
@@ -171,10 +192,10 @@ def test_a_slow_request_after_slow_answers_does_not_move_the_client():
                 with python_package.program(READER % 600, f"{given.address},{other.address}") as reader:
                     read_while_the_line_grows(reader, line, *BEYOND_THE_GUIDE)
                     line.set(Quality())
-                    node.behaviour, enough = "busy", len(node.requests) + 5
+                    node.behaviour, enough = "busy", len(node.requests) + 8
                     start_read(reader)
-                    wait_until("it keeps checking", lambda: len(node.requests) > enough or other.connections)
-                    return not other.connections
+                    wait_until("it keeps checking", lambda: len(node.requests) > enough or has_read(other))
+                    return other.requests and not has_read(other)
 
     assert any(stays() for _ in range(3))
 
@@ -297,7 +318,7 @@ def test_a_client_stays_if_the_faster_member_may_not_serve_it(obstacle):
             reader = stack.enter_context(python_package.program(text, f"{given.address},{other.address}"))
             read_while_the_line_grows(reader, line, *BEYOND_THE_GUIDE, 3.6, 3.6)
             assert other.requests
-            return any(request.HasField("get") for request in other.requests)
+            return has_read(other)
 
     assert any(moves() == (obstacle is None) for _ in range(3))
 
@@ -357,8 +378,8 @@ def test_a_gap_in_a_large_request_does_not_move_the_client(make_cluster):
 
 
 @pytest.mark.long
-def test_an_early_leader_check_does_not_give_a_frozen_member_a_second_one(make_cluster):
-    """The request is acknowledged by TCP after the early check has started, but before a check is due."""
+def test_a_comparison_does_not_give_a_frozen_member_a_second_leader_check(make_cluster):
+    """The request is acknowledged by TCP after the comparison has started, but before a check is due."""
 
     def checks_until_it_searches():
         line, [node] = Line(), make_cluster(1, [f"AdvertiseClients=127.0.0.1:{free_port()}"]).nodes
