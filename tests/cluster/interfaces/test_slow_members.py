@@ -184,7 +184,7 @@ def has_read(node):
 
 
 def test_a_slow_request_after_slow_answers_does_not_move_the_client():
-    """A move would end a write without a session with an unknown outcome."""
+    """A move would start the request again."""
 
     def stays():
         with closing(NodeWithSlowRequests("idle")) as node, closing(NodeWithSlowRequests("idle")) as other:
@@ -198,6 +198,33 @@ def test_a_slow_request_after_slow_answers_does_not_move_the_client():
                     return other.requests and not has_read(other)
 
     assert any(stays() for _ in range(3))
+
+
+READER_THAT_GIVES_UP = """
+    import contextlib, sys
+    store = raftkv.Client(timeout=7)
+    while sys.stdin.readline():
+        with contextlib.suppress(raftkv.Error):
+            store.get("key")
+        print("done")
+"""
+
+
+@pytest.mark.long
+def test_a_member_that_has_been_prompt_in_a_comparison_is_left_when_it_grows_slow():
+    def stays_and_then_moves():
+        with closing(NodeWithSlowRequests("idle")) as node, closing(NodeWithSlowRequests("idle")) as other:
+            with (line := Line()).leading_out(node.listener.getsockname()[1]) as given:
+                endpoints = f"{given.address},{other.address}"
+                with python_package.program(READER_THAT_GIVES_UP, endpoints) as reader:
+                    read_while_the_line_grows(reader, line, *BEYOND_THE_GUIDE)
+                    node.behaviour = "busy"
+                    read_while_the_line_grows(reader, line, 0)
+                    has_stayed, node.behaviour = other.requests and not has_read(other), "idle"
+                    read_while_the_line_grows(reader, line, *BEYOND_THE_GUIDE, 3.6, 3.6)
+                    return has_stayed and has_read(other)
+
+    assert any(stays_and_then_moves() for _ in range(3))
 
 
 @pytest.mark.long
