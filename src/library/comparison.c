@@ -29,7 +29,7 @@ void comparison_consider(struct connection *connection, uint64_t silent_at, uint
         !loop_is_due(&client->loop, line_transfers_until(line), now) ||
         !loop_is_due(&client->loop, silent_at + LATE_MS + allowance, now))
         return;
-    line_accept(line);
+    line->accepted = line->round_trip;
     client->comparison_started = now;
     client->move_at = 0;
     client->seeks_leader = true;
@@ -66,7 +66,7 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
 
     if (*response && leader_is_confirmed(failure) && client->current == connection &&
         client->comparison_started) {
-        line_accept(&connection->line);
+        connection->line.accepted = connection->line.round_trip;
         trials_stop(client);
     }
 }

@@ -71,10 +71,6 @@ uint64_t line_accepted_allowance(const struct line *line) {
     return allowance_for(MIN(line->round_trip, line->accepted));
 }
 
-void line_accept(struct line *line) {
-    line->accepted = line->round_trip;
-}
-
 uint64_t line_transfers_until(const struct line *line) {
     uint64_t upload = uploads_until(line), download = moves_until(line->download, 0);
 

@@ -41,8 +41,6 @@ void line_note_part(struct line *line, uint64_t now);
 uint64_t line_allowance(const struct line *line);
 /* Likewise, but for at most the accepted round trip; see comparison.c. */
 uint64_t line_accepted_allowance(const struct line *line);
-/* Accepts the measured round trip. */
-void line_accept(struct line *line);
 /* Returns until when the line counts as carrying a large request or response, or 0. */
 uint64_t line_transfers_until(const struct line *line);
 /* Whether one request or response has been holding up the connection for a second or more. */

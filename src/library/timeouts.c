@@ -110,10 +110,8 @@ bool calls_woken(struct raftkv_client *client, uint64_t now) {
     struct connection *connection;
 
     send_delayed(client, now);
-    if (client->deadline > now) {
-        loop_wake(&client->loop, client->deadline);
+    if (!loop_is_due(&client->loop, client->deadline, now))
         return false;
-    }
     client->deadline = LOOP_NEVER;
     calls_expire(&client->waiting, now);
     calls_expire(&client->delayed, now);

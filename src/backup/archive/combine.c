@@ -1,6 +1,5 @@
 /* Combines the files of each past minute, hour and day, up to a size. */
 #include <errno.h>
-#include <fcntl.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 

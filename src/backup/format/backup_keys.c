@@ -31,9 +31,15 @@ static int seek_to_start(struct backup_keys *keys, struct failure *failure) {
     return r;
 }
 
+static void end_pass(struct backup_keys *keys) {
+    snapshot_chunk_deinit(&keys->chunk);
+    backup_file_deinit(&keys->file);
+    keys->next = keys->passed = 0;
+}
+
 static int begin_pass(struct backup_keys *keys, struct backup_header *ret,
                       struct failure *failure) {
-    backup_keys_rewind(keys);
+    end_pass(keys);
     keys->file = (struct backup_file){.fd = keys->fd, .head = keys->head};
     return seek_to_start(keys, failure) ?: backup_file_begin(&keys->file, ret, failure);
 }
@@ -93,7 +99,7 @@ int backup_keys_verify(struct backup_keys *keys, struct failure *failure) {
         backup_show_progress(keys->context, "checking the backup", keys->file.offset, keys->size);
     }
     backup_file_count(&keys->file, &keys->summary);
-    backup_keys_rewind(keys);
+    end_pass(keys);
     return r == ERROR_NOT_FOUND ? 0 : r;
 }
 
@@ -141,14 +147,8 @@ int backup_keys_next(struct backup_keys *keys, const struct snapshot_record **re
     return r ?: ERROR_NOT_FOUND;
 }
 
-void backup_keys_rewind(struct backup_keys *keys) {
-    snapshot_chunk_deinit(&keys->chunk);
-    backup_file_deinit(&keys->file);
-    keys->next = keys->passed = 0;
-}
-
 void backup_keys_deinit(struct backup_keys *keys) {
-    backup_keys_rewind(keys);
+    end_pass(keys);
     backup_summary_deinit(&keys->summary);
     for (size_t i = 0; i < keys->tombstones_count; i++)
         protobuf_c_message_free_unpacked(&keys->tombstones[i]->base, NULL);

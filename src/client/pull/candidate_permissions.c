@@ -9,7 +9,6 @@
  */
 #include "client/pull/candidate_permissions.h"
 
-#include <errno.h>
 #include <limits.h>
 #include <linux/fs.h>
 #include <sys/ioctl.h>

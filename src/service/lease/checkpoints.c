@@ -296,10 +296,6 @@ static bool clock_needs_saving(const struct leases *leases) {
     return checkpoints->saved > 0 && leases->time > last + period;
 }
 
-static bool waits_for_retry(const struct service *service) {
-    return service->host->now(service->host) < service->leases->checkpoints.retry_at;
-}
-
 /* A periodic review does not wait for the checkpoints in flight. On a slow disk, steady puts with a
  * TTL keep some in flight all the time. */
 static bool review_is_due(const struct service *service) {
@@ -316,7 +312,7 @@ static bool has_work(const struct service *service) {
 
     return (review_is_due(service) ||
             (queue_length(checkpoints) > 0 && list_empty(&checkpoints->in_flight))) &&
-           !waits_for_retry(service);
+           service->host->now(service->host) >= checkpoints->retry_at;
 }
 
 bool checkpoints_are_due(const struct service *service) {

@@ -30,7 +30,7 @@ static void a_line_that_grows_slow_is_not_accepted_by_itself(void **fixture) {
     answer(LINE_PROMPT, SLOW_MS);
     assert_true(line_allowance(&line) > SLOW_MS);
     assert_int_equal(line_accepted_allowance(&line), 0);
-    line_accept(&line);
+    line.accepted = line.round_trip;
     assert_int_equal(line_accepted_allowance(&line), line_allowance(&line));
 }
 
