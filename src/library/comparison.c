@@ -85,7 +85,7 @@ bool comparison_holds_back(struct connection *winner, const struct failure *lead
         connection_ask_for_leader(client->current, take_answer);
         client->move_at = now + LEADER_QUESTION_MS + line_allowance(&winner->line);
     }
-    winner->trial.ask_at = client->move_at;
+    winner->trial.ask_at = MIN(winner->trial.ask_at, client->move_at);
     return now < client->move_at;
 }
 

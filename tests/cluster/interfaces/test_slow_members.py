@@ -423,3 +423,32 @@ def test_a_comparison_does_not_give_a_frozen_member_a_second_leader_check(make_c
                 return b"".join(passed).count(LEADER_CHECK)
 
     assert any(checks_until_it_searches() == 1 for _ in range(3))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("fault", ["freezes", "closes"])
+def test_the_winner_of_a_comparison_takes_over_as_soon_as_the_member_has_failed(make_cluster, fault):
+    """The winner's first answer takes 4 s, so a member that is only slow would get 8.4 s to beat it."""
+
+    def seconds_after_the_win():
+        line, other, port, passed = Line(), Line(Quality(2)), free_port(), []
+        [node] = make_cluster(1, [f"AdvertiseClients=127.0.0.1:{port}"]).nodes
+        with ExitStack() as stack:
+            stack.enter_context(other.leading_out(node.client_port, listen=("127.0.0.1", port)))
+            member = stack.enter_context(Proxy(node.client_port))
+            given = stack.enter_context(line.leading_out(member.listener.getsockname()[1]))
+            reader = stack.enter_context(python_package.program(READER % 60, given.address))
+            read_while_the_line_grows(reader, line, *BEYOND_THE_GUIDE)
+            member.passes.clear()
+            line.set(Quality())
+            given.on_passed, given.swallows = passed.append, 100
+            start_read(reader)
+            wait_until("the win adds a second check", lambda: b"".join(passed).count(LEADER_CHECK) > 1)
+            won = time.monotonic()
+            other.set(Quality())
+            if fault == "closes":
+                given.cut()
+            assert reader.stdout.readline() == "done\n"
+            return time.monotonic() - won
+
+    assert any(seconds_after_the_win() < 6.5 for _ in range(3))
