@@ -96,8 +96,9 @@ node does not confirm that within 1 s, the client moves to a node that does. A w
 node, and fails soon afterwards with Timeout and _outcome_unknown_. A round trip above 0.3 s extends these times, but not the
 request's timeout. If the round trip grows beyond 2 s, the client tries the others once, and moves if one is much faster. The new node
 may be behind, as after any move. The client stays with a slow node that it has chosen, even if a faster one returns. It also
-stays if a write without a session is in flight at that moment, if it uses a password without TLS, if the other node confirms its
-leader only after a login (_EtcdAccessRules_=yes), or if a load balancer leads it to the same node again.
+stays if it is idle at that moment, with no request, watch or session, or if a write without a session is in flight. The same holds
+if it uses a password without TLS, if the other node confirms its leader only after a login (_EtcdAccessRules_=yes), or if a load
+balancer leads it to the same node again.
 The client does not leave a node during a large request or response. Through a proxy, it
 sees a request's progress only if the node runs 0.6.0 or later.
 
