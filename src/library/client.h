@@ -242,9 +242,9 @@ struct connection {
     uint64_t served_at;     /* when a call that needs a leader last succeeded */
     uint64_t checked_at;    /* when the last leader check ended */
     uint64_t check_started; /* when the running leader check started; 0: none is running */
-    /* How many sent bytes TCP had not acknowledged when the last leader check (health.c) started.
-     * If the number has fallen since, the connection is slow but not dead. */
-    int unacknowledged;
+    /* The bytes that TCP had not acknowledged when the last leader check started, less `uncounted`
+     * for that of a comparison. If fewer remain, the connection is slow but not dead. */
+    int unacknowledged, uncounted;
     bool has_answered; /* a response has arrived */
     bool check_due;    /* a leader check is due at once */
     /* The connection gets no new calls, but stays open for the calls that cannot be repeated. */

@@ -9,8 +9,8 @@
  * All lines may have grown slow, and the traffic of many clients may nearly fill them. So search.c
  * dials each address only once, and starts a handshake only where the dial has been quick.
  *
- * The delay may be one request's, so the node gets a leader check before the client leaves. Without
- * a winner, none is sent: health.c could take its TCP acknowledgement for a frozen node's progress.
+ * The delay may be one request's, so the node gets a leader check once another has won. health.c
+ * must not take the TCP acknowledgement of that check for the progress of a frozen node.
  */
 #include <sys/param.h>
 
@@ -18,6 +18,7 @@
 
 /* A line that guide/two-sites.md supports is no reason to move: a faster node may serve worse. */
 enum { LATE_MS = 2000 };
+enum { CHECK_SIZE_MAX = 64 }; /* the bytes of a leader check, with TLS */
 
 void comparison_consider(struct connection *connection, uint64_t silent_at, uint64_t now) {
     struct raftkv_client *client = connection->client;
@@ -62,12 +63,12 @@ static bool must_stay(const struct raftkv_client *client, const struct failure *
 static void take_answer(void *data, Raftkv__V1__Response **response,
                         const struct failure *failure) {
     struct connection *connection = data;
-    struct raftkv_client *client = connection->client;
 
-    if (*response && leader_is_confirmed(failure) && client->current == connection &&
-        client->comparison_started) {
+    connection->uncounted = 0;
+    if (*response && leader_is_confirmed(failure) && connection->client->current == connection &&
+        connection->client->comparison_started) {
         connection->line.accepted = connection->line.round_trip;
-        trials_stop(client);
+        trials_stop(connection->client);
     }
 }
 
@@ -82,6 +83,7 @@ bool comparison_holds_back(struct connection *winner, const struct failure *lead
         return true;
     }
     if (client->move_at == 0) {
+        client->current->uncounted = CHECK_SIZE_MAX;
         connection_ask_for_leader(client->current, take_answer);
         client->move_at = now + LEADER_QUESTION_MS + line_allowance(&winner->line);
     }

@@ -64,7 +64,7 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
 }
 
 static void ask(struct connection *connection, uint64_t now) {
-    connection->unacknowledged = queued(connection, SIOCOUTQ);
+    connection->unacknowledged = queued(connection, SIOCOUTQ) - connection->uncounted;
     connection_ask_for_leader(connection, take_answer);
     connection->check_started = now;
     connection->check_due = false;

@@ -70,9 +70,8 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
     if (!connection->on_trial || !connection->trial.is_accepted)
         return;
     connection->trial.lacks_leader = !leader_is_confirmed(failure);
-    if (connection->trial.lacks_leader && connection->client->current)
-        return;
-    if (comparison_holds_back(connection, failure))
+    if ((connection->trial.lacks_leader && connection->client->current) ||
+        comparison_holds_back(connection, failure))
         return;
     connection->abandoned = false;
     client_evacuate(connection->client, line_allowance(&connection->line));

@@ -1,12 +1,15 @@
 """While any address answers promptly, a client leaves one that grows slow or freezes. The client is given
 only a proxy, and learns the node's own address from the list of members."""
 
+import ctypes
 import itertools
 import re
 import signal
 import socket
+import struct
 import time
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -452,3 +455,49 @@ def test_the_winner_of_a_comparison_takes_over_as_soon_as_the_member_has_failed(
             return time.monotonic() - won
 
     assert any(seconds_after_the_win() < 6.5 for _ in range(3))
+
+
+def unacknowledged_bytes(port):
+    sizes = re.findall(rf":{port:04X} 01 (\w+):", Path("/proc/net/tcp").read_text())
+    return sum(int(size, 16) for size in sizes)
+
+
+@contextmanager
+def dropping_packets(one):
+    """The kernel acknowledges nothing that arrives at this socket meanwhile."""
+    attach_filter, detach_filter, return_constant = 26, 27, 6
+    program = ctypes.create_string_buffer(struct.pack("HBBI", return_constant, 0, 0, 0))
+    one.setsockopt(socket.SOL_SOCKET, attach_filter, struct.pack("HP", 1, ctypes.addressof(program)))
+    yield
+    one.setsockopt(socket.SOL_SOCKET, detach_filter, 0)
+
+
+@pytest.mark.long
+def test_the_leader_check_of_a_comparison_does_not_delay_the_failover_if_the_winner_fails(make_cluster):
+    """TCP acknowledges that check only after the regular one has started. That is no sign of progress."""
+
+    def checks_until_it_searches():
+        line, port, passed = Line(), free_port(), []
+        [node] = make_cluster(1, [f"AdvertiseClients=127.0.0.1:{port}"]).nodes
+        with ExitStack() as stack:
+            winner = Line(Quality(0.9)).leading_out(node.client_port, listen=("127.0.0.1", port))
+            stack.enter_context(winner)
+            member = stack.enter_context(Proxy(node.client_port))
+            given = stack.enter_context(line.leading_out(member.listener.getsockname()[1]))
+            reader = stack.enter_context(python_package.program(READER % 60, given.address))
+            read_while_the_line_grows(reader, line, *BEYOND_THE_GUIDE)
+            member.passes.clear()
+            line.set(Quality())
+            given.on_passed, given.swallows = passed.append, 100
+            backlog = partial(unacknowledged_bytes, given.listener.getsockname()[1])
+            start_read(reader)
+            wait_until("the comparison has started", lambda: winner.connections and given.swallows < 100)
+            with dropping_packets(given.sockets[0]):
+                wait_until("the member gets the check of the comparison", backlog)
+                first, winner.swallows = backlog(), 100
+                winner.cut()
+                wait_until("it gets the regular check", lambda: backlog() > first)
+            wait_until("it keeps dialling", lambda: given.swallows < 98)
+            return b"".join(passed).count(LEADER_CHECK)
+
+    assert any(checks_until_it_searches() == 3 for _ in range(3))  # the third is the connection's new trial
