@@ -378,7 +378,7 @@ UPLOADER = """
     store.put("key", "done")
     while sys.stdin.readline() == "\\n":
         print(store.get("key"))
-    store.put("large", "x" * %d)
+    store.put("large", "x" * 1_000_000)
     print("done")
 """
 
@@ -393,7 +393,7 @@ def test_a_gap_in_a_large_request_does_not_move_the_client(make_cluster):
         with ExitStack() as stack:
             other = stack.enter_context(fast.leading_out(node.client_port, listen=("127.0.0.1", port)))
             given = stack.enter_context(line.leading_out(node.client_port))
-            program = stack.enter_context(python_package.program(UPLOADER % 1_000_000, given.address))
+            program = stack.enter_context(python_package.program(UPLOADER, given.address))
             read_while_the_line_grows(program, line, *BEYOND_THE_GUIDE)
             line.set(Quality(1.7, MBIT / 10))
             given.passes.clear()
@@ -407,6 +407,16 @@ def test_a_gap_in_a_large_request_does_not_move_the_client(make_cluster):
     assert any(bytes_to_the_other() < 1000 for _ in range(3))
 
 
+@contextmanager
+def dropping_packets(one):
+    """The kernel acknowledges nothing that arrives at this socket meanwhile."""
+    attach_filter, detach_filter, return_constant = 26, 27, 6
+    program = ctypes.create_string_buffer(struct.pack("HBBI", return_constant, 0, 0, 0))
+    one.setsockopt(socket.SOL_SOCKET, attach_filter, struct.pack("HP", 1, ctypes.addressof(program)))
+    yield
+    one.setsockopt(socket.SOL_SOCKET, detach_filter, 0)
+
+
 @pytest.mark.long
 def test_a_comparison_does_not_give_a_frozen_member_a_second_leader_check(make_cluster):
     """The request is acknowledged by TCP after the comparison has started, but before a check is due."""
@@ -414,13 +424,14 @@ def test_a_comparison_does_not_give_a_frozen_member_a_second_leader_check(make_c
     def checks_until_it_searches():
         line, [node] = Line(), make_cluster(1, [f"AdvertiseClients=127.0.0.1:{free_port()}"]).nodes
         with line.leading_out(node.client_port) as given:
-            with python_package.program(UPLOADER % 170_000, given.address) as program:
-                read_while_the_line_grows(program, line, *BEYOND_THE_GUIDE)
-                line.set(Quality(2.4, 30_000))
+            with python_package.program(READER % 60, given.address) as reader:
+                read_while_the_line_grows(reader, line, *BEYOND_THE_GUIDE)
                 node.pause()
                 passed = []
                 given.on_passed, given.swallows = passed.append, 100
-                print("upload", file=program.stdin, flush=True)
+                with dropping_packets(given.sockets[0]):
+                    start_read(reader)
+                    wait_until("the comparison has started", lambda: given.swallows < 100)
                 wait_until("it dials again after the comparison", lambda: given.swallows < 99)
                 node.resume()
                 return b"".join(passed).count(LEADER_CHECK)
@@ -460,16 +471,6 @@ def test_the_winner_of_a_comparison_takes_over_as_soon_as_the_member_has_failed(
 def unacknowledged_bytes(port):
     sizes = re.findall(rf":{port:04X} 01 (\w+):", Path("/proc/net/tcp").read_text())
     return sum(int(size, 16) for size in sizes)
-
-
-@contextmanager
-def dropping_packets(one):
-    """The kernel acknowledges nothing that arrives at this socket meanwhile."""
-    attach_filter, detach_filter, return_constant = 26, 27, 6
-    program = ctypes.create_string_buffer(struct.pack("HBBI", return_constant, 0, 0, 0))
-    one.setsockopt(socket.SOL_SOCKET, attach_filter, struct.pack("HP", 1, ctypes.addressof(program)))
-    yield
-    one.setsockopt(socket.SOL_SOCKET, detach_filter, 0)
 
 
 @pytest.mark.long
