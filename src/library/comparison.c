@@ -48,14 +48,15 @@ bool comparison_rejects_dial(const struct raftkv_client *client, uint64_t durati
     return client->comparison_started && 2 * duration > client->current->line.round_trip;
 }
 
-/* Whether a move could make a call fail. */
+/* Whether a move could make a call fail, or would repeat a large request or response. */
 static bool must_stay(const struct raftkv_client *client, const struct failure *leader_check) {
     const struct raftkv_pending *call;
 
     TAILQ_FOREACH (call, &client->current->sent, entry)
         if (fits_a_session(call->kind) && !call_may_retry(call, call->may_move))
             return true;
-    return client->current->written > 0 ||          /* a large request is partly sent */
+    return client->current->written > 0 || client->current->input.size > 0 ||
+           line_transfers_until(&client->current->line) > loop_now() ||
            leader_check ||                          /* Unauthenticated does not prove a leader */
            (client->user && !client->current->tls); /* most nodes refuse a plain password */
 }
@@ -74,7 +75,6 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
 
 bool comparison_holds_back(struct connection *winner, const struct failure *leader_check) {
     struct raftkv_client *client = winner->client;
-    uint64_t now = loop_now();
 
     if (!client->comparison_started)
         return false;
@@ -85,10 +85,10 @@ bool comparison_holds_back(struct connection *winner, const struct failure *lead
     if (client->move_at == 0) {
         client->current->uncounted = CHECK_SIZE_MAX;
         connection_ask_for_leader(client->current, take_answer);
-        client->move_at = now + LEADER_QUESTION_MS + line_allowance(&winner->line);
+        client->move_at = loop_now() + LEADER_QUESTION_MS + line_allowance(&winner->line);
     }
     winner->trial.ask_at = MIN(winner->trial.ask_at, client->move_at);
-    return now < client->move_at;
+    return loop_now() < client->move_at;
 }
 
 void comparison_turn(struct raftkv_client *client, uint64_t now) {

@@ -502,3 +502,38 @@ def test_the_leader_check_of_a_comparison_does_not_delay_the_failover_if_the_win
             return b"".join(passed).count(LEADER_CHECK)
 
     assert any(checks_until_it_searches() == 3 for _ in range(3))  # the third is the connection's new trial
+
+
+TRANSFERRER = """
+    import sys
+    store = raftkv.Client(timeout=60)
+    store.put("key", "done")
+    store.put("large", "x" * 40_000)
+    while sys.stdin.readline() == "\\n":
+        print(store.get("key"))
+    store.%s
+    print("done")
+"""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("call", ['get("large")', 'put("large", "x" * 40_000)'], ids=["response", "request"])
+def test_a_transfer_that_shows_progress_during_a_comparison_does_not_move_the_client(make_cluster, call):
+    """A move would repeat the transfer. The request fits into the socket, so only receipts show that."""
+
+    def bytes_through_the_other():
+        line, fast, port = Line(), Line(Quality(0.6)), free_port()
+        [node] = make_cluster(1, [f"AdvertiseClients=127.0.0.1:{port}"]).nodes
+        with ExitStack() as stack:
+            other = stack.enter_context(fast.leading_out(node.client_port, listen=("127.0.0.1", port)))
+            given = stack.enter_context(line.leading_out(node.client_port))
+            program = stack.enter_context(python_package.program(TRANSFERRER % call, given.address))
+            read_while_the_line_grows(program, line, *TO_A_SATELLITE)
+            line.set(Quality(2.4, 5000))
+            read(program)
+            given.swallows = 100
+            print("transfer", file=program.stdin, flush=True)
+            assert program.stdout.readline() == "done\n" and other.connections
+            return sum(fast.carried.values())
+
+    assert any(bytes_through_the_other() < 5000 for _ in range(3))
