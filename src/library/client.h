@@ -245,11 +245,11 @@ struct connection {
     /* The bytes that TCP had not acknowledged when the last leader check started, less `uncounted`
      * for that of a comparison. If fewer remain, the connection is slow but not dead. */
     int unacknowledged, uncounted;
+    enum stage stage;  /* how far the connection got, for ranking its error if it fails */
     bool has_answered; /* a response has arrived */
     bool check_due;    /* a leader check is due at once */
     /* The connection gets no new calls, but stays open for the calls that cannot be repeated. */
     bool abandoned;
-    enum stage stage; /* how far the connection got, for ranking its error if it fails */
 
     bool on_trial;
     struct trial trial;
