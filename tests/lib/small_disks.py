@@ -10,6 +10,7 @@ import pytest
 
 from lib.rights import refusal_of
 from lib.values import MIB
+from lib.waiting import wait_until
 
 DISK = 320 * MIB
 MOUNT = 'mount -t tmpfs -o size=%d,nr_inodes=4096,mode=0700 tmpfs "$0" && exec "$@"'
@@ -49,6 +50,10 @@ class Disk:
         with suppress(OSError):
             for number in count():
                 (self.path / f"filler-{number}").touch()
+
+    def wait_for_ballast(self):
+        """A node builds its ballast shortly after its start, and only if the disk has free space."""
+        wait_until("the node has its ballast", lambda: (self.path / "ballast").stat().st_size >= 32 * MIB)
 
     def take_ballast(self):
         """Deletes the node's ballast file, and fills the disk, including that space."""

@@ -197,6 +197,7 @@ def test_a_repair_that_lacks_space_deletes_the_damaged_files(make_cluster, lost,
     with own_disk(node) as disk:
         node.start()
         cluster.add(node)
+        disk.wait_for_ballast()
         pairs = ((b"large/%d" % number, random_value(MIB)) for number in range(80))
         cluster.put_each(cluster.nodes[0], pairs)
         cluster.wait_until_all_are_equal()

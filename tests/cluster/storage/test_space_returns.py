@@ -45,10 +45,6 @@ def assert_fits(client, total, count, size):
         wait_until(f"there is space for {batch[0]}", lambda: put_all(client, batch, size))
 
 
-def wait_for_ballast(disk):
-    wait_until("the node has its ballast", lambda: (disk.path / "ballast").stat().st_size >= 32 * MIB)
-
-
 @pytest.fixture
 def node(make_node):
     return make_node(bootstrap=True, settings=SETTINGS)
@@ -60,7 +56,7 @@ def test_a_large_delete_on_a_full_disk_frees_space_across_a_restart(node, delete
     keys = next(batches(b"deleted", count))
     with own_disk(node, (count + 130) * MIB) as disk:
         node.start()
-        wait_for_ballast(disk)
+        disk.wait_for_ballast()
         with node.client() as client:
             lease = client.call("grant_lease", ttl_ms=5000).lease if deleted_by == "expiry" else 0
             for key in keys:
@@ -111,7 +107,7 @@ def test_scattered_deletes_free_space(node, size):
     count = 100_000 // size
     with own_disk(node, 128 * MIB) as disk:
         node.start()
-        wait_for_ballast(disk)  # otherwise the first keys would get the ballast's space too
+        disk.wait_for_ballast()  # otherwise the first keys would get the ballast's space too
         with node.client() as client:
             keys = fill(client, b"old", count, size)
             assert len(keys) * size > 24 * MIB
@@ -125,6 +121,7 @@ def test_scattered_deletes_free_space(node, size):
 def test_deleting_a_range_of_long_keys_frees_space_on_a_disk_that_others_have_filled(node):
     with own_disk(node, 200 * MIB) as disk:
         node.start()
+        disk.wait_for_ballast()
         with node.client() as client:
             for _ in range(200):
                 keys = [b"long/" + random_value(4000) for _ in range(100)]
@@ -138,7 +135,7 @@ def test_deleting_a_range_of_long_keys_frees_space_on_a_disk_that_others_have_fi
 def test_a_disk_that_fills_up_before_small_keys_are_flushed_still_allows_deletes(node):
     with own_disk(node, 160 * MIB) as disk:
         node.start()
-        wait_for_ballast(disk)
+        disk.wait_for_ballast()
         with node.client() as client:
             assert_fits(client, 10_000, 125, 200)
         for number, end in enumerate([node.kill, node.stop, node.kill]):
