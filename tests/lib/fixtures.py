@@ -2,6 +2,7 @@
 
 RAFTKV_BUILD names the build directory whose programs are tested; scripts/test sets it."""
 
+import gc
 import os
 import shutil
 import signal
@@ -28,6 +29,11 @@ JOURNAL_LINES = 40
 def pytest_collection_modifyitems(config, items):
     if not config.getoption("-m"):
         items[:] = [item for item in items if not item.get_closest_marker("long")]
+
+
+def pytest_collection_finish():
+    """On a busy machine, a garbage collection over all collected tests stops every proxy for a second."""
+    gc.freeze()
 
 
 def _end(number, frame):

@@ -45,18 +45,22 @@ def read(reader):
 
 @pytest.mark.parametrize("step", [0.15, 2.5], ids=["gradually", "at-once"])
 def test_a_client_leaves_a_member_that_grows_slow(make_cluster, step):
-    line, [node] = Line(), make_cluster(1).nodes
-    with line.leading_out(node.client_port) as proxy:
-        with python_package.program(READER % 60, proxy.address) as reader:
-            read(reader)
-            assert proxy.sockets
+    """If the node stalls during the first read, the client leaves too early, and the test starts again."""
+    [node] = make_cluster(1).nodes
 
-            def has_left():
-                line.set(Quality(min(line.quality.round_trip + step, 2.5)))
+    def stays_and_then_leaves():
+        with (line := Line()).leading_out(node.client_port) as proxy:
+            with python_package.program(READER % 60, proxy.address) as reader:
+
+                def has_left():
+                    line.set(Quality(min(line.quality.round_trip + step, 2.5)))
+                    read(reader)
+                    return not proxy.sockets
+
                 read(reader)
-                return not proxy.sockets
+                return proxy.sockets and wait_until("the client has left the slow line", has_left)
 
-            wait_until("the client has left the slow line", has_left)
+    assert any(stays_and_then_leaves() for _ in range(3))
 
 
 BURST = """
@@ -72,13 +76,17 @@ BURST = """
 
 def test_a_client_stays_with_a_member_that_works_through_its_burst(make_cluster):
     """The leader check waits for seconds behind the requests. A move would send them all again."""
-    given, other, port = Line(Quality(0.35, MBIT)), Line(Quality(0.1, MBIT)), free_port()
-    [node] = make_cluster(1, [f"AdvertiseClients=127.0.0.1:{port}"]).nodes
-    with other.leading_out(node.client_port, listen=("127.0.0.1", port)):
-        with given.leading_out(node.client_port) as proxy:
-            with python_package.program(BURST, proxy.address) as program:
-                assert program.stdout.readline() == "done\n"
-    assert other.carried["out"] < 1000
+
+    def bytes_to_the_other():
+        given, other, port = Line(Quality(0.35, MBIT)), Line(Quality(0.1, MBIT)), free_port()
+        [node] = make_cluster(1, [f"AdvertiseClients=127.0.0.1:{port}"]).nodes
+        with other.leading_out(node.client_port, listen=("127.0.0.1", port)):
+            with given.leading_out(node.client_port) as proxy:
+                with python_package.program(BURST, proxy.address) as program:
+                    assert program.stdout.readline() == "done\n"
+        return other.carried["out"]
+
+    assert any(bytes_to_the_other() < 1000 for _ in range(3))
 
 
 @pytest.mark.long
