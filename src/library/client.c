@@ -54,7 +54,8 @@ static bool is_idle(const struct connection *connection) {
 
     return (!last || last->is_rest) && TAILQ_EMPTY(&connection->sent) &&
            TAILQ_EMPTY(&connection->watches) && list_empty(&connection->late_answers) &&
-           connection != connection->client->backup_source;
+           connection != connection->client->backup_source &&
+           (connection != connection->client->former || LIST_EMPTY(&connection->client->sessions));
 }
 
 static void close_if_unused(struct connection *connection, uint64_t now) {

@@ -250,7 +250,12 @@ void client_evacuate(struct raftkv_client *client, uint64_t allowance) {
 
     if (client->current) {
         failure_set(&failure, ERROR_NO_LEADER, "%s has no leader.", client->current->address);
-        client_abandon(client->current, &failure);
+        if (client->comparison_started) {
+            client->former = client->current;
+            client_suspect(client->former, &failure); /* cancels the watches there */
+        } else {
+            client_abandon(client->current, &failure);
+        }
     }
     TAILQ_FOREACH (connection, &client->connections, entry) {
         if (!connection->abandoned || line_transfers_until(&connection->line) > now)
@@ -297,6 +302,8 @@ void client_lost(struct connection *connection, const struct failure *failure, b
     late_forget_all(connection);
     if (client->backup_source == connection)
         client->backup_source = NULL;
+    if (client->former == connection)
+        client->former = NULL;
     while ((call = TAILQ_FIRST(&connection->sent)))
         call_lost(call, failure, untouched);
     while ((call = TAILQ_FIRST(&connection->watches)))

@@ -35,7 +35,7 @@ struct raftkv_session {
     /* Set from the first renewal through the spare client until a renewal succeeds without that
      * client. */
     bool needs_spare;
-    struct raftkv_pending *spare_call;
+    struct raftkv_pending *spare_call, *former_call;
     uint64_t renew_at, spare_at;
     /* How long the last grant or renewal took, or had run when its node gave up. The slow line may
      * lie between that node and the leader, where the connection cannot measure it. */
@@ -183,6 +183,7 @@ static void end(struct raftkv_session *session, const struct failure *failure) {
     struct raftkv_pending *call;
 
     session->call = raftkv_pending_cancel(session->call);
+    session->former_call = raftkv_pending_cancel(session->former_call);
     late_forget(&session->late);
     leave_spare(session);
     set_state(session, RAFTKV_SESSION_ENDED);
@@ -361,6 +362,34 @@ static struct raftkv_pending *renew(struct raftkv_session *session, struct raftk
     return call;
 }
 
+static void take_former_renewed(void *data, Raftkv__V1__Response **response,
+                                const struct failure *failure) {
+    struct raftkv_session *session = data;
+
+    session->former_call = NULL;
+    if (!*response)
+        return;
+    /* Only the current node may end the session: this connection may have an outdated login. */
+    if (failure || (*response)->renew_leases->n_ended > 0)
+        session->client->former = NULL;
+    else if (session->client->sent_at > session->confirmed_at)
+        note_renewed(session, session->client->sent_at);
+    check_at(session, session->renew_at);
+}
+
+/* The slow node that a comparison has left gets each renewal too. If the faster node fails, a new
+ * connection over the slow line could take longer than the lease lasts. */
+static void renew_at_former(struct raftkv_session *session) {
+    Raftkv__V1__RenewLeasesRequest body = RAFTKV__V1__RENEW_LEASES_REQUEST__INIT;
+
+    body.leases = &session->lease;
+    body.n_leases = 1;
+    session->former_call =
+        connection_ask(session->client->former, REQUEST_OF(RENEW_LEASES, renew_leases, &body),
+                       session->client->timeout_ms,
+                       (struct receiver){.take = take_former_renewed, .data = session});
+}
+
 /* Revokes the session's lease. The request is repeated until the cluster answers it, or the client
  * is freed. It has no timeout, because a lease does not run out while the cluster is down. */
 static void revoke_lease(struct raftkv_session *session) {
@@ -415,12 +444,14 @@ static void check_time(struct raftkv_session *session, uint64_t now) {
         set_state(session, RAFTKV_SESSION_UNSURE);
     else
         check_at(session, certain_until(session));
-    if (session->call)
-        return;
-    if (now >= session->renew_at)
-        session->call = renew(session, session->client, take_renewed);
-    else
+    if (now < session->renew_at) {
         check_at(session, session->renew_at);
+        return;
+    }
+    if (!session->call)
+        session->call = renew(session, session->client, take_renewed);
+    if (!session->former_call && session->client->former)
+        renew_at_former(session);
 }
 
 /* Returns the first session whose state has not been reported to its callback, or NULL. Searches
