@@ -25,6 +25,12 @@ static void run_reset(struct job *job) {
     }
     if (storage->install.reset_put)
         storage->install.result = log_store_flush(node->log);
+    /* The old files may fill the disk, and a compaction would need space before it removes them. */
+    if (storage->install.result == 0) {
+        int r = log_store_drop(node->log, storage->install.mark->index + 1, NULL);
+
+        storage->install.result = r == -ENOSPC ? 0 : r;
+    }
     ballast_use_more(false);
 }
 
@@ -42,6 +48,7 @@ static void run_discard(struct job *job) {
     struct storage *storage = container_of(job, struct storage, install.job);
 
     storage->install.stage = stage_discard(storage->install.stage);
+    (void)log_store_remove_dropped(storage->node->log); /* the next compaction reports an error */
 }
 
 static void discard_done(struct job *job) {

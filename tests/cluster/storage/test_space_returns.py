@@ -191,3 +191,35 @@ def test_a_follower_warns_that_it_could_not_catch_up_and_does_once_it_has_space(
     cluster.wait_until_all_are_equal()
     assert len(follower.contents()) == 30
     wait_until("the alarm ends", lambda: follower.status().alarm == "")
+
+
+def test_a_follower_removes_its_old_log_when_it_installs_a_state(make_cluster):
+    """No write follows, so no compaction does it. On a full disk, a compaction would lack the space."""
+    cluster = make_cluster(1, [*SETTINGS, *PATIENT, "TrailingEntries=1", "HistoryBytes=1M"])
+    follower = cluster.make_node()
+    with own_disk(follower, 1024 * MIB) as disk, cluster.leader().client() as client:
+
+        def log_size():
+            return sum(path.stat().st_blocks * 512 for path in (disk.path / "log").glob("log.*"))
+
+        def write(count):
+            for _ in range(count):
+                client.put(b"key", random_value(MIB // 4))
+
+        follower.start()
+        cluster.add(follower)
+        cluster.change("demote_voter", name=follower.name)
+        disk.wait_for_ballast()
+        write(160)
+        cluster.wait_until_all_are_equal()
+        assert log_size() > 40 * MIB
+        follower.stop()
+        write(80)
+        client.call("snapshot")
+        follower.start()
+        wait_until("it has installed the state", lambda: "is installed" in follower.said())
+        wait_until("the old log is gone", lambda: log_size() < 17 * MIB)
+        follower.kill()
+        follower.start()
+        write(1)
+        cluster.wait_until_all_are_equal()
