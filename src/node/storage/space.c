@@ -146,11 +146,7 @@ void space_update(struct node *node) {
 }
 
 uint64_t space_for_log(const struct node *node, uint64_t limit) {
-    uint64_t share = node->storage->space.free / 8;
-
-    if (share < LOG_MIN)
-        share = LOG_MIN;
-    return share < limit ? share : limit;
+    return MIN(MAX(node->storage->space.free / 8, LOG_MIN), limit);
 }
 
 static bool has_plenty(const struct space *space) {
@@ -163,9 +159,7 @@ uint64_t space_for_table(const struct node *node) {
     /* Each flush rewrites the small values of hot keys, so fewer flushes are worth more memory. */
     if (has_plenty(&node->storage->space))
         limit += MIN(2 * node->storage->merge.backlog.copied, limit);
-    if (share < TABLE_MIN)
-        share = TABLE_MIN;
-    return share < limit ? share : limit;
+    return MIN(MAX(share, TABLE_MIN), limit);
 }
 
 /* ---- the ballast ---- */
