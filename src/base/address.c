@@ -172,6 +172,12 @@ bool address_is_wildcard(const char *address) {
             (IN6_IS_ADDR_V4MAPPED(&numeric) && memcmp(numeric.s6_addr + 12, zeros, 4) == 0));
 }
 
+bool host_is_numeric(const char *host) {
+    struct in6_addr ignored;
+
+    return inet_pton(AF_INET, host, &ignored) == 1 || inet_pton(AF_INET6, host, &ignored) == 1;
+}
+
 bool host_is_loopback(const char *host) {
     struct in6_addr numeric;
 

@@ -43,6 +43,8 @@ int address_split(const char *address, char *ret_host, unsigned *ret_port);
 /* Whether a host is localhost, which is 127.0.0.1 and ::1 whatever /etc/hosts says (RFC 6761,
  * section 6.3): what getaddrinfo(3) gives for no host at all. */
 bool host_is_localhost(const char *host);
+/* Whether a host is an IPv4 or IPv6 address in the standard notation. */
+bool host_is_numeric(const char *host);
 /* Whether address_split() takes it and the port is not 0: something one can dial. */
 bool address_valid(const char *address);
 /* Whether the host is a wildcard: 0.0.0.0 or [::] in any spelling, or empty. */

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include <endian.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -84,8 +85,24 @@ static inline void buffer_append_text(struct buffer *buffer, const char *text) {
     buffer_append(buffer, text, strlen(text));
 }
 
+static inline void buffer_append_le32(struct buffer *buffer, uint32_t number) {
+    number = htole32(number);
+    buffer_append(buffer, &number, sizeof number);
+}
+
+static inline void buffer_append_le64(struct buffer *buffer, uint64_t number) {
+    number = htole64(number);
+    buffer_append(buffer, &number, sizeof number);
+}
+
 /* Replaces the contents. `bytes` must not point into the buffer. */
 static inline void buffer_set(struct buffer *buffer, struct bytes bytes) {
     buffer->size = 0;
     buffer_append(buffer, bytes.data, bytes.size);
+}
+
+/* Appends a NUL, and returns the contents, which still belong to the buffer. */
+static inline char *buffer_finish_text(struct buffer *buffer) {
+    buffer_append(buffer, "", 1);
+    return (char *)buffer->data;
 }

@@ -26,8 +26,7 @@ static char *rewrite_list(const struct settings *settings, const char *name,
         if (rewritten)
             buffer_append_text(&list, rewritten);
     }
-    buffer_append(&list, "", 1);
-    return (char *)list.data;
+    return buffer_finish_text(&list);
 }
 
 /* ---- names ---- */

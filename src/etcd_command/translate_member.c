@@ -5,7 +5,6 @@
  * an existing member they are often out of date. For such a member, they cause no error, and serve
  * as hints at most.
  */
-#include <arpa/inet.h>
 #include <stdio.h>
 
 #include "base/address.h"
@@ -58,12 +57,6 @@ static void replace_wildcard(struct url *url) {
         snprintf(url->address, sizeof url->address, "localhost:%u", port);
 }
 
-static bool is_numeric(const char *host) {
-    struct in6_addr ignored;
-
-    return inet_pton(AF_INET, host, &ignored) == 1 || inet_pton(AF_INET6, host, &ignored) == 1;
-}
-
 /* Whether two addresses may be names for the same node. etcd resolves host names to compare two
  * URLs. raftkv does not need to resolve them, because the initial members verify which node is at
  * an address. */
@@ -73,7 +66,7 @@ static bool may_be_alias(const char *a, const char *b) {
 
     return address_split(a, host_a, &port_a) == 0 && address_split(b, host_b, &port_b) == 0 &&
            port_a == port_b && address_is_loopback(a) == address_is_loopback(b) &&
-           !(is_numeric(host_a) && is_numeric(host_b));
+           !(host_is_numeric(host_a) && host_is_numeric(host_b));
 }
 
 /* ---- the list ---- */

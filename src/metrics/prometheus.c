@@ -122,6 +122,5 @@ char *statistics_to_prometheus(const struct statistics *statistics) {
             append_family(&text, &metric_registry[i], statistics->first[i]);
     if (statistics->with_etcd_metrics)
         append_etcd_metrics(&text, statistics);
-    buffer_append(&text, "", 1);
-    return (char *)text.data;
+    return buffer_finish_text(&text);
 }

@@ -384,16 +384,16 @@ int codec_decode(const Raftkv__V1__PeerMessage *peer, raft_id from, const char *
     return 0;
 }
 
-void codec_free(struct raft_message *message) {
-    struct raft_append_entries *args = &message->append_entries;
-
-    if (message->type != RAFT_APPEND_ENTRIES) {
-        return;
-    }
+void codec_free_entries(struct raft_append_entries *args) {
     if (args->n_entries > 0) {
         raft_free(args->entries[0].batch);
     }
     raft_free(args->entries);
     args->entries = NULL;
     args->n_entries = 0;
+}
+
+void codec_free(struct raft_message *message) {
+    if (message->type == RAFT_APPEND_ENTRIES)
+        codec_free_entries(&message->append_entries);
 }

@@ -61,3 +61,4 @@ static inline int codec_reject(const char *reason, const char **ret_reason) {
 
 /* Frees the entries of a decoded message that raft_step() did not get to see. */
 void codec_free(struct raft_message *message);
+void codec_free_entries(struct raft_append_entries *args);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "raft/codec.h"
 #include "raft/libraft.h"
 
 static unsigned count_voters(const struct raft_configuration *configuration) {
@@ -29,14 +30,9 @@ static void trim_entries(struct raft_append_entries *args, unsigned count) {
     if (count < args->n_entries) {
         args->n_entries -= count;
         memmove(args->entries, args->entries + count, args->n_entries * sizeof(*args->entries));
-        return;
+    } else {
+        codec_free_entries(args);
     }
-    if (args->n_entries > 0) {
-        raft_free(args->entries[0].batch);
-    }
-    raft_free(args->entries);
-    args->entries = NULL;
-    args->n_entries = 0;
 }
 
 /*

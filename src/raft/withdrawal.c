@@ -71,10 +71,6 @@ struct condition withdrawal_condition(const struct member *member, uint64_t id) 
     return condition;
 }
 
-static unsigned impairments_of(const struct member *member, uint64_t id) {
-    return withdrawal_condition(member, id).impairments;
-}
-
 const char *withdrawal_describe(unsigned impairments) {
     if (impairments >= IMPAIRMENT_REPAIRING)
         return "it is being repaired";
@@ -91,11 +87,11 @@ const char *withdrawal_describe(unsigned impairments) {
 }
 
 static bool has_fault(const struct member *member) {
-    return impairments_of(member, member->id) & ~IMPAIRMENTS_WITHOUT_FAULT;
+    return member_impairments_of(member, member->id) & ~IMPAIRMENTS_WITHOUT_FAULT;
 }
 
 static bool only_avoids(const struct member *member) {
-    return impairments_of(member, member->id) == IMPAIRMENT_AVOIDS;
+    return member_impairments_of(member, member->id) == IMPAIRMENT_AVOIDS;
 }
 
 static bool has_only_log(const struct member *member) {
@@ -159,7 +155,8 @@ static bool escapes_stall(const struct member *member, uint64_t successor) {
 }
 
 static bool is_healthier(const struct member *member, uint64_t id) {
-    unsigned own = impairments_of(member, member->id), other = impairments_of(member, id);
+    unsigned own = member_impairments_of(member, member->id),
+             other = member_impairments_of(member, id);
 
     if (escapes_stall(member, id))
         return impairments_are_milder(other & ~IMPAIRMENT_DISK_SLOW, own | IMPAIRMENT_DISK_SLOW);
@@ -225,7 +222,7 @@ static bool hand_over(struct member *member, uint64_t target) {
 }
 
 static bool start_transfer(struct member *member, uint64_t target) {
-    unsigned impairments = impairments_of(member, member->id) & ~IMPAIRMENT_AVOIDS;
+    unsigned impairments = member_impairments_of(member, member->id) & ~IMPAIRMENT_AVOIDS;
     struct journal_event event = JOURNAL_EVENT(
         impairments == IMPAIRMENT_NO_SPACE ? MESSAGE_LEADER_STEPS_ASIDE : MESSAGE_LEADER_WITHDRAWS);
     const char *name = configuration_name_of(&member->committed, target);
@@ -290,7 +287,7 @@ static void advance_as_leader(struct member *member) {
     bool blocked = withdrawal->disk.blocks_writes || withdrawal->disk.blocks_reads;
     uint64_t target;
 
-    if (impairments_of(member, member->id) == 0 || member->change == &withdrawal->transfer ||
+    if (member_impairments_of(member, member->id) == 0 || member->change == &withdrawal->transfer ||
         member_now(member) < withdrawal->retry_at || avoider_waits(member))
         return;
     target = find_successor(member);

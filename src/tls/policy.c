@@ -161,7 +161,6 @@ bool tls_peer_has_address(const struct tls *tls, const char *address, char **ret
     ERR_clear_error();
     if (!has_any)
         return true;
-    buffer_append(&names, "", 1);
-    *ret_names = (char *)names.data;
+    *ret_names = buffer_finish_text(&names);
     return false;
 }

@@ -44,8 +44,7 @@ static char *address_of_path(const char *directory, const char *file) {
         snprintf(escaped, sizeof escaped, "%%%02x", (unsigned char)*c);
         buffer_append(&address, escaped, 3);
     }
-    buffer_append(&address, "", 1);
-    return (char *)address.data;
+    return buffer_finish_text(&address);
 }
 
 /* The address behind "system" or "session", as the D-Bus specification finds it. Malloc'd; NULL:

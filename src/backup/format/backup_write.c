@@ -1,5 +1,4 @@
 /* Writing a backup, piece by piece, into buffers. */
-#include <endian.h>
 #include <errno.h>
 #include <string.h>
 
@@ -8,16 +7,6 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/without_const.h"
-
-static void append_number32(struct buffer *buffer, uint32_t number) {
-    number = htole32(number);
-    buffer_append(buffer, &number, sizeof number);
-}
-
-static void append_number64(struct buffer *buffer, uint64_t number) {
-    number = htole64(number);
-    buffer_append(buffer, &number, sizeof number);
-}
 
 /* The checksum covers all that was appended from `start` on, and what came before. */
 static void add_to_checksum(struct backup_writer *writer, const struct buffer *buffer,
@@ -76,10 +65,10 @@ void backup_writer_begin(struct backup_writer *writer, const struct backup_heade
     snapshot_reader_init(&writer->reader, header->snapshot.index);
     backup_header_encode(header, &encoded);
     buffer_append(buffer, BACKUP_MAGIC, BACKUP_MAGIC_SIZE);
-    append_number32(buffer, format_of(header->snapshot.protocol));
-    append_number32(buffer, (uint32_t)encoded.size);
+    buffer_append_le32(buffer, format_of(header->snapshot.protocol));
+    buffer_append_le32(buffer, (uint32_t)encoded.size);
     buffer_append(buffer, encoded.data, encoded.size);
-    append_number32(buffer, crc32c(0, buffer->data + start, buffer->size - start));
+    buffer_append_le32(buffer, crc32c(0, buffer->data + start, buffer->size - start));
     add_to_checksum(writer, buffer, start);
 }
 
@@ -94,7 +83,7 @@ int backup_writer_chunk(struct backup_writer *writer, const void *data, size_t s
         return r;
     snapshot_reader_accept(&writer->reader, &chunk);
     snapshot_chunk_deinit(&chunk);
-    append_number32(buffer, (uint32_t)size);
+    buffer_append_le32(buffer, (uint32_t)size);
     buffer_append(buffer, data, size);
     add_to_checksum(writer, buffer, start);
     return 0;
@@ -108,12 +97,12 @@ int backup_writer_end(struct backup_writer *writer, struct buffer *buffer,
         failure_set(failure, ERROR_INVALID_ARGUMENT, "The backup lacks its last chunk.");
         return -EBADMSG;
     }
-    append_number32(buffer, 0);
-    append_number64(buffer, writer->reader.chunks);
-    append_number64(buffer, writer->reader.records + writer->reader.shared_records);
-    append_number64(buffer, writer->reader.bytes + writer->reader.shared_bytes);
+    buffer_append_le32(buffer, 0);
+    buffer_append_le64(buffer, writer->reader.chunks);
+    buffer_append_le64(buffer, writer->reader.records + writer->reader.shared_records);
+    buffer_append_le64(buffer, writer->reader.bytes + writer->reader.shared_bytes);
     add_to_checksum(writer, buffer, start);
-    append_number32(buffer, writer->checksum);
+    buffer_append_le32(buffer, writer->checksum);
     return 0;
 }
 

@@ -107,8 +107,7 @@ char *selection_words(const struct arguments *arguments) {
         add_word(&words, "--match=", arguments->match.words[i]);
     for (size_t i = 0; i < arguments->exclude.count; i++)
         add_word(&words, "--exclude=", arguments->exclude.words[i]);
-    buffer_append(&words, "", 1);
-    return (char *)words.data;
+    return buffer_finish_text(&words);
 }
 
 char *selection_folder(const char *prefix) {

@@ -36,8 +36,7 @@ char *output_names_cell(char *const *names, size_t count) {
     }
     if (count == 0)
         add_word(&line, "-");
-    buffer_append(&line, "", 1);
-    return (char *)line.data;
+    return buffer_finish_text(&line);
 }
 
 /* ---- roles ---- */
@@ -93,8 +92,7 @@ static char *join_permissions(const Raftkv__V1__AccessRole *role) {
     }
     if (line.size == 0)
         add_word(&line, "-");
-    buffer_append(&line, "", 1);
-    return (char *)line.data;
+    return buffer_finish_text(&line);
 }
 
 void output_roles(const struct output *output, const Raftkv__V1__AccessResponse *access) {

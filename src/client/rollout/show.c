@@ -23,8 +23,7 @@ static char *output_of(const struct rollout *rollout, const struct rollout_repor
         buffer_append_text(&lines, escape_line(line, sizeof line, strsep(&rest, "\n")));
         buffer_append_text(&lines, "\n");
     }
-    buffer_append(&lines, "", 1);
-    return (char *)lines.data;
+    return buffer_finish_text(&lines);
 }
 
 static bool has_changed_since_push(const struct rollout *rollout) {

@@ -382,6 +382,5 @@ char *hazard_format(enum hazard hazard, enum setup_command command, const char *
         if (rest)
             buffer_append_text(&text, *strsep(&rest, "}") ? node : subject);
     }
-    buffer_append(&text, "", 1);
-    return (char *)text.data;
+    return buffer_finish_text(&text);
 }

@@ -102,11 +102,6 @@ static bool is_stream(const char *path) {
     return strcmp(path, "-") == 0 || (stat(path, &status) == 0 && S_ISFIFO(status.st_mode));
 }
 
-static void warn_of_source(void *data, const char *sentence) {
-    (void)data;
-    warning("%s", sentence);
-}
-
 /* Reads and verifies the backup or archive. Sets *ret_contents (malloc'd) to lines for the marker
  * that identify its data. */
 static int check_source(struct restore *restore, char **ret_contents) {
@@ -114,7 +109,7 @@ static int check_source(struct restore *restore, char **ret_contents) {
     const char *path = task->arguments->restore;
     const struct backup_source_options options = {
         /* Print warnings only for a stream. For any other source, raftkvd prints them. */
-        .context.warn = restore->is_stream ? warn_of_source : NULL,
+        .context.warn = restore->is_stream ? report_warning : NULL,
         .until = task->arguments->restore_until,
     };
     _cleanup_(backup_source_close) struct backup_source source = {0};

@@ -183,6 +183,5 @@ char *coverage_describe_gaps(const struct manager *manager, bool has_session) {
             buffer_append_text(&text, gaps[i]);
         free(gaps[i]);
     }
-    buffer_append(&text, "", 1);
-    return (char *)text.data;
+    return buffer_finish_text(&text);
 }

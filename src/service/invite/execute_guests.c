@@ -277,11 +277,6 @@ static bool issue(struct call *call, const Raftkv__V1__Invitation *invitation,
     return true;
 }
 
-static char *as_string(struct buffer *buffer) {
-    buffer_append(buffer, "", 1);
-    return (char *)buffer->data;
-}
-
 static void audit_use(const struct call *call, const Raftkv__V1__Invitation *invitation) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_INVITATION_USED);
 
@@ -310,11 +305,11 @@ static void answer_use(struct call *call, const Raftkv__V1__Invitation *invitati
         if (!server_is_vacant(&configuration->servers[i]))
             addresses[body.n_client_addresses++] =
                 without_const(configuration->servers[i].client_address);
-    body.certificate = as_string(&issued.certificate);
-    body.authority_certificate = as_string(&issued.authority);
-    body.authorities = as_string(&issued.trusted);
-    body.crl = as_string(&issued.crl);
-    body.authority_key = as_string(&issued.key);
+    body.certificate = buffer_finish_text(&issued.certificate);
+    body.authority_certificate = buffer_finish_text(&issued.authority);
+    body.authorities = buffer_finish_text(&issued.trusted);
+    body.crl = buffer_finish_text(&issued.crl);
+    body.authority_key = buffer_finish_text(&issued.key);
     body.client_addresses = addresses;
     body.n_members = members_describe(call->service, &descriptions);
     body.members = descriptions.pointers;

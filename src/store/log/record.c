@@ -42,16 +42,6 @@ static uint32_t checksum(const void *header, const uint8_t *content, size_t size
     return crc32c(crc, content, size);
 }
 
-static void add_u32(struct buffer *buffer, uint32_t number) {
-    number = htole32(number);
-    buffer_append(buffer, &number, sizeof number);
-}
-
-static void add_u64(struct buffer *buffer, uint64_t number) {
-    number = htole64(number);
-    buffer_append(buffer, &number, sizeof number);
-}
-
 void record_begin(struct buffer *buffer) {
     buffer->size = 0;
     memset(buffer_reserve(buffer, RECORD_HEADER_SIZE), 0, RECORD_HEADER_SIZE);
@@ -67,17 +57,17 @@ size_t restatement_size(const struct log_mark *mark) {
 }
 
 void record_add_restatement(struct buffer *buffer, const struct restatement *restatement) {
-    add_u32(buffer, restatement->file);
-    add_u64(buffer, restatement->term);
-    add_u64(buffer, restatement->vote);
-    add_u64(buffer, restatement->last_index);
+    buffer_append_le32(buffer, restatement->file);
+    buffer_append_le64(buffer, restatement->term);
+    buffer_append_le64(buffer, restatement->vote);
+    buffer_append_le64(buffer, restatement->last_index);
     record_add_mark(buffer, &restatement->mark);
 }
 
 void record_add_batch(struct buffer *buffer, uint64_t first_index, const struct log_entry *entries,
                       uint32_t count) {
-    add_u64(buffer, first_index);
-    add_u32(buffer, count);
+    buffer_append_le64(buffer, first_index);
+    buffer_append_le32(buffer, count);
     for (uint32_t i = 0; i < count; i++) {
         const struct __attribute__((packed)) {
             uint64_t term;
@@ -92,15 +82,15 @@ void record_add_batch(struct buffer *buffer, uint64_t first_index, const struct 
 }
 
 void record_add_vote(struct buffer *buffer, uint64_t term, uint64_t vote) {
-    add_u64(buffer, term);
-    add_u64(buffer, vote);
+    buffer_append_le64(buffer, term);
+    buffer_append_le64(buffer, vote);
 }
 
 void record_add_mark(struct buffer *buffer, const struct log_mark *mark) {
-    add_u64(buffer, mark->index);
-    add_u64(buffer, mark->term);
-    add_u64(buffer, mark->configuration_index);
-    add_u32(buffer, (uint32_t)mark->configuration_size);
+    buffer_append_le64(buffer, mark->index);
+    buffer_append_le64(buffer, mark->term);
+    buffer_append_le64(buffer, mark->configuration_index);
+    buffer_append_le32(buffer, (uint32_t)mark->configuration_size);
     buffer_append(buffer, mark->configuration, mark->configuration_size);
 }
 

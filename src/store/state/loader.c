@@ -245,7 +245,7 @@ int loader_finish(struct loader *loader, const struct loader_summary *summary) {
     header->protocol = MAX(header->protocol, summary->protocol);
     header->floor = summary->floor;
     header->complete_from = summary->complete_from;
-    copy_configuration(&loader->layout->configuration, summary->configuration);
+    buffer_set(&loader->layout->configuration, summary->configuration);
     if (r == 0)
         r = lookup_history_bytes(&loader->reader, loader->layout, header->floor,
                                  &header->history_bytes);

@@ -90,7 +90,7 @@ static void freeze(struct state *state) {
         table_create(table_next_value_id(table), state->sizes.large_value);
     state->has_commits = false;
     maintenance->frozen_header = state->header;
-    copy_configuration(&maintenance->frozen_configuration, buffer_bytes(&state->configuration));
+    buffer_set(&maintenance->frozen_configuration, buffer_bytes(&state->configuration));
 }
 
 /* Closes the retired files that no reader uses, and queues them for unlinking. A file's space is
@@ -126,8 +126,7 @@ void state_prepare_step(struct state *state, const struct state_step_options *op
     maintenance->flushes = options->flush && state->tables[STATE_FROZEN];
     if (maintenance->flushes) {
         layout->header = maintenance->frozen_header;
-        copy_configuration(&layout->configuration,
-                           buffer_bytes(&maintenance->frozen_configuration));
+        buffer_set(&layout->configuration, buffer_bytes(&maintenance->frozen_configuration));
     }
     /* The step uses the floor in the manifest, because a crash would undo a later floor. */
     maintenance->step = (struct merge_step){
@@ -308,7 +307,7 @@ int state_flush_without_expired(struct state *state) {
         return 0;
     state_prepare_step(state, &(struct state_step_options){.flush = true});
     step->layout->header = state->header;
-    copy_configuration(&step->layout->configuration, buffer_bytes(&state->configuration));
+    buffer_set(&step->layout->configuration, buffer_bytes(&state->configuration));
     step->floor = state_lower_to_pin(state, state->header.floor);
     maintenance->flushes_active = true;
     state_run_step(state);

@@ -71,7 +71,7 @@ static void set_layout(struct state *state, struct layout *layout) {
     state->layout = layout;
     state->header = layout->header;
     state->protocol = (uint32_t)layout->header.protocol;
-    copy_configuration(&state->configuration, buffer_bytes(&layout->configuration));
+    buffer_set(&state->configuration, buffer_bytes(&layout->configuration));
     state->tables[STATE_ACTIVE] = table_create(layout->next_value_id, state->sizes.large_value);
     state->maintenance.wants_merge = layout->next_file_number > 1;
     state_measure_files(state);

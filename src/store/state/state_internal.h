@@ -110,11 +110,6 @@ static inline bool state_value_is_in_file(const struct state *state, const struc
     return !row->record.value && row->value_id < state->layout->next_value_id;
 }
 
-static inline void copy_configuration(struct buffer *to, struct bytes from) {
-    to->size = 0;
-    buffer_append(to, from.data, from.size);
-}
-
 /* state.c */
 
 /* Opens the files in state->directory/name. */

@@ -1,5 +1,4 @@
 /* Validates the names and addresses in certificates. */
-#include <arpa/inet.h>
 #include <ctype.h>
 #include <string.h>
 
@@ -72,19 +71,13 @@ static int check_name(const struct subject *identity, struct failure *failure) {
     }
 }
 
-static bool is_numeric(const char *host) {
-    struct in6_addr ignored;
-
-    return inet_pton(AF_INET, host, &ignored) == 1 || inet_pton(AF_INET6, host, &ignored) == 1;
-}
-
 /* Whether this is a valid host name or IP address. Other text with only digits and dots is refused,
  * because it is probably a mistyped IP address. */
 static bool host_valid(const char *host) {
     char with_port[ADDRESS_MAX + 1], ignored[ADDRESS_MAX + 1];
     unsigned port;
 
-    if (is_numeric(host))
+    if (host_is_numeric(host))
         return true;
     return strlen(host) <= 253 && host[strspn(host, "0123456789.")] && host[0] != '.' &&
            snprintf(with_port, sizeof with_port, "%s:1", host) > 2 &&

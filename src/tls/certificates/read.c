@@ -93,8 +93,7 @@ static char *read_addresses(const STACK_OF(X509_EXTENSION) * extensions) {
             buffer_append_text(&text, address);
     }
     GENERAL_NAMES_free(names);
-    buffer_append(&text, "", 1);
-    return (char *)text.data;
+    return buffer_finish_text(&text);
 }
 
 static enum certificate_kind read_kind(const STACK_OF(X509_EXTENSION) * extensions) {

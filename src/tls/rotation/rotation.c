@@ -65,11 +65,6 @@ static bool has_private_key(const struct authority *authority) {
 
 /* ---- creating, reading and writing ---- */
 
-static char *as_string(struct buffer *buffer) {
-    buffer_append(buffer, "", 1);
-    return (char *)buffer->data;
-}
-
 /* The time in the new CA's name distinguishes it from the old CA in CRLs, and makes signers derive
  * an invitation key. */
 int rotation_create(struct rotation *rotation, const struct authority *current, bool stolen,
@@ -94,9 +89,9 @@ int rotation_create(struct rotation *rotation, const struct authority *current, 
     certificate_key_to_pem(authority.key, &key);
     raftkv__v1__rotation__init(&message);
     message.stage = STAGE(TRUST);
-    message.old_certificate = as_string(&old);
-    message.new_certificate = as_string(&new);
-    message.new_key = as_string(&key);
+    message.old_certificate = buffer_finish_text(&old);
+    message.new_certificate = buffer_finish_text(&new);
+    message.new_key = buffer_finish_text(&key);
     message.stolen = stolen;
     message.lifetime_ms = lifetime_ms;
     endorse(&message, current->key, &signature);
