@@ -55,7 +55,7 @@ static bool is_idle(const struct connection *connection) {
     return (!last || last->is_rest) && TAILQ_EMPTY(&connection->sent) &&
            TAILQ_EMPTY(&connection->watches) && list_empty(&connection->late_answers) &&
            connection != connection->client->backup_source &&
-           (connection != connection->client->former || LIST_EMPTY(&connection->client->sessions));
+           connection != connection->client->former;
 }
 
 static void close_if_unused(struct connection *connection, uint64_t now) {

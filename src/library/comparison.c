@@ -11,6 +11,8 @@
  *
  * The delay may be one request's, so the node gets a leader check once another has won. health.c
  * must not take the TCP acknowledgement of that check for the progress of a frozen node.
+ *
+ * After a move, the old connection stays open as client->former; see session.c and search.c.
  */
 #include <sys/param.h>
 

@@ -203,6 +203,9 @@ void search_turn(struct raftkv_client *client, uint64_t now) {
         names_refresh(client, false, now);
     if ((client->preferred && !attempt_preferred(client, now)) || demand == DEMAND_NONE)
         return;
+    /* The slow node may be the only one that still serves, and may accept no new connection. */
+    if (client->former && !client->former->on_trial && !client->comparison_started)
+        trial_begin(client->former);
     trials_ask_again(client, now);
     if (!loop_is_due(&client->loop, client->attempt_at, now))
         return;

@@ -367,12 +367,10 @@ static void take_former_renewed(void *data, Raftkv__V1__Response **response,
     struct raftkv_session *session = data;
 
     session->former_call = NULL;
-    if (!*response)
-        return;
     /* Only the current node may end the session: this connection may have an outdated login. */
     if (failure || (*response)->renew_leases->n_ended > 0)
-        session->client->former = NULL;
-    else if (session->client->sent_at > session->confirmed_at)
+        return;
+    if (session->client->sent_at > session->confirmed_at)
         note_renewed(session, session->client->sent_at);
     check_at(session, session->renew_at);
 }

@@ -1,4 +1,5 @@
-"""A client that has left a slow member still renews its leases there, so that the move costs no lock."""
+"""A client that has left a slow member keeps that connection, so that the move costs nothing. It renews its
+leases there too, and returns to it if no other member serves."""
 
 import signal
 import struct
@@ -91,10 +92,8 @@ def command(directory):
     return start
 
 
-@pytest.mark.parametrize("fault", ["hangs", "closes", "gaps"])
-def test_a_lock_outlasts_a_fault_of_the_faster_member(moved, command, fault):
-    """No new connection gets through, and eight renewals take longer than the TTL."""
-    holder, ways = moved(command)
+def lose_the_fast_way(ways, fault):
+    """No new connection gets through either."""
     ways.slow.swallows = ways.fast.swallows = 1000
     if fault == "hangs":
         ways.fast.passes.clear()
@@ -102,6 +101,13 @@ def test_a_lock_outlasts_a_fault_of_the_faster_member(moved, command, fault):
         ways.fast.cut()
     else:
         ways.fast_line.set(Quality(0.2, gap=7), first_gap=0)
+
+
+@pytest.mark.parametrize("fault", ["hangs", "closes", "gaps"])
+def test_a_lock_outlasts_a_fault_of_the_faster_member(moved, command, fault):
+    """Eight renewals take longer than the TTL."""
+    holder, ways = moved(command)
+    lose_the_fast_way(ways, fault)
     ways.at_slow.wait_for(8, holder)
 
 
@@ -126,39 +132,52 @@ def test_a_slow_member_that_recovers_gets_no_more_renewals_than_the_other(moved,
     assert ways.at_slow.count - before < 10
 
 
-def test_a_renewal_at_the_slow_member_does_not_hide_the_end_of_the_lease(moved, command):
+@pytest.mark.parametrize("loss", ["lease", "key"])
+@pytest.mark.parametrize("fault", ["hangs", "closes"])
+def test_a_holder_with_only_the_old_connection_learns_of_its_loss(moved, command, fault, loss):
     holder, ways = moved(command)
-    ways.slow.swallows = ways.fast.swallows = 1000
-    ways.fast.passes.clear()
+    lose_the_fast_way(ways, fault)
     with ways.node.client() as client:
         [item] = client.list(b"").items
-        client.call("revoke_lease", lease=item.lease)
+        if loss == "lease":
+            client.call("revoke_lease", lease=item.lease)
+        else:
+            client.delete(item.key)
     wait_until("the holder has given up", lambda: holder.poll() is not None)
 
 
 HOLDER_WITH_A_WATCH = """
-    store = raftkv.Client()
+    import sys
+    store = raftkv.Client(timeout=60)
     with store.watch("news") as watch:
         with store.lock("job", ttl=12):
             print("held")
             next(iter(watch))
-        print("released")
-        input()
+    print("released")
+    while sys.stdin.readline():
+        print(store.get("news"))
 """
 
 
 @pytest.mark.skipif(SANITIZED, reason="python3 lacks the sanitizer's runtime")
-def test_the_slow_member_gets_only_renewals_and_is_left_with_the_last_lock(moved):
+@pytest.mark.parametrize("fault", ["hangs", "closes"])
+def test_the_slow_member_serves_a_client_only_when_no_other_does(moved, fault):
     def start(stack, address):
         program = stack.enter_context(python_package.program(HOLDER_WITH_A_WATCH, address))
         assert program.stdout.readline() == "held\n"
         return program
 
+    def read():
+        print(file=holder.stdin, flush=True)
+        assert holder.stdout.readline() == "the news\n"
+
     holder, ways = moved(start)
     ways.at_slow.wait_for(3, holder)
     with ways.node.client() as client:
-        client.put(b"news", b"only over the fast line")
+        client.put(b"news", b"the news")
     assert holder.stdout.readline() == "released\n"
-    wait_until("the connection is closed", lambda: not ways.slow.sockets)
-    assert b"only over the fast line" in ways.at_fast.data
-    assert b"only over the fast line" not in ways.at_slow.data
+    ways.fast.cut()
+    read()
+    assert b"the news" in ways.at_fast.data and b"the news" not in ways.at_slow.data
+    lose_the_fast_way(ways, fault)
+    read()

@@ -54,8 +54,9 @@ def test_a_client_leaves_a_member_that_grows_slow(make_cluster, step):
 
                 def has_left():
                     line.set(Quality(min(line.quality.round_trip + step, 2.5)))
+                    before = line.carried["out"]
                     read(reader)
-                    return not proxy.sockets
+                    return line.carried["out"] == before
 
                 read(reader)
                 return proxy.sockets and wait_until("the client has left the slow line", has_left)
