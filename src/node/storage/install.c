@@ -44,17 +44,30 @@ static void wait_for_space(struct node *node) {
     space_update(node);
 }
 
+static void run_remove(struct job *job) {
+    /* The next compaction reports an error. */
+    (void)log_store_remove_dropped(container_of(job, struct storage, log_removal)->node->log);
+}
+
+static void remove_done(struct job *job) {
+    *job = (struct job){0};
+}
+
 static void run_discard(struct job *job) {
     struct storage *storage = container_of(job, struct storage, install.job);
 
     storage->install.stage = stage_discard(storage->install.stage);
-    (void)log_store_remove_dropped(storage->node->log); /* the next compaction reports an error */
 }
 
 static void discard_done(struct job *job) {
     struct storage *storage = container_of(job, struct storage, install.job);
 
+    /* End the installation first, because it holds up flushes, and the removal may be slow. */
     storage->install = (struct install){0};
+    if (storage->node->stopping)
+        return;
+    storage->log_removal = (struct job){.run = run_remove, .done = remove_done};
+    storage->node->host->submit(storage->node->host, LANE_BACKGROUND, &storage->log_removal);
 }
 
 static void reset_done(struct job *job) {
@@ -188,7 +201,7 @@ uint64_t install_deadline(const struct node *node) {
 }
 
 bool install_busy(const struct node *node) {
-    return node->storage->install.under_way;
+    return node->storage->install.under_way || node->storage->log_removal.run;
 }
 
 void install_deinit(struct node *node) {

@@ -202,6 +202,7 @@ struct storage {
     struct merge merge;
     struct compaction compaction;
     struct install install;
+    struct job log_removal; /* follows an installation; zeroed unless it is under way */
     struct saved_commit saved_commit;
     struct space space;
     struct data_quota quota;

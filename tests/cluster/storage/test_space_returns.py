@@ -5,6 +5,7 @@ import itertools
 import pytest
 
 from lib.client import Refused
+from lib.faults import FAILING_DISK, needs_preload
 from lib.small_disks import needs_mounts, own_disk
 from lib.values import MIB, random_value
 from lib.waiting import PATIENT, wait_until
@@ -193,14 +194,12 @@ def test_a_follower_warns_that_it_could_not_catch_up_and_does_once_it_has_space(
     wait_until("the alarm ends", lambda: follower.status().alarm == "")
 
 
-def test_a_follower_removes_its_old_log_when_it_installs_a_state(make_cluster):
-    """No write follows, so no compaction does it. On a full disk, a compaction would lack the space."""
+@pytest.mark.parametrize("hangs", [False, pytest.param(True, marks=needs_preload)], ids=["quick", "slow"])
+def test_a_follower_removes_its_old_log_when_it_installs_a_state(make_cluster, directory, hangs):
+    """On a full disk, a compaction would lack the space for that. A slow removal holds up no writes."""
     cluster = make_cluster(1, [*SETTINGS, *PATIENT, "TrailingEntries=1", "HistoryBytes=1M"])
     follower = cluster.make_node()
     with own_disk(follower, 1024 * MIB) as disk, cluster.leader().client() as client:
-
-        def log_size():
-            return sum(path.stat().st_blocks * 512 for path in (disk.path / "log").glob("log.*"))
 
         def write(count):
             for _ in range(count):
@@ -212,13 +211,22 @@ def test_a_follower_removes_its_old_log_when_it_installs_a_state(make_cluster):
         disk.wait_for_ballast()
         write(160)
         cluster.wait_until_all_are_equal()
-        assert log_size() > 40 * MIB
         follower.stop()
+        *old, _, _ = sorted((disk.path / "log").glob("log.0*"))
+        assert len(old) >= 3
         write(80)
         client.call("snapshot")
-        follower.start()
-        wait_until("it has installed the state", lambda: "is installed" in follower.said())
-        wait_until("the old log is gone", lambda: log_size() < 17 * MIB)
+        (switch := directory / "hangs").touch()
+        follower.start(**({"LD_PRELOAD": FAILING_DISK, "HANGING_REMOVAL": switch} if hangs else {}))
+        try:
+            wait_until("it has installed the state", lambda: "is installed" in follower.said())
+            if hangs:
+                write(200)
+                cluster.wait_until_all_are_equal()
+                assert old[0].exists()
+        finally:
+            switch.unlink()
+        wait_until("the old log is gone", lambda: not any(path.exists() for path in old))
         follower.kill()
         follower.start()
         write(1)

@@ -5,7 +5,7 @@
  * syncs of the state's files hang. With COLD_STATE the page cache has nothing, and with
  * HANGING_VALUES it has nothing of the value files, whose reads hang. With UNREADABLE_LOG,
  * UNREADABLE_SYNCED, UNREADABLE_MANIFEST and UNREADABLE_VALUES, pread() fails with EIO in those
- * files, except in a stand-in's.
+ * files, except in a stand-in's. With HANGING_REMOVAL, unlink() hangs for the log's files.
  *
  * With FAILING_DISK_KILLS="N PATH", the process is killed before its Nth sync or rmdir() below
  * PATH. With STOP_AT_FLOOR, it gets one SIGTERM while it syncs log/floor.
@@ -51,6 +51,14 @@ static bool is_affected(const char *path, const char *variable, const char *fold
     const char *switch_on = getenv(variable);
 
     return switch_on && access(switch_on, F_OK) == 0 && strstr(path, folder);
+}
+
+int unlink(const char *path) {
+    int (*next)(const char *path) = (int (*)(const char *))dlsym(RTLD_NEXT, "unlink");
+
+    while (is_affected(path, "HANGING_REMOVAL", "/log/log.0"))
+        usleep(10000);
+    return next(path);
 }
 
 static void delay_sync(const char *setting) {
