@@ -8,7 +8,6 @@
 #include "backup/format/snapshot_write.h"
 #include "base/check.h"
 #include "base/escape.h"
-#include "base/sorter.h"
 #include "base/temporary.h"
 #include "base/version.h"
 
@@ -89,7 +88,7 @@ static int add_number(struct sorter *sorter, struct bytes name, uint64_t number,
                       failure);
 }
 
-static int add_message(struct sorter *sorter, struct bytes name, const ProtobufCMessage *message,
+int sorter_add_message(struct sorter *sorter, struct bytes name, const ProtobufCMessage *message,
                        struct failure *failure) {
     size_t size;
     _cleanup_free_ uint8_t *encoded = pack(message, 0, &size);
@@ -132,9 +131,9 @@ int backup_builder_add_key(struct backup_builder *builder, const struct snapshot
 
 int backup_builder_add_lease(struct backup_builder *builder, uint64_t id,
                              const Raftkv__V1__StoredLease *lease, struct failure *failure) {
-    return add_message(builder->leases,
-                       shared_name(SHARED_KEY, id, (struct bytes){0}, &builder->name), &lease->base,
-                       failure);
+    return sorter_add_message(builder->leases,
+                              shared_name(SHARED_KEY, id, (struct bytes){0}, &builder->name),
+                              &lease->base, failure);
 }
 
 int backup_builder_add_etcd_lease(struct backup_builder *builder, int64_t id, int64_t ttl,
@@ -178,9 +177,9 @@ static int end_lease(struct backup_builder *builder, struct open_lease *lease,
         builder->too_large = true;
     }
     builder->totals.leases++;
-    r = add_message(builder->shared,
-                    shared_name(SHARED_LEASE, lease->id, (struct bytes){0}, &builder->name),
-                    &stored->base, failure);
+    r = sorter_add_message(builder->shared,
+                           shared_name(SHARED_LEASE, lease->id, (struct bytes){0}, &builder->name),
+                           &stored->base, failure);
     open_lease_deinit(lease);
     return r;
 }

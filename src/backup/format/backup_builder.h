@@ -10,7 +10,12 @@
 #include "backup/format/backup.h"
 #include "backup/format/backup_context.h"
 #include "backup/format/shared_name.h"
+#include "base/sorter.h"
 #include "proto/unpack.h"
+
+/* Encodes `message`, and adds it to `sorter` under `name`. */
+int sorter_add_message(struct sorter *sorter, struct bytes name, const ProtobufCMessage *message,
+                       struct failure *failure);
 
 struct backup_builder;
 

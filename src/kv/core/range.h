@@ -25,6 +25,10 @@ static inline bool key_is_below(struct bytes key, struct bytes end) {
     return end.size == 0 || bytes_compare(key, end) < 0;
 }
 
+static inline bool is_one_key(struct bytes first, struct bytes end) {
+    return end.size == first.size + 1 && end.data[first.size] == 0 && bytes_begin_with(end, first);
+}
+
 /* Whether the key is within the range or above it. */
 bool range_has_begun(const struct kv_range *range, struct bytes key);
 /* Whether the key is above the range. */

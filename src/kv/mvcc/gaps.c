@@ -69,12 +69,6 @@ static void check_deletes(struct check *check, const struct kv_interest *interes
     }
 }
 
-static bool is_one_key(const struct kv_interest *interest) {
-    return interest->end.size == interest->first.size + 1 &&
-           interest->end.data[interest->first.size] == 0 &&
-           bytes_begin_with(interest->end, interest->first);
-}
-
 static void load_values(struct check *check) {
     struct kv_changes *events = &check->gap->events;
 
@@ -100,7 +94,7 @@ static void check_gap(struct check *check) {
         /* Look for deletes, unless the interest is a single key that exists. check_puts() has
          * already seen the last change of such a key, so it does not matter if the summary of
          * deletes covers it. */
-        if (!(check->exists && is_one_key(&gap->interests[i])))
+        if (!(check->exists && is_one_key(gap->interests[i].first, gap->interests[i].end)))
             check_deletes(check, &gap->interests[i]);
     }
     load_values(check);

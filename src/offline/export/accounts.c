@@ -112,7 +112,7 @@ static int collect_role(struct sorter *sorter, const char *name, const Raftkv__V
     /* etcd stores no permissions for root. */
     if (strcmp(name, ROOT) != 0)
         stored.permissions = kv_role_to_etcd(role, &arena, &stored.n_permissions);
-    return bucket_collect(sorter, text_bytes(name), &stored.base, failure);
+    return sorter_add_message(sorter, text_bytes(name), &stored.base, failure);
 }
 
 static int write_roles(const struct exported_accounts *accounts, struct bolt_writer *writer,
@@ -174,7 +174,7 @@ static int collect_user(struct sorter *sorter, const struct kv_access *access,
     stored.password = bytes_field_of(hash ?: "");
     stored.roles = roles;
     stored.options = &options;
-    return bucket_collect(sorter, text_bytes(user->name), &stored.base, failure);
+    return sorter_add_message(sorter, text_bytes(user->name), &stored.base, failure);
 }
 
 static int convert_user(const struct exported_accounts *accounts, struct sorter *sorter,

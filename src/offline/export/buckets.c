@@ -9,14 +9,6 @@ int bucket_add_number(struct bolt_writer *writer, const char *key, uint64_t numb
                            (struct bytes){(const uint8_t *)&number, sizeof number}, failure);
 }
 
-int bucket_collect(struct sorter *sorter, struct bytes key, const ProtobufCMessage *message,
-                   struct failure *failure) {
-    size_t size;
-    _cleanup_free_ uint8_t *encoded = pack(message, 0, &size);
-
-    return sorter_add(sorter, key, (struct bytes){encoded, size}, failure);
-}
-
 int bucket_write_collected(struct bolt_writer *writer, const char *name, struct sorter *sorter,
                            struct failure *failure) {
     struct bytes key, value;

@@ -3,7 +3,7 @@
 
 #include "backup/etcd/bolt_write.h"
 #include "backup/etcd/schema.h"
-#include "base/sorter.h"
+#include "backup/format/backup_builder.h"
 #include "offline/export/export.h"
 
 enum { EXPORT_SORTER_MEMORY = 16 * 1024 * 1024 };
@@ -11,11 +11,7 @@ enum { EXPORT_SORTER_MEMORY = 16 * 1024 * 1024 };
 /* Adds a number in etcd's format: 8 bytes, big-endian. */
 int bucket_add_number(struct bolt_writer *writer, const char *key, uint64_t number,
                       struct failure *failure);
-/* Encodes `message`, and adds it to `sorter` under `key`. bucket_write_collected() later writes the
- * sorted items as a bucket. */
-int bucket_collect(struct sorter *sorter, struct bytes key, const ProtobufCMessage *message,
-                   struct failure *failure);
-/* Writes all collected items as one bucket. Their keys must differ. */
+/* Writes all items of `sorter` as one bucket. Their keys must differ. */
 int bucket_write_collected(struct bolt_writer *writer, const char *name, struct sorter *sorter,
                            struct failure *failure);
 /* Reports an invalid record of the backup in `failure`, and returns ERROR_INVALID_ARGUMENT. `kind`

@@ -111,8 +111,9 @@ int conversion_add_key(struct conversion *conversion, const struct snapshot_reco
     conversion->totals.keys++;
     if (item->key_size + record->value_size > ETCD_REQUEST_SIZE && conversion->large_keys++ == 0)
         conversion->first_large_key = escape_excerpt(bytes_in(message.key));
-    return bucket_collect(conversion->keys, (struct bytes){(const uint8_t *)&order, sizeof order},
-                          &message.base, failure);
+    return sorter_add_message(conversion->keys,
+                              (struct bytes){(const uint8_t *)&order, sizeof order}, &message.base,
+                              failure);
 }
 
 static int write_key(struct conversion *conversion, struct bytes order, struct bytes value,

@@ -69,13 +69,8 @@ static void show_key(struct bytes key, char **text) {
     *text += sprintf(*text, key.size > SHOWN_MAX ? "...\"" : "\"");
 }
 
-static bool is_one_key(const struct kv_span *span) {
-    return span->end.size == span->first.size + 1 && span->end.data[span->first.size] == 0 &&
-           bytes_begin_with(span->end, span->first);
-}
-
 static void show_span(const struct kv_span *span, char text[static SPAN_TEXT_MAX]) {
-    if (is_one_key(span)) {
+    if (is_one_key(span->first, span->end)) {
         text += sprintf(text, "the key ");
         show_key(span->first, &text);
         return;
