@@ -317,7 +317,7 @@ struct raftkv_client {
     struct connection *current; /* the connection for new requests; NULL: none yet */
     /* The connection on which a backup is being read, or NULL. Only that node has the rest. */
     struct connection *backup_source;
-    struct connection *former; /* the slow one that a comparison has left, or NULL */
+    struct connection *former; /* the first slow one that a comparison has left, or NULL */
     TAILQ_HEAD(, connection) connections;
     TAILQ_HEAD(, connection) closed; /* connections to free when this event loop turn ends */
 

@@ -250,7 +250,7 @@ void client_evacuate(struct raftkv_client *client, uint64_t allowance) {
 
     if (client->current) {
         failure_set(&failure, ERROR_NO_LEADER, "%s has no leader.", client->current->address);
-        if (client->comparison_started) {
+        if (client->comparison_started && !client->former) {
             client->former = client->current;
             client_suspect(client->former, &failure); /* cancels the watches there */
         } else {

@@ -111,6 +111,17 @@ def test_a_lock_outlasts_a_fault_of_the_faster_member(moved, command, fault):
     ways.at_slow.wait_for(8, holder)
 
 
+def test_a_second_move_keeps_the_first_connection(moved, command):
+    port = free_port()
+    holder, ways = moved(lambda stack, address: command(stack, f"{address},127.0.0.1:{port}"))
+    with Line().leading_out(ways.node.client_port, listen=("127.0.0.1", port)) as third:
+        onward = SimpleNamespace(line=ways.fast_line, at_slow=ways.at_fast, at_fast=Renewals(third))
+        moves_by_comparison(onward, holder)
+        ways.slow.swallows = ways.fast.swallows = 1000
+        ways.fast.cut()
+    ways.at_slow.wait_for(8, holder)
+
+
 @pytest.mark.parametrize("fault", ["hangs", "closes"])
 def test_a_lock_outlasts_a_fault_of_the_slow_member(moved, command, fault):
     holder, ways = moved(command)
