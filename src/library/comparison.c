@@ -20,17 +20,21 @@
 
 /* A line that guide/two-sites.md supports is no reason to move: a faster node may serve worse. */
 enum { LATE_MS = 2000 };
+enum { REVIEW_MS = 15000 };   /* between comparisons, after a return to client->former */
 enum { CHECK_SIZE_MAX = 64 }; /* the bytes of a leader check, with TLS */
 
 void comparison_consider(struct connection *connection, uint64_t silent_at, uint64_t now) {
     struct raftkv_client *client = connection->client;
     struct line *line = &connection->line;
-    uint64_t allowance = line_accepted_allowance(line);
 
-    if (line->round_trip <= LATE_MS || line_allowance(line) == allowance ||
+    if (line->review_at && now >= line->review_at) {
+        line->accepted = 0;
+        line->review_at = now + REVIEW_MS;
+    }
+    if (line->round_trip <= LATE_MS || line_allowance(line) == line_accepted_allowance(line) ||
         client->current != connection || client->seeks_leader || candidates_count(client) <= 1 ||
         !loop_is_due(&client->loop, line_transfers_until(line), now) ||
-        !loop_is_due(&client->loop, silent_at + LATE_MS + allowance, now))
+        !loop_is_due(&client->loop, silent_at + LATE_MS + line_accepted_allowance(line), now))
         return;
     line->accepted = line->round_trip;
     client->comparison_started = now;

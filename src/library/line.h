@@ -16,6 +16,7 @@ struct line_transfer {
 struct line {
     uint64_t round_trip;
     uint64_t accepted;  /* the longest round trip at which no other node was faster */
+    uint64_t review_at; /* when comparison.c next resets `accepted`; 0: never */
     uint64_t slow_at;   /* when round_trip was last longer than on a good line */
     uint64_t opened_at; /* when the connection was made, or its TLS handshake last advanced */
     uint64_t loaded_at; /* when a transfer last moved; it delays the answers behind it */

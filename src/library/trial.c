@@ -55,8 +55,10 @@ static void adopt(struct connection *connection, bool is_good) {
         trials_stop(client);
     candidates_put_last(connection);
     client->current = connection;
-    if (client->former == connection)
+    if (client->former == connection) {
         client->former = NULL;
+        connection->line.review_at = loop_now();
+    }
     connection->abandoned = false;
     connection->kept_until = 0;
     connection->checked_at = loop_now();

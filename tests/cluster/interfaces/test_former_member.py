@@ -111,6 +111,14 @@ def test_a_lock_outlasts_a_fault_of_the_faster_member(moved, command, fault):
     ways.at_slow.wait_for(8, holder)
 
 
+def test_a_client_leaves_the_old_connection_again_when_the_faster_member_returns(moved, command):
+    holder, ways = moved(command)
+    lose_the_fast_way(ways, "closes")
+    ways.at_slow.wait_for(10, holder)
+    ways.fast.swallows, before = 0, ways.at_fast.count
+    wait_until("it renews at the faster member", lambda: ways.at_fast.count > before + 2)
+
+
 def test_a_second_move_keeps_the_first_connection(moved, command):
     port = free_port()
     holder, ways = moved(lambda stack, address: command(stack, f"{address},127.0.0.1:{port}"))
