@@ -19,3 +19,8 @@ static inline ProtobufCBinaryData bytes_field(const void *data, size_t size) {
 static inline ProtobufCBinaryData bytes_field_of(const char *text) {
     return bytes_field(text, strlen(text));
 }
+
+/* Whether this is etcd's end of a range that has no upper bound. */
+static inline bool is_unbounded(ProtobufCBinaryData end) {
+    return end.len == 1 && end.data[0] == 0;
+}

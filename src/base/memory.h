@@ -51,6 +51,11 @@ static inline struct bytes text_bytes(const char *text) {
     return (struct bytes){(const uint8_t *)text, strlen(text)};
 }
 
+/* For qsort() of an array of strings. */
+static inline int compare_strings(const void *a, const void *b) {
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
 /* The order of keys: below 0, 0 or above 0, as memcmp(). What another one begins with is before it.
  */
 static inline int bytes_compare(struct bytes a, struct bytes b) {

@@ -98,10 +98,6 @@ static int words_set(char ret[static OPTION_WORDS_SIZE], const char *value) {
     return 0;
 }
 
-static int compare_words(const void *first, const void *second) {
-    return strcmp(*(char *const *)first, *(char *const *)second);
-}
-
 /* Sorts the prefixes and drops repetitions, so that members with the same ones report the same
  * value. Quotes around one prefix would become a part of it, and it would match nothing. */
 static int prefixes_set(char ret[static OPTION_PREFIXES_SIZE], const char *value) {
@@ -117,7 +113,7 @@ static int prefixes_set(char ret[static OPTION_PREFIXES_SIZE], const char *value
         if (*word)
             words[count++] = word;
     }
-    qsort(words, count, sizeof *words, compare_words);
+    qsort(words, count, sizeof *words, compare_strings);
     *end = 0;
     for (size_t i = 0; i < count; i++)
         if (i == 0 || strcmp(words[i], words[i - 1]) != 0)

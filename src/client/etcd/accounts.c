@@ -3,6 +3,7 @@
 #include "base/user_name.h"
 #include "client/etcd/keyspace.h"
 #include "client/output/text.h"
+#include "proto/bytes.h"
 
 #define AUTH "/etcdserverpb.Auth/"
 #define ETCDCTL "etcdctl --endpoints=\"${RAFTKV_URL:?}\""
@@ -46,10 +47,6 @@ static const char *check_name(const char *name) {
 
 static bool has_nul(ProtobufCBinaryData key) {
     return key.len > 0 && memchr(key.data, 0, key.len);
-}
-
-static bool is_unbounded(ProtobufCBinaryData key) {
-    return key.len == 1 && key.data[0] == 0;
 }
 
 static bool as_prefix(const Etcd__Permission *permission, struct bytes *ret) {

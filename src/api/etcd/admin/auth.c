@@ -89,10 +89,6 @@ static void handle_status(struct etcd_call *call) {
     etcd_read_user(call, "", reply_status);
 }
 
-static int order_names(const void *a, const void *b) {
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 struct own_access {
     Raftkv__V1__AccessRequest request;
     etcd_done done;
@@ -158,7 +154,7 @@ static void reply_user_get(struct etcd_call *call, const Raftkv__V1__Response *r
     }
     for (; reply.n_roles < user->n_roles && reply.n_roles < ROLES_OF_USER_MAX; reply.n_roles++)
         roles[reply.n_roles] = user->roles[reply.n_roles];
-    qsort(roles, reply.n_roles, sizeof *roles, order_names);
+    qsort(roles, reply.n_roles, sizeof *roles, compare_strings);
     reply.header = etcd_header(call, 0);
     reply.roles = roles;
     etcd_reply(call, &reply.base);

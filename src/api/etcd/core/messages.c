@@ -57,10 +57,6 @@ bool etcd_is_single_key(ProtobufCBinaryData key, ProtobufCBinaryData end) {
     return end.len == 0 && key.len <= KEY_SIZE_MAX;
 }
 
-static bool is_unbounded(ProtobufCBinaryData end) {
-    return end.len == 1 && end.data[0] == 0;
-}
-
 bool etcd_ends_before(ProtobufCBinaryData key, ProtobufCBinaryData end, ProtobufCBinaryData other) {
     if (end.len == 0)
         return etcd_compare_keys(key, other) < 0;
