@@ -74,7 +74,8 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
     if (!connection->on_trial || !connection->trial.is_accepted)
         return;
     connection->trial.lacks_leader = !leader_is_confirmed(failure);
-    if ((connection->trial.lacks_leader && connection->client->current) ||
+    if ((connection->trial.lacks_leader &&
+         (connection->client->current || connection->client->former == connection)) ||
         comparison_holds_back(connection, failure))
         return;
     connection->abandoned = false;
@@ -82,8 +83,10 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
     adopt(connection, leader_is_confirmed(failure));
 }
 
-static bool needs_leader(const struct raftkv_client *client) {
-    return client->seeks_leader && candidates_count(client) > 1;
+static bool needs_leader(const struct connection *connection) {
+    const struct raftkv_client *client = connection->client;
+
+    return client->former == connection || (client->seeks_leader && candidates_count(client) > 1);
 }
 
 static void ask_for_leader(struct connection *connection) {
@@ -159,7 +162,7 @@ static void take_members(void *data, Raftkv__V1__Response **response,
     connection->trial.is_accepted = true;
     if (connection->trial.leader)
         call_set_deadline(connection->trial.leader, loop_now() + LEADER_QUESTION_MS);
-    if (needs_leader(connection->client))
+    if (needs_leader(connection))
         ask_for_leader(connection);
     else
         adopt(connection, connection->kept_until == 0);
@@ -184,7 +187,7 @@ void trial_begin(struct connection *connection) {
         return;
     }
     connection->trial.members = members_ask(connection, CALL_WITHOUT_TIMEOUT, take_members);
-    if (needs_leader(connection->client))
+    if (needs_leader(connection))
         ask_for_leader(connection);
 }
 

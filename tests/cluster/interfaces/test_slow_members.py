@@ -381,6 +381,29 @@ def test_a_client_that_has_tried_the_others_still_prefers_them_to_a_member_witho
     assert not all(dials_its_member_again() for _ in range(3))
 
 
+@pytest.mark.long
+def test_a_client_does_not_fall_back_on_a_slow_member_without_a_leader():
+    """That would end the search, although the faster member may be back in a moment."""
+
+    def only_asks_for_the_leader():
+        with ExitStack() as stack:
+            node, other = (stack.enter_context(closing(NodeWithPasswords("idle"))) for _ in range(2))
+            given = stack.enter_context((line := Line()).leading_out(node.listener.getsockname()[1]))
+            fast = stack.enter_context(Proxy(other.listener.getsockname()[1]))
+            endpoints = f"{given.address},{fast.address}"
+            reader = stack.enter_context(python_package.program(READER % 600, endpoints))
+            read_while_the_line_grows(reader, line, *BEYOND_THE_GUIDE, 3.6, 3.6, 0.5)
+            if not given.sockets or not has_read(other):
+                return False
+            node.behaviour, node.requests, given.swallows, fast.swallows = "no-leader", [], 1000, 1000
+            fast.cut()
+            start_read(reader)
+            wait_until("it keeps asking", lambda: len(node.requests) > 5 or has_read(node))
+            return not has_read(node)
+
+    assert any(only_asks_for_the_leader() for _ in range(3))
+
+
 UPLOADER = """
     import sys
     store = raftkv.Client(timeout=60)
