@@ -25,8 +25,7 @@ static void run_reset(struct job *job) {
     }
     if (storage->install.reset_put)
         storage->install.result = log_store_flush(node->log);
-    /* The old files may fill the disk, and a compaction would need space before it removes them. */
-    if (storage->install.result == 0) {
+    if (storage->install.result == 0 && storage->install.drops_log) {
         int r = log_store_drop(node->log, storage->install.mark->index + 1, NULL);
 
         storage->install.result = r == -ENOSPC ? 0 : r;
@@ -98,6 +97,7 @@ static void reset_done(struct job *job) {
 }
 
 static void submit_reset(struct node *node) {
+    node->storage->install.drops_log = node->storage->space.alarm;
     node->storage->install.job = (struct job){.run = run_reset, .done = reset_done};
     node->host->submit(node->host, LANE_LOG, &node->storage->install.job);
 }

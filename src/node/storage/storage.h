@@ -130,6 +130,7 @@ struct install {
     bool identified; /* the cluster id is written */
     bool switched;   /* the state is in place; the log has yet to be reset */
     bool reset_put;  /* the reset is in the log's buffer */
+    bool drops_log;  /* space is short, so the old log cannot wait for the next compaction */
     struct job job;
     struct stage *stage;
     uint64_t number; /* the number of the stream that delivered the staged state */

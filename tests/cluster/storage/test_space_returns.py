@@ -195,10 +195,11 @@ def test_a_follower_warns_that_it_could_not_catch_up_and_does_once_it_has_space(
 
 
 @pytest.mark.parametrize("hangs", [False, pytest.param(True, marks=needs_preload)], ids=["quick", "slow"])
-def test_a_follower_removes_its_old_log_when_it_installs_a_state(make_cluster, directory, hangs):
-    """On a full disk, a compaction would lack the space for that. A slow removal holds up no writes."""
+def test_a_full_follower_removes_its_old_log_when_it_installs_a_state(make_cluster, directory, hangs):
+    """No compaction is due, and one would need space. A slow removal holds up no writes."""
     cluster = make_cluster(1, [*SETTINGS, *PATIENT, "TrailingEntries=1", "HistoryBytes=1M"])
     follower = cluster.make_node()
+    follower.configuration.write_text(follower.configuration.read_text().replace("TrailingEntries=1\n", ""))
     with own_disk(follower, 1024 * MIB) as disk, cluster.leader().client() as client:
 
         def write(count):
@@ -211,17 +212,22 @@ def test_a_follower_removes_its_old_log_when_it_installs_a_state(make_cluster, d
         disk.wait_for_ballast()
         write(160)
         cluster.wait_until_all_are_equal()
+        with follower.client() as own:
+            own.call("snapshot")
         follower.stop()
         *old, _, _ = sorted((disk.path / "log").glob("log.0*"))
         assert len(old) >= 3
         write(80)
         client.call("snapshot")
+        disk.fill(leave=16 * MIB)
         (switch := directory / "hangs").touch()
         follower.start(**({"LD_PRELOAD": FAILING_DISK, "HANGING_REMOVAL": switch} if hangs else {}))
         try:
             wait_until("it has installed the state", lambda: "is installed" in follower.said())
             if hangs:
-                write(200)
+                disk.empty()
+                for number in range(3000):  # small, because the follower gets no large values yet
+                    client.put(b"small/%d" % number, random_value(4000))
                 cluster.wait_until_all_are_equal()
                 assert old[0].exists()
         finally:
