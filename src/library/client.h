@@ -44,6 +44,7 @@ enum {
     LEADER_QUESTION_MS = 1000,    /* the time that a node has to confirm its leader */
     /* A connection attempt or name lookup is reported as timed out after this long, but goes on. */
     OVERDUE_MS = 2000,
+    REVIEW_MS = 15000, /* the time before each comparison after a return to client->former */
 };
 
 #define CALL_WITHOUT_TIMEOUT UINT32_MAX

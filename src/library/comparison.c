@@ -20,7 +20,6 @@
 
 /* A line that guide/two-sites.md supports is no reason to move: a faster node may serve worse. */
 enum { LATE_MS = 2000 };
-enum { REVIEW_MS = 15000 };   /* between comparisons, after a return to client->former */
 enum { CHECK_SIZE_MAX = 64 }; /* the bytes of a leader check, with TLS */
 
 void comparison_consider(struct connection *connection, uint64_t silent_at, uint64_t now) {

@@ -57,7 +57,7 @@ static void adopt(struct connection *connection, bool is_good) {
     client->current = connection;
     if (client->former == connection) {
         client->former = NULL;
-        connection->line.review_at = loop_now();
+        connection->line.review_at = loop_now() + REVIEW_MS;
     }
     connection->abandoned = false;
     connection->kept_until = 0;
