@@ -111,6 +111,22 @@ def test_a_lock_outlasts_a_fault_of_the_faster_member(moved, command, fault):
     ways.at_slow.wait_for(8, holder)
 
 
+def test_a_client_stays_on_the_old_connection_long_enough_to_be_served(moved, command):
+    """The faster member may pass its trial, but refuse the watch that reports a broken lock."""
+
+    def dials_during_three_renewals():
+        holder, ways = moved(command)
+        ways.at_slow.wait_for(2, holder)
+        ways.at_slow.data = b""
+        lose_the_fast_way(ways, "closes")
+        wait_until("it watches its key over the old connection", lambda: b"locks/job" in ways.at_slow.data)
+        before = ways.fast.swallows
+        ways.at_slow.wait_for(3, holder)
+        return before - ways.fast.swallows
+
+    assert any(dials_during_three_renewals() == 0 for _ in range(2))
+
+
 def test_a_client_leaves_the_old_connection_again_when_the_faster_member_returns(moved, command):
     holder, ways = moved(command)
     lose_the_fast_way(ways, "closes")
