@@ -214,9 +214,8 @@ def test_a_full_follower_removes_its_old_log_when_it_installs_a_state(make_clust
         cluster.wait_until_all_are_equal()
         # If an entry followed the snapshot, the alarm would compact the log at the next start.
         (leader := cluster.leader()).pause()
-        wait_until("it has applied all", lambda: (now := follower.status()).applied_index == now.commit_index)
         with follower.client() as own:
-            own.call("snapshot")
+            wait_until("it covers all", lambda: own.call("snapshot").index == follower.status().commit_index)
         follower.stop()
         leader.resume()
         *old, _, _ = sorted((disk.path / "log").glob("log.0*"))
