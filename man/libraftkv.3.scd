@@ -98,6 +98,7 @@ request's timeout. If the round trip grows beyond 2 s and the node is silent for
 if one is much faster. Frequent events of a watch can therefore keep it on a slow node. The new node may be behind, as after any move,
 or its line may have gaps. So the client keeps the old connection: it renews its sessions over both, and can fall back on the old one.
 It keeps only one such connection, the oldest. After a fallback, it tries the others every 15 s while the line stays that slow.
+Choose the TTL of a lock for the worst line to any of the nodes.
 The client stays with a slow node that it has chosen, even if a faster one returns. It also
 stays if it is idle at that moment, with no request, watch or session, or if a write without a session is in flight. The same holds
 if it uses a password without TLS, if the other node confirms its leader only after a login (_EtcdAccessRules_=yes), or if a load

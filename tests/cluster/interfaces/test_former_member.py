@@ -1,5 +1,5 @@
-"""A client that has left a slow member keeps that connection, so that the move costs nothing. It renews its
-leases there too, and returns to it if no other member serves."""
+"""A client that has left a slow member keeps that connection. It renews its leases there too, and returns
+to it if no other member answers first."""
 
 import signal
 import struct
