@@ -24,7 +24,7 @@ from ._requests import (
 from ._values import Event, Item, Items
 from ._watch import AsyncWatch, Watch
 
-__version__ = "0.12.0"
+__version__ = "0.13.0"
 
 __all__ = [
     "AsyncClient", "AsyncLock", "AsyncMirror", "AsyncRegistration", "AsyncWatch", "Busy", "Client",

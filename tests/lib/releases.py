@@ -25,6 +25,7 @@ RELEASES = {
     "21ec84d5": 8,
     "c808d954": 8,
     "7d466792": 9,
+    "ea18798a": 9,
 }
 OLDEST, LAST_0_1, RELEASE_0_2, *FROM_0_3 = RELEASES
 LATEST = FROM_0_3[-1]

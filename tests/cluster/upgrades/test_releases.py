@@ -375,7 +375,7 @@ def fields_with_a_row(table, protocol):
 @pytest.mark.parametrize("release", RELEASES)
 def test_the_table_of_option_versions_matches_the_released_schema(release, tmp_path):
     successors = {"16e22f13": "0.8.0", "32cdb90d": "0.9.0", "21ec84d5": "0.10.0", "c808d954": "0.11.0",
-                  "7d466792": "0.12.0"}
+                  "7d466792": "0.12.0", "ea18798a": "0.13.0"}
     first_unknown = successors.get(release, "0.7.0")
     table = (REPOSITORY / "proto/versions.c").read_text().partition(f"/* Since {first_unknown}.")[0]
     assert fields_with_a_row(table, RELEASES[release]) == request_fields(released_messages(release, tmp_path))
