@@ -110,7 +110,7 @@
             disabled (b): roles exist, but are not enforced; enforced (b): roles exist, and are enforced;
             revision (t): the revision of the last change
 
-        Returns the users and roles. The options user and role require only_named. Nodes before 0.7.0 refuse all three.
+        Returns the users and roles. The options user and role require only_named.
     -->
     <method name="GetAccess">
       <arg name="options" type="a{sv}" direction="in"/>
@@ -166,7 +166,7 @@
 
         Records or revokes certificates of a user, for all members. To revoke one, set its invitation and revoked.
 
-        Errors: org.raftkv1.Error.NotFound, TooLarge, Unsupported (the leader runs a release before 0.7.0).
+        Errors: org.raftkv1.Error.NotFound, TooLarge.
     -->
     <method name="UpdateCertificates">
       <arg name="user" type="s" direction="in"/>

@@ -13,7 +13,7 @@
       In the path, each dash and dot of NAME becomes an underscore, and a leading digit gets an underscore before it.
 
       IDs appear in decimal on D-Bus, and as 16 hexadecimal digits in raftkvctl and the journal. Both forms are accepted
-      in place of NAME in the path, and by "raftkvctl members".
+      in place of NAME in the path, and by "raftkvctl member list".
 
       The properties show local information; the node does not query other members. Some are known only on the leader.
   -->

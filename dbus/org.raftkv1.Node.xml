@@ -41,7 +41,7 @@
             "cluster", the status of each member; health (a{sv}): with "cluster", the results of GetHealth, and warnings (as)
 
         Returns the same status as over TCP. Each status has an entry for every field of MemberStatus in raftkv.proto, so
-        later versions may add entries. Alarms are (ss): name and message. It has the limits of GetStatus. Since 0.6.0.
+        later versions may add entries. Alarms are (ss): name and message. It has the limits of GetStatus.
 
         Errors: org.raftkv1.Error.InvalidArgument, Busy, Unavailable, Internal.
     -->

@@ -47,7 +47,7 @@
     <method name="Cancel"/>
 
     <!--
-        Kind: the type of operation, as a raftkvctl command such as "add-voter" or "snapshot".
+        Kind: the type of operation, such as "add-voter" or "snapshot".
     -->
     <property name="Kind" type="s" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="const"/>

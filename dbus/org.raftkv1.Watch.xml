@@ -54,7 +54,7 @@
         Ignore the resume_revision of Ended, because it does not account for a dropped signal. The last NumberedChanged
         reports the same position.
 
-        Nodes before 0.10.0 lack this method. The errors are those of Start.
+        The errors are those of Start.
     -->
     <method name="StartNumbered">
       <arg name="revision" type="t" direction="out"/>

@@ -14,7 +14,7 @@ raftkvctl - read, write and administer a raftkv cluster
 necessary. See *raftkv*(7) for an overview.
 
 The endpoints come from *--endpoints*=, _$RAFTKV\_ENDPOINTS_ or *raftkv-client.conf*(5); otherwise see *THE LOCAL NODE*.
-*raftkvctl* moves on to another endpoint if a node reports that it did not execute the request. *get*, *list*, *status*, *members*,
+*raftkvctl* moves on to another endpoint if a node reports that it did not execute the request. *get*, *list*, *status*, *member list*,
 *verify-leader* and *health* also move on if a node stops responding; see ENDPOINTS in *libraftkv*(3).
 
 *put*, *delete*, *txn*, *import*, *revert* and *push* are retried in the same way. They take effect only once, because each write
@@ -1066,88 +1066,87 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		up within half of the timeout, and the failure of a voter must be tolerated, which takes at least three voters.
 
 *member* _ACTION_ [_ARGUMENT_...]
-	Each action is another name for one of the commands below, and has the same output:
-
-	*add* _NAME_ _PEER-ADDRESS_
-		*add-voter*.
-
-	*remove* _NAME_
-		*remove-server*.
+	Shows or changes the membership. The actions are:
 
 	*list* [_MEMBER_]
-		*members*.
+		Lists the committed membership and its configuration index, for use with *--expected-index*=. _MEMBER_ selects one member
+		by name or ID. An ID can be given as 16 hexadecimal digits, as shown here and in the journal, or in decimal, as on D-Bus.
+
+	*add* _NAME_ _PEER-ADDRESS_
+		Connects to _PEER-ADDRESS_ (_HOST:PORT_), verifies that the node there is _NAME_, and adds it as a non-voter. Returns when
+		the node has caught up and has been promoted to voter; increase *--timeout*= for a large data set. Succeeds if the node is
+		already a voter.
+
+	*remove* _NAME_
+		Removes the member from the cluster. Fails with WouldLoseQuorum unless a majority of the remaining voters stores a test
+		entry within ten election timeouts. A voter with a full disk does not count, unless the cluster already refuses writes for
+		lack of space.
+
+	*--stale*
+		For *list*: read the node's local state, which may be out of date.
+
+	*--pending*
+		For *list*: list the nodes that are waiting to join, with the seconds since each first contacted the current leader. See
+		_Join_= and _AllowJoin_= in *raftkv.conf*(5). The JSON output has the array _nodes_.
 
 	*--nonvoter*
-		For *add*: act as *add-nonvoter*.
+		For *add*: add a non-voter, which replicates the data but does not count towards a majority, and do not wait for it to
+		catch up. Succeeds if the node is already a non-voter. To promote it, repeat the command without this option.
 
 	*--expected-index*=_INDEX_
-		For *add* and *remove*.
+		For *add* and *remove*: proceed only if this is the current configuration index.
 
 	*--force*
-		For *remove*.
-
-	*--stale*
-	*--pending*
-		For *list*.
+		For *remove*: skip the quorum check. The removal and all writes are then blocked until enough voters return. If they never
+		do, the cluster is lost. The last voter can never be removed.
 
 *members* [_MEMBER_]
-	Lists the committed membership and its configuration index, for use with *--expected-index*=. _MEMBER_ selects one member by
-	name or ID. An ID can be given as 16 hexadecimal digits, as shown here and in the journal, or in decimal, as on D-Bus.
+	An older name for *member list*.
 
 	*--stale*
-		Read the node's local state, which may be out of date.
-
 	*--pending*
-		List the nodes that are waiting to join, with the seconds since each first contacted the current leader. See _Join_= and
-		_AllowJoin_= in *raftkv.conf*(5). The JSON output has the array _nodes_.
+		As for *member list*.
 
 *add-voter* _NAME_ _PEER-ADDRESS_
-	Connects to _PEER-ADDRESS_ (_HOST:PORT_), verifies that the node there is _NAME_, and adds it as a non-voter. Returns when the
-	node has caught up and has been promoted to voter; increase *--timeout*= for a large data set. Succeeds if the node is
-	already a voter.
+	An older name for *member add*.
 
 	*--expected-index*=_INDEX_
-		Proceed only if this is the current configuration index (see *members*).
+		As for *member add*.
 
 *add-nonvoter* _NAME_ _PEER-ADDRESS_
-	Adds a non-voter, which replicates the data but does not count towards a majority. Does not wait for the node to catch up.
-	Succeeds if the node is already a non-voter. Use *add-voter* to promote it.
+	An older name for *member add --nonvoter*.
 
 	*--expected-index*=_INDEX_
-		As for *add-voter*.
+		As for *member add*.
 
 *accept* _NAME_
-	Adds a node that is waiting to join, like *add-voter* with the address that the node announced. Fails with NotFound if no such
+	Adds a node that is waiting to join, like *member add* with the address that the node announced. Fails with NotFound if no such
 	node is waiting.
 
 	*--nonvoter*
 		Add the node as a non-voter.
 
 	*--expected-index*=_INDEX_
-		As for *add-voter*.
+		As for *member add*.
 
 *reject* _NAME_
 	Rejects a node that is waiting to join. The current leader stops listing it as pending, but *accept* can still add it.
 
 *remove-server* _NAME_
-	Removes the member from the cluster. Fails with WouldLoseQuorum unless a majority of the remaining voters stores a test entry
-	within ten election timeouts. A voter with a full disk does not count, unless the cluster already refuses writes for lack of space.
+	An older name for *member remove*.
 
 	*--expected-index*=_INDEX_
-		As for *add-voter*.
-
 	*--force*
-		Skip the quorum check. The removal and all writes are then blocked until enough voters return. If they never do, the
-		cluster is lost. The last voter can never be removed.
+		As for *member remove*.
 
 *demote-voter* _NAME_
-	Demotes the voter to a non-voter. The quorum check of *remove-server* applies.
+	Demotes the voter to a non-voter. The quorum check of *member remove* applies.
 
 	*--expected-index*=_INDEX_
-		As for *add-voter*.
+		As for *member add*.
 
 	*--force*
-		See *remove-server*.
+		See *member remove*.
 
 *transfer-leadership* [_NAME_]
 	Transfers leadership to _NAME_, or to the most up-to-date voter that responds, and returns when the new leader is known. If the
@@ -1196,7 +1195,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	leadership transfer, a snapshot or a backup. Each is shown with its progress, and with a token that identifies it. *await* and
 	*cancel* accept the token as shown here, the operation's D-Bus path, or the decimal number at the end of that path. In a D-Bus
 	path, the token's 16 digits are accepted too. A failed operation with the phase _outcome unknown_ may still take effect; check
-	with *members*.
+	with *member list*.
 
 *await* _TOKEN_
 	Waits for an operation on the node to finish, and reports the same result or error as the command that started it. For a backup,
@@ -1379,7 +1378,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		revoked too.
 
 	*update-crl*
-		Add the cluster's revocations to this member's _ca.crl_. A downgrade to 0.6.0 needs this; see _reference/earlier-upgrades.md_.
+		Add the cluster's revocations to this member's _ca.crl_. They then still hold after the restore of an older backup.
 
 	*rotate* [_KEY_...]
 		Replace the CA of a cluster that *init* has created. Run this as root on a member. After you confirm, all members trust a

@@ -1,5 +1,4 @@
-/* Builds requests for users and roles, and searches their responses. A node before release 0.7.0
- * always lists all users and roles, whatever the request names. */
+/* Builds requests for users and roles, and searches their responses. */
 #pragma once
 
 #include "proto/unpack.h"

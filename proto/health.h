@@ -1,6 +1,6 @@
 /*
  * The health of a cluster, derived from the status of its members. Nodes compute it for all their
- * interfaces; raftkvctl uses the same rules for nodes that are too old to do so.
+ * interfaces; "raftkvctl health --strict" applies the same rules to a later index.
  */
 #pragma once
 
@@ -32,9 +32,6 @@ bool health_has_alarm(const Raftkv__V1__MemberStatus *member, enum alarm alarm);
  * full, and the voters that answer and have space are not a majority. */
 bool health_lacks_space(const Raftkv__V1__StatusResponse *status);
 
-/* Returns MemberStatus.repair_reason. If the member's release is too old to report that field, the
- * reason is derived from its alarms. */
-Raftkv__V1__RepairReason health_repair_reason(const Raftkv__V1__MemberStatus *member);
 /* Whether the member is running with a damaged file of keys or values. */
 bool health_has_unreadable_keys(const Raftkv__V1__MemberStatus *member);
 /* Whether the member's clock shows about this time, in seconds since 1970. */

@@ -5,8 +5,8 @@
  * is alive would wait behind that data. Without receipts, a slow link would look like a hung node.
  *
  * A request asks for receipts by starting with an explicit `progress = false` (RECEIPT_MARK).
- * Protobuf encoders never write that field, so other clients get no receipts. Decoders ignore it,
- * so older nodes send none. A receipt is a response with RECEIPT_ID and nothing else.
+ * Protobuf encoders never write that field, so other clients get no receipts.
+ * A receipt is a response with RECEIPT_ID and nothing else.
  */
 #pragma once
 

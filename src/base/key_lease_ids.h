@@ -1,6 +1,5 @@
 /* 2^32 IDs are for key leases: those that the leader grants for puts with a TTL. The state machine
- * treats them like all other leases. The range has no round number that a program might choose. It
- * is above 2^52, because older clients retry forever if they cannot get certain IDs below that. */
+ * treats them like all other leases. The range has no round number that a program might choose. */
 #pragma once
 
 #include <stdbool.h>

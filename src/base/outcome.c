@@ -1,9 +1,5 @@
 #include "base/outcome.h"
 
-#include <string.h>
-
-#include "base/released_phrases.h"
-
 /* The state machine returns these codes when it applies a write. A node may also return
  * InvalidArgument or TooLarge when it validates the request, but then the earlier attempts have
  * failed the same validation. */
@@ -22,7 +18,7 @@ void failure_keep_doubt(struct failure *failure) {
     bool admits_doubt = code == ERROR_TIMEOUT || code == ERROR_UNAVAILABLE ||
                         code == ERROR_INTERNAL || code == ERROR_SESSION_ENDED;
 
-    if (admits_doubt && failure->outcome_unknown && !strstr(failure->message, RETRY_FAILED))
+    if (admits_doubt && failure->outcome_unknown)
         return;
     failure_set(failure, admits_doubt ? code : ERROR_UNAVAILABLE,
                 "The request was not confirmed, but may have succeeded; the last error was %s.",

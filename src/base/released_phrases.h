@@ -6,11 +6,9 @@
  */
 #pragma once
 
-/* Releases up to 0.6.0 use these two phrases instead of the enum RepairReason.
- * CAUSE_EMPTY_DIRECTORY is the cause of a repair, and begins the text of that repair's alarm.
- * HAS_LATER_WRITES follows a member's name in the text of the alarm repair-blocked. */
+/* The cause of a repair. In a stored repair record of a release before 0.7.0, only this text says
+ * that the directory was empty. */
 #define CAUSE_EMPTY_DIRECTORY "the data directory is empty"
-#define HAS_LATER_WRITES "has writes that this node lacks"
 
 /* MemberStatus.error of a member that is connected, and so may merely be slow. */
 #define HEALTH_ANSWER_IS_LATE "it did not answer in time"
@@ -24,9 +22,8 @@
 #define CLOCK_WAS_SET "The cluster's clock was set"
 /* Ends the message of a D-Bus error if the request may still take effect. */
 #define BUS_OUTCOME_UNKNOWN " The outcome is unknown: the write may or may not take effect."
-/* Up to release 0.8.0, a node quotes the refusal of a retry after these words. */
-#define RETRY_FAILED "The retry failed: "
 /* Begins the error message for a kind of request that the node is too old to know. */
 #define REQUEST_HAS_NO_BODY "The request has no body "
-/* Releases before 0.3.0 refuse a host name with these words too. */
-#define NAME_REFUSED "The peer sent a node name that is not allowed."
+/* How every release refuses a peer whose protocol versions are all newer than its own. */
+#define NO_COMMON_PROTOCOL \
+    "No common version of the peer protocol: one side speaks %u to %u, the other %u to %u."

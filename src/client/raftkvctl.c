@@ -71,14 +71,6 @@ static void maintain_files(const struct invocation *invocation) {
     renewal_run_if_due(route, route->bus ? 0 : transport_tcp_round_trip(invocation->transport));
 }
 
-static bool knows_leader(const Raftkv__V1__StatusResponse *status) {
-    /* Over D-Bus, an older node reports itself only as one of the members. */
-    for (size_t i = 0; i < status->n_members; i++)
-        if (strcmp(status->members[i]->name, status->self->name) == 0)
-            return *status->members[i]->leader;
-    return *status->self->leader;
-}
-
 /* A node does not report why a request is waiting, so ask on a second connection. Status
  * needs no authorization, so it never opens a polkit dialog. */
 static const char *probe_leader(void *transport) {
@@ -88,7 +80,7 @@ static const char *probe_leader(void *transport) {
 
     transport_set_deadline(transport, transport_now() + PROBE_TIMEOUT_MS);
     r = transport_get_status(transport, false, &response, &failure);
-    if (r == 0 && response->status->self && !knows_leader(response->status))
+    if (r == 0 && response->status->self && !*response->status->self->leader)
         r = ERROR_NO_LEADER;
     return r == ERROR_NO_LEADER ? "waiting for a leader" : NULL;
 }

@@ -32,7 +32,7 @@ static struct shared_setting make_setting(size_t index, const char *value) {
                  length, crc32c(0, value, length));
         return setting;
     }
-    /* Earlier releases understand a time span only without spaces between its parts. */
+    /* Members compare the text, so a time span is always written without spaces. */
     for (; *value; value++)
         if (*value != ' ' || option_keys[index].type != OPTION_SPAN)
             *end++ = *value;

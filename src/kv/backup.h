@@ -6,8 +6,6 @@
 /*
  * Opens a snapshot for a backup, and returns the errors of snapshot_open(). The snapshot omits the
  * history and the records about this cluster's members, which a restored cluster cannot use.
- * Omitting those records also keeps older clients able to take and check backups: a cluster may
- * write the records in a newer format without any action by the user.
  */
 int kv_open_backup(struct snapshot **ret, struct state *state);
 /* Whether a backup omits the shared record of this name. */

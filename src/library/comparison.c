@@ -71,7 +71,7 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     struct connection *connection = data;
 
     connection->uncounted = 0;
-    if (*response && leader_is_confirmed(failure) && connection->client->current == connection &&
+    if (*response && !failure && connection->client->current == connection &&
         connection->client->comparison_started) {
         connection->line.accepted = connection->line.round_trip;
         trials_stop(connection->client);

@@ -50,7 +50,7 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     }
     if (!*response && is_transferring(connection, was_silent))
         return;
-    if (leader_is_confirmed(failure) || (!*response && has_served)) {
+    if (!failure || (!*response && has_served)) {
         if (client->current == connection && client->seeks_leader && !client->comparison_started)
             trials_stop(client);
     } else if (was_silent || client->current != connection) {

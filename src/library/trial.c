@@ -73,14 +73,14 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
     connection->trial.leader = NULL;
     if (!connection->on_trial || !connection->trial.is_accepted)
         return;
-    connection->trial.lacks_leader = !leader_is_confirmed(failure);
+    connection->trial.lacks_leader = failure != NULL;
     if ((connection->trial.lacks_leader &&
          (connection->client->current || connection->client->former == connection)) ||
         comparison_holds_back(connection, failure))
         return;
     connection->abandoned = false;
     client_evacuate(connection->client, line_allowance(&connection->line));
-    adopt(connection, leader_is_confirmed(failure));
+    adopt(connection, !failure);
 }
 
 static bool needs_leader(const struct connection *connection) {

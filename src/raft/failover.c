@@ -4,9 +4,6 @@
  * random time.
  *
  * This only changes when pre-votes are requested and which are granted, so it cannot affect safety.
- *
- * Releases before 0.2.0 do not take part in early elections. Releases before 0.4.0 take part only
- * when the leader's connections have closed.
  */
 #include "raft/member_internal.h"
 

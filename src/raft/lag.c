@@ -5,10 +5,6 @@
  *
  * A new leader serves only when it has applied its whole log. So even a lag that is too short to
  * make a member unready is a reason not to lead. Such a lag is called a backlog.
- *
- * Releases before 0.9.0 do not know about backlogs, and report none. If a newer member reports one,
- * an older leader understands only that this member should not lead. That leader prefers to hand
- * over to other voters, and refuses a request to hand over to this member.
  */
 #include <string.h>
 

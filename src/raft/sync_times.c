@@ -271,7 +271,7 @@ void sync_times_note_stall_handover(struct member *member) {
     member->sync_times.stalled_term = member->raft.current_term;
     begin_pause(member);
     /* Send the pause now: the successor's disk may stall before it learns of the pause from its
-     * first comparison. Release 0.8.0 pauses only after its own transfers. */
+     * first comparison. */
     ask_voters(member, now_us(member), member->id);
 }
 

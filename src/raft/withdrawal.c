@@ -21,9 +21,6 @@
  * A disk that is only slower than the others is no impairment. sync_times.c detects it.
  *
  * This only changes when elections happen, so it cannot affect safety.
- *
- * An older leader, too, hands over to a member with Leadership=avoid only as a last resort, so the
- * two do not pass the leadership back and forth.
  */
 #include <string.h>
 #include <sys/param.h>
@@ -106,8 +103,8 @@ static bool reports_faster_disk(const struct member *member, uint64_t id) {
     return 2 * (delay + member->heartbeat) < member->withdrawal.disk.stall_ms;
 }
 
-/* Whether the voter's disk is faster than this leader's. Members that run older releases report no
- * delay, so the voter must also have stored this leader's pending write some time ago. */
+/* Whether the voter's disk is faster than this leader's. The reported delay may be
+ * outdated, so the voter must also have stored this leader's pending write some time ago. */
 static bool has_faster_disk(const struct member *member, uint64_t id) {
     const struct sender *sender = member_sender(member, id);
 

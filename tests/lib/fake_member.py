@@ -8,6 +8,8 @@ from lib.backup_file import crc32c
 from lib.client import Client
 from lib.protocol import peer
 
+PROTOCOL = 9  # the oldest version that a node links to
+
 FRAGMENT_MAX = 60 << 10
 
 
@@ -37,8 +39,8 @@ class FakeMember:
             name=node.name,
             peer_address=node.peer_address,
             client_address=node.client_address,
-            protocol_min=1,
-            protocol_max=1,
+            protocol_min=PROTOCOL,
+            protocol_max=PROTOCOL,
         )
         self.listener = socket.create_server(("127.0.0.1", node.peer_port))
         self.listening = []
@@ -61,13 +63,14 @@ class FakeMember:
             pass  # closed
 
     def _listen(self, connection):
-        welcome = peer.LinkFrame(welcome=peer.Welcome(identity=self.identity, protocol=1))
+        welcome = peer.LinkFrame(welcome=peer.Welcome(identity=self.identity, protocol=PROTOCOL))
+        receipt = checked_frame(peer.LinkFrame(receipt=True).SerializeToString())
         try:
             stream = connection.makefile("rb")
             stream.read(*struct.unpack(">I", stream.read(12)[:4]))
             connection.sendall(checked_frame(welcome.SerializeToString()))
-            while stream.read(1 << 16):
-                pass
+            while stream.read1(1 << 16):
+                connection.sendall(receipt)
         except (OSError, ValueError, struct.error):
             pass  # the node, or close(), closed the connection
 

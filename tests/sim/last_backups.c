@@ -18,7 +18,6 @@ static void recorded(void *data, const Raftkv__V1__Response *response) {
 static bool lacks_it(const struct machine *machine) {
     Raftkv__V1__MemberStatus *status = service_local_status(node_service(machine->node));
     bool lacks = status->role == RAFTKV__V1__ROLE__ROLE_VOTER && status->leader[0] &&
-                 node_identity(machine->node)->protocol >= PROTOCOL_V8 &&
                  status->last_backup != TAKEN;
 
     raftkv__v1__member_status__free_unpacked(status, NULL);

@@ -19,7 +19,6 @@
 
 enum {
     DEAD_AFTER_S = 120,
-    REFUSAL_DELAY_MAX_MS = 500,
     GRACE_MS = 5000, /* for the requests in flight of a client that is no longer trusted */
     TURN_WATCH_KEYS_MAX = 2048, /* indexed for one connection before others get their turn */
 };
@@ -29,7 +28,6 @@ struct client_request {
     struct client_session *session;   /* NULL: the client is gone */
     struct call *call;                /* NULL while service_handle_for() runs */
     Raftkv__V1__Request__BodyCase body;
-    uint32_t timeout_ms; /* 0: the default */
 };
 
 struct guest {
@@ -80,7 +78,6 @@ static void end(struct client_session *session) {
         return;
     session->ended = true;
     deadline_stop(&session->grace);
-    deadline_stop(&session->refusal);
     if (session->guest)
         deadline_stop(&session->guest->deadline);
     LIST_REMOVE(session, entry);
@@ -265,8 +262,7 @@ static void on_flow_resumed(struct flow *flow) {
 
 /* A client that has read all its responses may always send requests: most responses are small. */
 static bool has_too_much(struct client_session *session) {
-    return session->grace.active || session->refusal.active ||
-           session->in_flight >= session->sessions->max_in_flight ||
+    return session->grace.active || session->in_flight >= session->sessions->max_in_flight ||
            flow_is_backed_up(&session->flow) || session->watch_keys >= TURN_WATCH_KEYS_MAX ||
            (connection_pending(&session->connection) > 0 && !has_room(session, CLIENT_OUTPUT_MAX));
 }
@@ -366,20 +362,6 @@ static bool claim_slot(struct client_session *session, Raftkv__V1__Request__Body
                                              callers_administer(service, &session->asker)});
 }
 
-static void on_refusal_due(struct deadline *deadline) {
-    client_session_turn_away(&container_of(deadline, struct client_session, refusal)->slot);
-}
-
-/* libraftkv 0.5.0 reconnects at once if any request before its login was answered. The delay leaves
- * a client time to try other nodes. */
-static void turn_away_later(struct client_session *session, uint32_t timeout_ms) {
-    uint32_t delay = MIN((timeout_ms ?: UINT32_MAX) / 4, REFUSAL_DELAY_MAX_MS);
-
-    session->refusal.passed = on_refusal_due;
-    deadline_start(session->connection.network, &session->refusal, delay);
-    connection_pause(&session->connection);
-}
-
 static void on_reply(void *data, const Raftkv__V1__Response *response) {
     struct client_request *request = data;
     struct client_session *session = request->session;
@@ -393,7 +375,7 @@ static void on_reply(void *data, const Raftkv__V1__Response *response) {
         if (logged_in)
             take_user(session, response->authenticate);
         if (logged_in && !claim_slot(session, request->body))
-            turn_away_later(session, request->timeout_ms);
+            client_session_turn_away(&session->slot);
         else
             send_response(session, response);
         backpressure_enforce(&all->port.backpressure);
@@ -418,8 +400,7 @@ static void handle(struct client_session *session, Raftkv__V1__Request *message)
     struct client_request *request = xmalloc(sizeof *request);
     struct call *call;
 
-    *request = (struct client_request){
-        .session = session, .body = message->body_case, .timeout_ms = message->timeout_ms};
+    *request = (struct client_request){.session = session, .body = message->body_case};
     LIST_INSERT_HEAD(&session->requests, request, entry);
     session->in_flight++;
     call = service_handle_for(service, message,
@@ -629,7 +610,7 @@ static void on_ended(struct connection *connection, int status) {
 static void on_closed(struct connection *connection) {
     struct client_session *session = container_of(connection, struct client_session, connection);
 
-    check(!session->grace.active && !session->refusal.active);
+    check(!session->grace.active);
     forget_guest(session);
     service_client_close(session->sessions->service, &session->client);
     port_release(&session->sessions->port, &session->slot);

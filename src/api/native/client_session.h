@@ -46,7 +46,6 @@ struct client_session {
     size_t watch_keys;       /* in the watch requests of this turn of the loop */
     uint64_t receipt_at;     /* when the next receipt may be sent */
     struct deadline grace;   /* active while a distrusted client waits for its last responses */
-    struct deadline refusal; /* active while the refusal of its login is delayed */
     bool ended;              /* the connection is being finished or closed */
     bool knows_replaced;     /* it was sent the clusters that this one replaces */
     struct port_slot slot;

@@ -3,8 +3,7 @@
  * backups. It is a list of KEY=VALUE words, separated by single spaces. An empty value means that
  * the key is not set. A space within a value is encoded as a tab.
  *
- * Releases before 0.9.0 skip a setting unless its value has only letters and digits. They skip all
- * settings if the text exceeds SETTINGS_TEXT_SIZE.
+ * A receiver skips all settings if the text exceeds SETTINGS_TEXT_SIZE.
  */
 #pragma once
 

@@ -159,7 +159,7 @@ static int end_span(struct archiver *archiver, const char *reason, struct failur
 
 /*
  * Returns a sentence if the `time` in a response shows that the cluster's clock was set, and
- * otherwise NULL. The leader reports such a step itself, unless it runs an older release or was
+ * otherwise NULL. The leader reports such a step itself, unless it was
  * restarted meanwhile. A backward step can be detected only if `is_current` is true. Otherwise
  * `time` is that of the changes in the response, which may be earlier than the current time.
  */

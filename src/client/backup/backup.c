@@ -261,7 +261,7 @@ static void show(const struct invocation *invocation, const struct transfer *tra
         output_backup(&output, &summary);
 }
 
-/* For the node's metrics. The backup is good even if this fails, as it does on older nodes. */
+/* For the node's metrics. The backup is good even if this fails. */
 static void record(const struct transfer *transfer) {
     Raftkv__V1__RecordBackupRequest body = RAFTKV__V1__RECORD_BACKUP_REQUEST__INIT;
 

@@ -52,9 +52,8 @@ int cluster_crl_check(const Raftkv__V1__AccessResponse *access, struct failure *
             if (user->certificates[j]->revoked > 0 && user->certificates[j]->serial.len == 0)
                 return failure_set(failure, ERROR_UNSUPPORTED,
                                    "The CRL cannot list the certificate from invitation %" PRIu64
-                                   ", because an earlier release has issued it. Such a release "
-                                   "refuses it only after "
-                                   "\"raftkvctl certificate revoke user %s\".",
+                                   ", because an earlier release has issued it. To have it listed, "
+                                   "run \"raftkvctl certificate revoke user %s\".",
                                    user->certificates[j]->invitation, user->name);
     }
     return 0;
@@ -78,7 +77,7 @@ int certificate_update_crl(struct certificate_task *task) {
     r = update(&cluster, &task->failure);
     if (r != 0)
         return r;
-    notice("Added the cluster's revocations to %s. For an earlier release, copy it to the same "
+    notice("Added the cluster's revocations to %s. Copy it to the same "
            "place on each member, and reload the nodes.",
            path);
     return cluster_crl_check(cluster.access->access, &task->failure);

@@ -1,7 +1,7 @@
 /*
- * cluster_crl: copies the revocations that the cluster stores into this machine's CRL file. Current
- * members enforce revocations without that file. It is needed by releases before 0.7.0, and after
- * restoring a backup that is older than a revocation.
+ * cluster_crl: copies the revocations that the cluster stores into this machine's CRL file. Members
+ * enforce revocations without that file. It is needed after restoring a backup that is older than a
+ * revocation.
  */
 #pragma once
 

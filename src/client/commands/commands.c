@@ -440,8 +440,8 @@ const struct command commands[] = {
                  "raftkvctl certificate revoke invitation 42",
      ON_TLS_FILES, .ignored = OPTIONS(OPTIONS_ROUTE, OPTIONS_LOGIN)},
     {"certificate update-crl", "", "Add the cluster's revocations to ca.crl",
-     "Run it as root on a member before a downgrade, because releases before 0.7.0 enforce only "
-     "that file. Then copy the file to every member, and reload the nodes.",
+     "Run it as root on a member, so that the revocations still hold after the restore of an older "
+     "backup. Then copy the file to every member, and reload the nodes.",
      NULL, 0, 0, run_certificate_update_crl, GROUP_ACCESS,
      .examples = "raftkvctl certificate update-crl", ON_TLS_FILES},
     {"certificate rotate", "[KEY...]", "Replace the CA of a cluster from init",

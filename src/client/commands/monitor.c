@@ -84,7 +84,7 @@ static void print_table(const struct output *output, const Raftkv__V1__ClientsRe
 }
 
 /* Formats the user's busiest client address and its cost, in a malloc'd string. The string is empty
- * if the node reports no address, as releases before 0.9.0 do. */
+ * if the node reports no address. */
 static char *describe_busiest(const Raftkv__V1__UserLoad *load) {
     _cleanup_free_ char *address = text_cell(load->address);
 
@@ -120,8 +120,7 @@ static void print_users(const struct output *output, const Raftkv__V1__ClientsRe
     for (size_t i = 0; i < response->n_missing_members; i++) {
         _cleanup_free_ char *name = text_cell(response->missing_members[i]);
 
-        notice("The load on %s is not included: it did not answer, or runs an older release.",
-               name);
+        notice("The load on %s is not included: it did not answer.", name);
     }
 }
 

@@ -66,7 +66,7 @@ static int fail_named(struct invocation *invocation, enum error_code code, const
         return fail_unfinished(invocation, code, message);
     if (!outcome_unknown)
         return fail_escaped(invocation, code, message, false);
-    /* Over D-Bus, the error of an older node has not passed through the library. */
+    /* Over D-Bus, the error has not passed through the library. */
     snprintf(unknown.message, sizeof unknown.message, "%s", message);
     failure_keep_doubt(&unknown);
     return fail_escaped(invocation, unknown.code, unknown.message, true);

@@ -46,8 +46,7 @@ int point_show_origin(struct invocation *invocation, const struct backup_source 
 }
 
 /* Asks for the revision at the time `at`, or for the latest one if `at` is 0. Sets *ret_skew to the
- * seconds by which the leader's clock is ahead of this machine's. That is 0 if the clocks agree, or
- * if the node is too old to report its time. */
+ * seconds by which the leader's clock is ahead of this machine's. That is 0 if the clocks agree. */
 static int ask(struct invocation *invocation, int64_t at, Response **ret, int64_t *ret_skew,
                struct failure *failure) {
     Raftkv__V1__RevisionTimeRequest body = RAFTKV__V1__REVISION_TIME_REQUEST__INIT;

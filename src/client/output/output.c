@@ -270,9 +270,7 @@ void output_status(const struct output *output, const Raftkv__V1__StatusResponse
             output_health(output, health);
         return;
     }
-    /* Over D-Bus, an older node reports only its name here. */
-    if (response->self->peer_address[0] && response->self->cluster_id == 0 &&
-        response->self->role == RAFTKV__V1__ROLE__ROLE_NONE)
+    if (response->self->cluster_id == 0 && response->self->role == RAFTKV__V1__ROLE__ROLE_NONE)
         output_ways_in(output, response->self);
 }
 

@@ -5,8 +5,8 @@
 
 #include "client/output/output.h"
 
-/* Returns a copy of the verdict on the cluster's health in a node's status. If the node is too old
- * to send a verdict, computes it from the status. */
+/* Returns a copy of the verdict on the cluster's health in a node's status. If the status has
+ * none, computes it from the status. */
 Raftkv__V1__Health *health_of_status(const Raftkv__V1__StatusResponse *status);
 void health_free(Raftkv__V1__Health **health);
 

@@ -78,9 +78,8 @@ void output_compact(const struct output *output, const Raftkv__V1__CompactRespon
 void output_history_reach(const struct output *output, const Raftkv__V1__MemberStatus *member) {
     uint64_t seconds = member->history_milliseconds / 1000;
 
-    /* Print only on a terminal, because scripts count the lines of the table. An older node reports
-     * the compacted revision as 0. */
-    if (!output->terminal || member->compacted_revision == 0)
+    /* Print only on a terminal, because scripts count the lines of the table. */
+    if (!output->terminal)
         return;
     fprintf(output->file, "\nHistory: from revision %" PRIu64 ", ", member->compacted_revision);
     if (seconds >= 3600)

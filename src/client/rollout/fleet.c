@@ -130,36 +130,18 @@ static bool is_up_to_date(const struct fleet *fleet, const struct rollout *rollo
            (report->seen > fleet->changed_after || !starts_with(fleet->prefix, rollout->prefix));
 }
 
-/* Whether any waiting machine runs the pull of release 0.8.0. Such a pull stops in two cases in
- * which newer ones continue:
- * - Another machine has failed after a change of the keys with a lease.
- * - Another machine has failed with a version that was already rolled out completely. */
-static bool has_waiting_old_pull(const struct rollout *rollout) {
-    for (size_t i = 0; i < rollout->machine_count; i++) {
-        const struct rollout_entry *machine = &rollout->machines[i];
+static void find_stop(struct rollout *rollout) {
+    struct rollout_entry *entry = &rollout->trials[TRIAL_VERSION];
+    const struct rollout_report *trial = &entry->report;
+    bool is_running = trial->state == MACHINE_UPDATING && trial->token == rollout->token;
 
-        if (machine->state != MACHINE_ABSENT && !*machine->report.id.text &&
-            machine->report.state == MACHINE_WAITING)
-            return true;
-    }
-    return false;
-}
-
-static void find_stops(struct rollout *rollout) {
-    for (enum trial_kind kind = 0; kind < TRIAL_KIND_COUNT; kind++) {
-        struct rollout_entry *entry = &rollout->trials[kind];
-        const struct rollout_report *trial = &entry->report;
-        bool is_running = trial->state == MACHINE_UPDATING && trial->token == rollout->token;
-        bool stops_all = kind == TRIAL_VERSION && rollout_needs_trial(rollout, trial);
-
-        if (entry->key && !is_running && version_equal(trial->wanted, rollout->version.id) &&
-            (stops_all || has_waiting_old_pull(rollout)))
-            entry->problem = trial;
-    }
+    if (entry->key && !is_running && version_equal(trial->wanted, rollout->version.id) &&
+        rollout_needs_trial(rollout, trial))
+        entry->problem = trial;
 }
 
 const struct rollout_report *rollout_stop(const struct rollout *rollout) {
-    return rollout->trials[TRIAL_VERSION].problem ?: rollout->trials[TRIAL_LEASED].problem;
+    return rollout->trials[TRIAL_VERSION].problem;
 }
 
 static void judge_running(const struct fleet *fleet, const struct rollout *rollout,
@@ -212,7 +194,7 @@ static void judge_machine(struct fleet *fleet, const struct rollout *rollout,
 static void judge_rollout(struct fleet *fleet, struct rollout *rollout) {
     size_t running_before = fleet->running;
 
-    find_stops(rollout);
+    find_stop(rollout);
     fleet->is_stopped |= rollout_stop(rollout) != NULL;
     for (size_t i = 0; i < rollout->machine_count; i++)
         judge_machine(fleet, rollout, &rollout->machines[i]);

@@ -25,7 +25,7 @@
 
 /* A trial key records that a machine is trying a change. TRIAL_VERSION is for a new version of the
  * pushed files. TRIAL_LEASED is for a change to keys that have a lease. Only pulls of release 0.8.0
- * write and honour TRIAL_LEASED. */
+ * wrote that key; it stops nothing, and is deleted after the next update. */
 enum trial_kind { TRIAL_VERSION, TRIAL_LEASED, TRIAL_KIND_COUNT };
 
 /* Whether a machine tries a new version before or after the other machines. The numeric values are

@@ -58,11 +58,10 @@ static int judge(const struct fleet *fleet) {
         return fail_status(invocation, EXIT_STATUS_DIFFERS,
                            "The keys have changed again before all machines had this version.");
     if (fleet->running == 0 && fleet->vanished == 0 && !fleet->is_stopped)
-        return fail_code(
-            invocation, ERROR_NOT_FOUND,
-            "No running machine has reported. Each needs \"pull --follow\" of 0.8.0 or "
-            "later, and a role with read-write:" ROLLOUT_ROOT "%s.",
-            *fleet->prefix ? fleet->prefix : "PREFIX");
+        return fail_code(invocation, ERROR_NOT_FOUND,
+                         "No running machine has reported. Each needs \"pull --follow\", "
+                         "and a role with read-write:" ROLLOUT_ROOT "%s.",
+                         *fleet->prefix ? fleet->prefix : "PREFIX");
     if (fleet->deserted && fleet->current == fleet->running && !fleet->is_stopped) {
         _cleanup_free_ char *prefix = text_cell(fleet->deserted);
 

@@ -175,8 +175,6 @@ static int write_files(struct new_node *node, const struct invitation_token *tok
     if (!node->survey.has_file)
         node_addresses_inherit(node->task, &node->addresses, find_etcd_port(received),
                                received->metrics_port);
-    if (!received->settings[0] && !node->survey.has_file)
-        notice("hint: The member that answered is too old to pass on its settings. " COPY_SETTINGS);
     return new_node_configure(
         node, &(struct inheritance){.settings = received->settings,
                                     .lifetime_ms = received->certificate_lifetime_ms});

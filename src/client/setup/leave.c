@@ -171,10 +171,8 @@ static enum evidence ask_for_key(struct leaving *leaving, struct contact *contac
             endpoint_list_merge(&leaving->members, status->status->members[i]->client_address);
     r = contact_call(node, NULL, contact, REQUEST_OF(ROTATE_AUTHORITY, rotate_authority, &body),
                      &response, &ignored);
-    /* A node of a release before 0.5.0 cannot report whether it has the key. Assume that it does,
-     * because join has given it a copy. */
     if (r != 0)
-        return r == ERROR_UNSUPPORTED ? EVIDENCE_FOR : EVIDENCE_MISSING;
+        return EVIDENCE_MISSING;
     return response->rotate_authority->authority.len > 0 ? EVIDENCE_FOR : EVIDENCE_AGAINST;
 }
 

@@ -122,17 +122,9 @@ bool new_node_is_voter(const struct new_node *node) {
      * ones are kept with the node's data. */
     if (!response)
         response = ask_over_bus(node);
-    for (size_t i = 0; response && i <= response->status->n_members; i++) {
-        /* Look at `self` and then at each member, because over D-Bus an older node reports itself
-         * only as one of the members. */
-        const Raftkv__V1__MemberStatus *member =
-            i > 0 ? response->status->members[i - 1] : response->status->self;
-
-        if (strcmp(member->name, node->task->name) == 0 &&
-            member->role == RAFTKV__V1__ROLE__ROLE_VOTER && *member->leader)
-            return true;
-    }
-    return false;
+    return response && strcmp(response->status->self->name, node->task->name) == 0 &&
+           response->status->self->role == RAFTKV__V1__ROLE__ROLE_VOTER &&
+           *response->status->self->leader;
 }
 
 /* Whether the node is running with its NAME.conf. A node that was started before that file was

@@ -41,7 +41,7 @@ int old_certificate_record_host(const char *directory, struct failure *failure);
  * has the same host name. Call it before asking for confirmation.
  *
  * The warning is needed only if KEY_HOST_FILE has no IP address by which to tell the two machines
- * apart. The leader must then tell them apart, which it cannot do if it runs 0.8.0 or if both are
+ * apart. The leader must then tell them apart, which it cannot do if both are
  * behind one NAT.
  */
 void old_certificate_warn_of_clones(const char *directory);

@@ -68,18 +68,18 @@ static bool is_damaged(const MemberStatus *member) {
            health_has_alarm(member, ALARM_FILE_DAMAGED) ||
            health_has_alarm(member, ALARM_REPAIRING) ||
            (health_has_alarm(member, ALARM_REPAIR_BLOCKED) &&
-            health_repair_reason(member) != REPAIR_REASON(LATER_WRITES));
+            member->repair_reason != REPAIR_REASON(LATER_WRITES));
 }
 
 /* Whether the status is from a stand-in for a damaged member. A stand-in reports neither the
  * cluster nor the log of that member. */
 static bool hides_log(const MemberStatus *member) {
     return member->cluster_id == 0 && is_damaged(member) &&
-           health_repair_reason(member) != REPAIR_REASON(EMPTY_DIRECTORY);
+           member->repair_reason != REPAIR_REASON(EMPTY_DIRECTORY);
 }
 
 /* Whether the member's log is more up to date than `than`, as in an election (Raft dissertation,
- * section 3.6.1). Older releases report no term, so only the index counts for them. */
+ * section 3.6.1). If a term is unknown, only the index counts. */
 static bool is_newer(const MemberStatus *member, const struct log_end *than) {
     if (member->last_term != 0 && than->term != 0 && member->last_term != than->term)
         return member->last_term > than->term;

@@ -91,7 +91,7 @@ static int call(struct attempt *attempt, Raftkv__V1__Request *request, Raftkv__V
         direct_call(&attempt->stream, attempt->address, request, attempt->deadline, ret, failure);
 
     attempt->may_repeat = r < 0 ? r != -EPROTO : r > 0 && is_temporary(attempt, failure);
-    /* Nodes before 0.9.0 do not set outcome_unknown if they stop during these requests. */
+    /* These requests take several steps, so an earlier step may have written something. */
     attempt->may_have_written =
         r <= 0 || r == ERROR_TIMEOUT || r == ERROR_UNAVAILABLE || failure->outcome_unknown;
     /* Report only the cause, because the user can always repeat the command safely. */

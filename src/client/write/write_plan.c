@@ -52,8 +52,6 @@ static bool is_same_lease(const struct planner *planner, const Raftkv__V1__KeyVa
     const struct write_plan *plan = planner->plan;
     const struct lease_identity *original = key_stream_find_lease(planner->before, lease->id);
 
-    if (lease->granted == 0) /* the leader is too old to report the revision of the grant */
-        return !plan->foreign;
     /* This case is a revert from the cluster's own history. An ID that the cluster has assigned
      * equals the revision of the grant, and is never reused. An ID that a client has chosen can be
      * reused, so the lease is the same only if it already existed when the old key was written. */

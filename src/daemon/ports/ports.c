@@ -30,8 +30,7 @@ static void peer_alive(void *data, uint64_t member_id) {
 }
 
 static void peer_link_failed(void *data, const struct peer *peer, const struct failure *failure) {
-    service_note_link_failure(node_service(data), peer->member_id,
-                              failure->code == ERROR_UNAUTHENTICATED);
+    service_note_link_failure(node_service(data), peer->member_id, failure);
     node_link_failed(data, peer, failure);
 }
 

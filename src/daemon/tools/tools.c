@@ -140,7 +140,7 @@ static void say_what_next(const struct tool_options *options, const struct ident
               stderr);
     printf("%s is the only member of the new cluster %016" PRIx64 ".\n"
            "Start it, then add the others, each with an empty data directory:\n"
-           "  raftkvctl --endpoints=%s add-voter NAME ADDRESS\n",
+           "  raftkvctl --endpoints=%s member add NAME ADDRESS\n",
            options->name, identity->cluster_id, options->advertise_clients);
     if (options->initial_cluster)
         fprintf(stderr,

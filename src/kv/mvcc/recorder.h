@@ -33,7 +33,7 @@ bool recorder_wants_previous(const struct recorder *recorder);
 void recorder_add(struct recorder *recorder, const struct kv_change *change, struct bytes value,
                   const struct state_record *previous);
 /* Records the present content of a shared record, or its removal. Does nothing until commands carry
- * a time, because until then older members may be unable to read such a change. */
+ * a time, so that all members start at the same entry. */
 int recorder_add_record(struct recorder *recorder, uint64_t revision, struct bytes name);
 /* Whether this revision has already changed a key in the range. */
 int recorder_has_changed(struct recorder *recorder, uint64_t revision, const struct kv_range *range,

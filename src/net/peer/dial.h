@@ -63,8 +63,6 @@ struct dial *dial_start(const struct dial_options *options);
 struct dial *dial_close(struct dial *dial);
 /* Of a dial that is up. */
 struct connection *dial_connection(struct dial *dial);
-/* Whether the node has promised receipts in its welcome. */
-bool dial_gets_receipts(const struct dial *dial);
 /* What the node has offered in its welcome. */
 struct resume_offer *dial_offer(struct dial *dial);
 /* The address from which the welcome came, without its port. */

@@ -169,6 +169,5 @@ void link_check_deinit(struct link_out *link) {
 void link_check_restart(struct link_out *link) {
     link_check_deinit(link);
     link->check.reached = *dial_reached_address(link->dial);
-    if (dial_gets_receipts(link->dial))
-        liveness_confirm(&link->check.liveness, now_of(link));
+    liveness_confirm(&link->check.liveness, now_of(link));
 }

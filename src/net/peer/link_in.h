@@ -23,7 +23,6 @@ struct link_in {
     struct buffer first_frame;          /* ... in here */
     char address[64];                   /* of the other side */
     uint64_t incarnation;               /* of the member */
-    bool sends_receipts;                /* see liveness.h */
     uint64_t arrived_at, receipt_at;    /* of the last bytes, and of the last receipt */
 };
 

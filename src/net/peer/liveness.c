@@ -1,5 +1,3 @@
-/* A dead link to a member of a release before 0.10.0, which sends no receipts, is replaced only
- * when that member restarts at the same address. */
 #include "net/peer/liveness.h"
 
 enum { GRACE_MS = 500 }; /* the wait for a receipt, before and after the probe */

@@ -25,7 +25,7 @@ enum {
 };
 
 enum liveness_state {
-    LIVENESS_UNCHECKED, /* releases before 0.10.0 send no receipts */
+    LIVENESS_UNCHECKED, /* the link is not up */
     LIVENESS_CONFIRMED,
     LIVENESS_PINGED,
     LIVENESS_PROBING,
@@ -39,7 +39,7 @@ struct liveness {
 
 enum liveness_step { LIVENESS_WAIT, LIVENESS_SEND_PING, LIVENESS_START_PROBE, LIVENESS_GIVE_UP };
 
-/* Records a receipt, or a welcome that promises receipts. The caller cancels the probe. */
+/* Records a receipt or a welcome. The caller cancels the probe. */
 void liveness_confirm(struct liveness *liveness, uint64_t now);
 /* Records that the probe was answered, or that its connection was refused or closed. */
 void liveness_note_reaction(struct liveness *liveness, uint64_t now);

@@ -16,7 +16,7 @@
 #define RUNS_FILE "runs"
 
 /* Parses the file. Each line is "MEMBER=INCARNATION NONCE PROTOCOL", with the id and the nonce in
- * hexadecimal. Earlier releases write no protocol. They skip the lines "copy=MEMBER NONCE", which
+ * hexadecimal. Earlier releases write no protocol. The lines "copy=MEMBER NONCE"
  * list the known copies, the oldest first. */
 static void parse(struct node *node, const char *text) {
     struct incarnations *file = &node->peers->incarnations;

@@ -1,13 +1,9 @@
 /* witnesses: draws conclusions from the standings of the other nodes of this cluster
  * (docs/internals/rollbacks.md#witnesses). This member does not help to elect a candidate that
  * lacks the writes of a reachable voter. It stops serving if a witness with another history has a
- * later member list.
- *
- * Two members compare their logs only if both speak protocol 8. They wait for each other's newer
- * writes and compare member lists only from release 0.6.0 on. */
+ * later member list. */
 #include <string.h>
 
-#include "base/released_phrases.h"
 #include "node/peers/peers.h"
 
 enum {
@@ -122,7 +118,7 @@ static struct log_position required_by(struct node *node, const struct witness *
 
 char *witnesses_describe_wait(const char *name) {
     return xasprintf(
-        "%s " HAS_LATER_WRITES ", so this node elects no leader without "
+        "%s has writes that this node lacks, so this node elects no leader without "
         "them. Start all members. If none has a leader, stop all except %s, and run \"raftkvctl "
         "recover\" there, or raftkvd --salvage if it is damaged. To give up those writes instead, "
         "stop %s until the others have a leader; it then keeps a copy",

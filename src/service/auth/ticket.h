@@ -11,9 +11,9 @@
  * backup reveals no ticket, and a ticket does not let its holder make one for another time or
  * cluster. A new password has a new salt, which invalidates the ticket.
  *
- * Members before protocol 6 know only unbound tickets, USER:SECRET. These are issued while there is
- * such a member, unless etcd's access rules apply and tickets have a lifetime. A password from
- * before protocol 5 has no stored SHA-256; its secret is derived from its hash.
+ * Unbound tickets, USER:SECRET, come from releases before 0.3.0. They have no time, and so are
+ * accepted only while tickets have no lifetime. A password from before protocol 5 has no stored
+ * SHA-256; its secret is derived from its hash.
  */
 #pragma once
 

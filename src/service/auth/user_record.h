@@ -1,8 +1,7 @@
 /*
  * Keeps the certificates and revocations in a user's record.
  *
- * Release 0.6.0 stores these fields without knowing them, and every member must apply a command
- * alike. So the state machine never merges them: the leader writes the whole record. If users or
+ * The state machine never merges these fields: the leader writes the whole record. If users or
  * roles change before that command is applied, it has no effect, and the call is executed again.
  */
 #pragma once

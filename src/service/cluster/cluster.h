@@ -38,6 +38,13 @@ struct answer_time {
     uint64_t took_ms; /* of the last timed request; 0 if it got no answer */
 };
 
+/* The last failure to reach a member. */
+struct link_failure {
+    uint64_t member_id;
+    uint64_t at;       /* host time */
+    const char *cause; /* static; NULL: none that the status shows */
+};
+
 struct cluster {
     struct joins *joins;
     struct member_records records;
@@ -46,10 +53,9 @@ struct cluster {
     size_t collections;        /* calls that wait for the status of all members */
     char *alarms[ALARM_COUNT]; /* the message of each alarm; NULL if it is not raised */
     bool unprotected;
-    /* By position in the configuration: the member's ID if TLS with it has failed last, or 0. */
-    uint64_t tls_failures[MEMBERS_MAX];
-    uint64_t tls_suspected_until;   /* TLS has just failed with a member that is not listed there */
-    struct crl_summary revocations; /* for MemberStatus */
+    struct link_failure link_failures[MEMBERS_MAX]; /* by position in the configuration */
+    struct link_failure unlisted_failure;           /* with a member that is not listed there */
+    struct crl_summary revocations;                 /* for MemberStatus */
     /* By position in the configuration. */
     struct answer_time answer_times[MEMBERS_MAX];
 };

@@ -3,6 +3,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/cluster/old_release.h"
+#include "proto/reason.h"
 #include "base/memory.h"
 #include "base/version.h"
 #include "proto/copy.h"
@@ -155,8 +157,6 @@ enum {
     STATUS_ANSWER_MAX_MS = 5000, /* if a member's last answer was slow */
 };
 
-#define TLS_FAILS "TLS fails; check the clocks and certificates"
-
 /* The answers to one status request with `cluster`. */
 struct collection {
     Raftkv__V1__MemberStatus *self;
@@ -268,6 +268,7 @@ static void set_lags(struct collection *collection) {
 /* Answers with what there is. */
 static void collection_finish(struct call *call) {
     Raftkv__V1__StatusResponse status = RAFTKV__V1__STATUS_RESPONSE__INIT;
+    const struct link_failure *unlisted = &call->service->cluster->unlisted_failure;
     struct collection *collection = collection_take(call);
 
     set_lags(collection);
@@ -279,10 +280,10 @@ static void collection_finish(struct call *call) {
     status.health = collection->standing ? health_withhold(status.self, collection->standing)
                                          : health_judge(&status, 0);
     /* After a restart without a leader, the configuration may lack the members that it dials. */
-    if (!status.self->leader[0] &&
-        call->service->host->now(call->service->host) < call->service->cluster->tls_suspected_until)
-        health_add_problem(status.health, "%s cannot reach other members, because " TLS_FAILS,
-                           status.self->name);
+    if (!status.self->leader[0] && unlisted->cause &&
+        call->service->host->now(call->service->host) < unlisted->at + REDIAL_MS)
+        health_add_problem(status.health, "%s cannot reach other members, because %s",
+                           status.self->name, unlisted->cause);
     call_answer(call, RESPONSE_OF(STATUS, status, &status));
     raftkv__v1__health__free_unpacked(status.health, NULL);
     collection_free(collection);
@@ -310,25 +311,36 @@ static void collection_answered(struct call *call, size_t seat,
         collection_finish(call);
 }
 
-void service_note_link_failure(struct service *service, uint64_t member_id, bool is_of_tls) {
+static const char *cause_of(const struct failure *failure) {
+    /* A member whose clock is far off cannot report that, because no certificate is valid there. */
+    if (failure->code == ERROR_UNAUTHENTICATED)
+        return "TLS fails; check the clocks and certificates";
+    if (failure->reason == REASON(OLD_RELEASE))
+        return "a member runs " OLD_RELEASE_NAME "; " OLD_RELEASE_REMEDY;
+    return NULL;
+}
+
+void service_note_link_failure(struct service *service, uint64_t member_id,
+                               const struct failure *failure) {
     const struct configuration *configuration = member_configuration(service->member);
     const struct server *server = configuration_find(configuration, member_id);
+    struct link_failure noted = {member_id, service->host->now(service->host), cause_of(failure)};
 
     if (server)
-        service->cluster->tls_failures[server - configuration->servers] = is_of_tls ? member_id : 0;
-    else if (is_of_tls)
-        service->cluster->tls_suspected_until = service->host->now(service->host) + REDIAL_MS;
+        service->cluster->link_failures[server - configuration->servers] = noted;
+    else if (noted.cause)
+        service->cluster->unlisted_failure = noted;
 }
 
 static Raftkv__V1__MemberStatus *unlinked_member(const struct service *service, size_t seat,
                                                  const struct server *server) {
     const struct service_node *node = service->node;
+    const struct link_failure *last = &service->cluster->link_failures[seat];
     const char *damage = node && node->damage_of ? node->damage_of(node->data, server->id) : NULL;
     _cleanup_free_ char *text = damage ? xasprintf("it waits for a repair: %s", damage) : NULL;
 
-    /* A member whose clock is far off cannot report that, because no certificate is valid there. */
-    if (!text && service->cluster->tls_failures[seat] == server->id)
-        return silent_member(server, "there is no link to it, because " TLS_FAILS);
+    if (!text && last->member_id == server->id && last->cause)
+        text = xasprintf("there is no link to it, because %s", last->cause);
     return silent_member(server, text ?: "there is no link to it");
 }
 

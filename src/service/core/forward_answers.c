@@ -6,8 +6,7 @@ enum {
     BACKLOG_MAX = LINK_QUEUE_SIZE_MAX / 2, /* the other half is left to raft */
     /* Above this many held bytes, large forwarded reads wait. */
     HELD_PAUSE = 16 * 1024 * 1024,
-    /* The limit on held bytes; needed for older members, which forward requests without reserving
-     * memory for the responses. */
+    /* The limit on held bytes. */
     HELD_MAX = CLIENT_OUTPUT_TOTAL_MAX,
 };
 

@@ -68,8 +68,6 @@ struct tenant *tenant_of_client(struct service *service, struct service_client *
     return client->tenant;
 }
 
-/* A follower of an older release names only the user in a forwarded request. Without access control
- * there are no users, so the leader treats all clients of such a follower as one tenant. */
 struct tenant *tenant_of_call(struct call *call) {
     if (call->tenant)
         return call->tenant;

@@ -15,7 +15,7 @@ void write_propose(struct call *call, uint8_t *data, size_t size);
 /* Like write_propose(), but the proposal may be held back until another write arrives, as
  * `deferral` allows. */
 void write_propose_deferred(struct call *call, uint8_t *data, size_t size, enum deferral deferral);
-/* Encodes and proposes the command, with the limits of protocol 8 if all members speak it. */
+/* Encodes and proposes the command, with the limits of protocol 8. */
 void write_propose_command(struct call *call, const Raftkv__V1__Command *command);
 /* Answers with an error that any command can have, such as an error of its session. */
 void write_fail(struct call *call, const struct kv_result *result);

@@ -54,9 +54,9 @@ void former_members_flush(struct service *service);
 
 /*
  * Writes the hash of the secret, followed by the CA's fingerprint, so that a token is valid only
- * with its CA. The secret is random, so a fast hash without a salt suffices. Before protocol 7, an
- * invitation has only the hash. After a rotation of the CA, the hash is an HMAC, so that no earlier
- * invitation can match it.
+ * with its CA. The secret is random, so a fast hash without a salt suffices. An invitation from
+ * before protocol 7 has only the hash. After a rotation of the CA, the hash is an HMAC, so that no
+ * earlier invitation can match it.
  */
 void invite_hash_secret(const uint8_t secret[static INVITATION_SECRET_SIZE],
                         const struct signer *signer, uint8_t ret[static BOUND_HASH_SIZE]);

@@ -4,8 +4,7 @@
  * with the ID of that lease. Patroni does not, so its writes are indistinguishable from Kubernetes'
  * events, and both count as LOCK_WRITE_MAYBE.
  *
- * The reserve is only a higher quota in the command, so a member of an older release applies the
- * command with the same result.
+ * The reserve is only a higher quota in the command.
  */
 #include <inttypes.h>
 #include <stdio.h>

@@ -105,8 +105,7 @@ static void add_connections(struct service *service, const struct user_loads *us
 /* ---- the call ---- */
 
 /* Answers the call. If the request came from another member, the response has the rows of all users
- * and machines, and no connections. A release before 0.9.0 mistakes a machine's row for the row of
- * a user with no load. */
+ * and machines, and no connections. */
 static void answer(struct call *call) {
     Raftkv__V1__ClientsResponse body = RAFTKV__V1__CLIENTS_RESPONSE__INIT;
     size_t limit = call->request->clients->limit ?: LISTED_DEFAULT;
@@ -180,7 +179,6 @@ static void ask_members(struct call *call) {
     bool may_ask = service->monitor->load_collections++ < CLUSTER_STATUS_MAX;
     struct load_collection *collection = call->state;
 
-    body.limit = 1; /* an older member also lists its connections; ask for few */
     call->phase = &phase;
     call_move_deadline(call, service->host->now(service->host) + timeout);
     collection->count = configuration->count;

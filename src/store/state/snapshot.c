@@ -75,11 +75,9 @@ void snapshot_include_history(struct snapshot *snapshot) {
     snapshot->header.bytes_estimate += state_history_bytes(snapshot->view);
 }
 
-void snapshot_restrict(struct snapshot *snapshot, bool (*omits)(struct bytes name),
-                       uint32_t protocol) {
+void snapshot_restrict(struct snapshot *snapshot, bool (*omits)(struct bytes name)) {
     check(snapshot->writer.chunks == 0);
     snapshot->omits = omits;
-    snapshot->header.protocol = snapshot->writer.protocol = protocol;
 }
 
 const struct snapshot_header *snapshot_header(const struct snapshot *snapshot) {

@@ -18,11 +18,10 @@ int snapshot_open(struct snapshot **ret, struct state *state);
 /* Takes NULL; returns NULL. */
 struct snapshot *snapshot_close(struct snapshot *snapshot);
 
-/* Before the first chunk: adds the history, which only protocol version 5 can read. */
+/* Before the first chunk: adds the history. */
 void snapshot_include_history(struct snapshot *snapshot);
-/* Before the first chunk: omits shared records, and states the protocol that the rest needs. */
-void snapshot_restrict(struct snapshot *snapshot, bool (*omits)(struct bytes name),
-                       uint32_t protocol);
+/* Before the first chunk: omits shared records. */
+void snapshot_restrict(struct snapshot *snapshot, bool (*omits)(struct bytes name));
 
 /* Owned by the snapshot. */
 const struct snapshot_header *snapshot_header(const struct snapshot *snapshot);

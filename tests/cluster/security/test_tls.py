@@ -100,7 +100,7 @@ def hello(port, files, name):
     """The node's response to a peer with this name and these TLS files."""
     identity = peer.Identity(
         cluster_id=0, member_id=9, incarnation=1, name=name,
-        peer_address="127.0.0.1:1", client_address="127.0.0.1:1", protocol_min=1, protocol_max=2,
+        peer_address="127.0.0.1:1", client_address="127.0.0.1:1", protocol_min=1, protocol_max=100,
     )  # fmt: skip
     frame = peer.LinkFrame(hello=peer.Hello(identity=identity, purpose=peer.LINK_PURPOSE_IDENTIFY))
     with socket.create_connection(("127.0.0.1", port)) as connection:

@@ -12,17 +12,17 @@
 static void the_phrases_are_those_that_were_released(void **state) {
     (void)state;
     assert_string_equal(CAUSE_EMPTY_DIRECTORY, "the data directory is empty");
-    assert_string_equal(HAS_LATER_WRITES, "has writes that this node lacks");
     assert_string_equal(HEALTH_ANSWER_IS_LATE, "it did not answer in time");
     assert_string_equal(HEALTH_KEYS_UNREADABLE,
                         "some keys cannot be read, because a file is damaged");
     assert_string_equal(HEALTH_SETTINGS_DIFFER, "the members have different ");
     assert_string_equal(CLOCK_WAS_SET, "The cluster's clock was set");
-    assert_string_equal(RETRY_FAILED, "The retry failed: ");
     assert_string_equal(BUS_OUTCOME_UNKNOWN,
                         " The outcome is unknown: the write may or may not take effect.");
     assert_string_equal(REQUEST_HAS_NO_BODY, "The request has no body ");
-    assert_string_equal(NAME_REFUSED, "The peer sent a node name that is not allowed.");
+    assert_string_equal(
+        NO_COMMON_PROTOCOL,
+        "No common version of the peer protocol: one side speaks %u to %u, the other %u to %u.");
 }
 
 int main(void) {

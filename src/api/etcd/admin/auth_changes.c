@@ -96,8 +96,7 @@ static void submit_enable(struct etcd_call *call, const char *refusal) {
     submit_edit(call, &edit, (struct texts){.compare_failed = refusal});
 }
 
-/* Enables access control, after lock_password_of_root(). A leader older than 0.10.0 has not stored
- * the locked password, and refuses. The client then gets the text NO_ADMINISTRATOR. */
+/* Enables access control, after lock_password_of_root(). */
 static void enable_after_locking(struct etcd_call *call, const Raftkv__V1__Response *response) {
     (void)response;
     submit_enable(call, NO_ADMINISTRATOR);
