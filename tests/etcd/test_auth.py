@@ -5,10 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from admin_client import READ, READWRITE, WRITE, etcdctl, fast_password
 from documents import blocks, commands, section
 from etcd_client import EtcdError, Json, error_of, prefix
-from lib.cluster import RAFTKVD
-from lib.releases import LAST_0_1, build_release
 from lib.secured import says
-from lib.waiting import PATIENT, wait_until
 
 PASSWORD = fast_password(1)
 DENIED = (7, "etcdserver: permission denied")
@@ -193,37 +190,3 @@ def test_a_root_with_only_a_certificate_enables_access_control(secured):
     for command in "auth disable", "auth enable", "user delete shop":
         as_user("root", command)
     as_user("shop", f"--user=root:{PASSWORD} put k v")
-
-
-def test_logins_and_the_member_list_work_during_an_upgrade(make_cluster, connect):
-    cluster = make_cluster(0, PATIENT)
-    cluster.program = build_release(LAST_0_1) / "src/daemon/raftkvd"
-    old, new = cluster.start(2).nodes
-    with old.client() as client:
-        client.call("set_user", user=dict(name="alice", roles=["admin"]), password=PASSWORD)
-        client.call("set_role", role=dict(name="admin", administer=True))
-
-    def upgrade(node):
-        node.stop()
-        node.program = RAFTKVD
-        node.write_configuration()
-        node.start()
-        cluster.wait_until_all_have_met()
-
-    def urls():
-        members = connect(new).call("MemberList", linearizable=True).members
-        return [url for member in members for url in member.clientURLs]
-
-    upgrade(new)
-    token = log_in(connect(new), "alice")
-    connect(new, token=token).call("Put", key=b"k")
-    assert error_of(connect(new, token="alice:" + "0" * 64).call, "Put", key=b"k") == INVALID_TOKEN
-    assert error_of(connect(new, token=token).call, "RoleAdd", name="app")[0] == 14
-    assert urls() == [f"http://{new.etcd_address}"]
-    connect(new, token=token).call("MoveLeader", targetID=new.status().id)
-    with new.client() as client:
-        client.call("authenticate", user="alice", password=PASSWORD)
-        assert "older version" in client.call("verify").members[0].detail
-    upgrade(old)
-    wait_until("both URLs are published", lambda: len(urls()) == 2)
-    connect(old, token=token).call("RoleAdd", name="app")

@@ -4,13 +4,10 @@ import os
 
 import pytest
 
-import admin_client  # noqa: F401 (defines Snapshot)
 from etcd_client import Json, error_of, fill, prefix
-from lib.cluster import RAFTKVCTL, RAFTKVD, run
+from lib.cluster import RAFTKVCTL, run
 from lib.http_clients import answers_http2
-from lib.releases import LAST_0_1, build_release
 from lib.waiting import PATIENT, wait_until
-from lib.writers import Writers
 
 NO_LEADER = (14, "etcdserver: no leader")
 WATCH = dict(create_request=dict(key=b"k"))
@@ -124,60 +121,6 @@ def test_a_waiter_whose_key_stays_queued_is_not_reported_as_refused(make_cluster
     errors = [error_of(waiter.receive) for waiter in waiters]
     assert client.call("Range", serializable=True, **prefix(b"lock/")).count == 3
     assert errors == 2 * [(2, "The key may still be in the queue: etcdserver: no leader")]
-
-
-@pytest.mark.parametrize("new_leads", [False, True])
-def test_plain_calls_work_beside_an_earlier_release(make_cluster, connect, new_leads):
-    cluster = make_cluster(0, PATIENT)
-    cluster.program = build_release(LAST_0_1) / "src/daemon/raftkvd"
-    cluster.start(1).program = RAFTKVD
-    node = cluster.make_node()
-    node.start()
-    cluster.add(node)
-    if new_leads:
-        cluster.change("transfer_leadership", name=node.name)
-    cluster.wait_until_all_are_equal()
-    client = connect(node)
-
-    watch = client.stream("Watch", WATCH)
-    assert watch.receive().created and client.call("Range", key=b"k").count == 0
-    lease = client.call("LeaseGrant", TTL=3600).ID
-    put = dict(request_put=dict(key=b"k", lease=lease))
-    create = dict(compare=[dict(key=b"k", target="MOD")], success=[put])
-    assert client.call("Txn", **create).succeeded and not client.call("Txn", **create).succeeded
-    assert watch.receive().events[0].kv.lease == lease
-    assert client.stream("LeaseKeepAlive", dict(ID=lease)).receive().TTL == 3600
-    assert client.call("LeaseTimeToLive", ID=lease, keys=True).keys == [b"k"]
-    assert error_of(client.call, "Put", key=b"k", lease=999) == (5, "etcdserver: requested lease not found")
-    assert error_of(client.call, "Put", key=b"k", ignore_value=True)[0] == 14
-    client.call("Unlock", key=client.call("Lock", name=b"lock", lease=lease).key)
-    fill(client, b"wide/", 6, bytes(1_000_000))
-    assert len(client.call("Range", **prefix(b"wide/")).kvs) == 6
-    assert client.call("DeleteRange", **prefix(b"wide/")).deleted == 6
-    fill(client, b"many/", 10_001)
-    code, text = error_of(client.call, "Txn", success=[dict(request_delete_range=prefix(b"many/"))])
-    assert code == 8 and "10000" in text
-
-
-def test_a_follower_that_is_behind_an_earlier_release_answers_reads_itself(make_cluster, connect):
-    cluster = make_cluster(0, PATIENT)
-    cluster.program = build_release(LAST_0_1) / "src/daemon/raftkvd"
-    cluster.start(2)
-    cluster.program = RAFTKVD
-    node = cluster.make_node()
-    node.start()
-    cluster.add(node)
-    cluster.wait_until_all_are_equal()
-    client = connect(node)
-    client.call("Range", key=b"k")
-    leader = cluster.leader()
-    node.pause()
-    Writers([leader], count=16, writes=100, repeat=1000).start().join()
-    with leader.client() as writer:
-        writer.put(b"k", b"latest")
-    read = client.stream("Range", dict(key=b"k"))
-    node.resume()
-    assert read.receive().kvs[0].value == b"latest"
 
 
 def test_a_busy_node_sends_clients_elsewhere(make_cluster, connect, transport):

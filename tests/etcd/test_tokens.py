@@ -4,10 +4,9 @@ from signal import SIGHUP
 
 from admin_client import fast_password
 from etcd_client import EtcdError, error_of
-from lib.cluster import RAFTKVCTL, RAFTKVD, run
+from lib.cluster import RAFTKVCTL, run
 from lib.documented import raftkvd
-from lib.releases import RELEASE_0_2, build_release
-from lib.waiting import PATIENT, wait_until
+from lib.waiting import wait_until
 
 PASSWORD = fast_password(1)
 INVALID_TOKEN = (16, "etcdserver: invalid auth token")
@@ -80,50 +79,6 @@ def test_a_token_that_is_not_renewed_expires_although_it_is_used(make_cluster, c
     add_root(connect(node))
     client = connect(node, token=log_in(connect(node)))
     wait_until("the token has expired", lambda: is_refused(client))
-
-
-def test_tokens_work_on_every_member_during_an_upgrade(make_cluster, connect):
-    cluster = make_cluster(0, PATIENT)
-    cluster.program = build_release(RELEASE_0_2) / "src/daemon/raftkvd"
-    old, new = cluster.make_node(bootstrap=True), cluster.make_node()
-    for node in (old, new):
-        node.settings = (f"ListenEtcd={node.etcd_address}", *PATIENT)
-        node.write_configuration()
-        node.start()
-    cluster.nodes.append(cluster.outsiders.pop(0))
-    cluster.add(new)
-    cluster.wait_until_all_have_met()
-    add_root(connect(old))
-    tokens = [log_in(connect(old))]
-
-    def upgrade(node):
-        node.stop()
-        node.program, node.settings = RAFTKVD, PATIENT
-        node.write_configuration()
-        node.start()
-        cluster.wait_until_all_have_met()
-        tokens.append(log_in(connect(node)))
-        for member in cluster.nodes:
-            assert not any(is_refused(connect(member, token=token)) for token in tokens)
-
-    upgrade(new)
-    # Under etcd's rules, a lifetime applies even while there is an older member.
-    new.stop()
-    new.settings = ("EtcdAccessRules=yes", "EtcdTokenLifetimeSec=1h", *PATIENT)
-    new.write_configuration()
-    new.start()
-    cluster.wait_until_all_have_met()
-    expiring = connect(new, token=log_in(connect(new)))
-    expiring.call("Put", key=b"k")
-    assert is_refused(connect(new, token=tokens[0]))
-    new.settings = ("EtcdAccessRules=yes", *PATIENT)
-    reload(new, "EtcdTokenLifetimeSec=1ms")
-    wait_until("the token has expired", lambda: is_refused(expiring))
-    upgrade(new)
-    upgrade(old)
-    reload(new, "EtcdTokenLifetimeSec=1h")
-    wait_until("the old token is retired", lambda: is_refused(connect(new, token=tokens[0])))
-    assert not is_refused(connect(new, token=tokens[-1]))
 
 
 def test_status_calls_can_require_a_user(make_cluster, connect):

@@ -131,11 +131,10 @@ def threads_of(pid):
 class Node:
     serves_etcd = False  # whether nodes get a ListenEtcd=
 
-    def __init__(self, directory, name, bus=None, bootstrap=False, settings=(), data=None):
+    def __init__(self, directory, name, bus=None, bootstrap=False, settings=(), data=None, ports=None):
         self.name = name
         self.bus = bus
-        self.client_port = free_port()
-        self.peer_port = free_port()
+        self.client_port, self.peer_port = ports or (free_port(), free_port())
         self.etcd_address = f"127.0.0.1:{free_port()}" if self.serves_etcd else None
         self.data = data or directory / name
         self.configuration = directory / f"{name}.conf"
@@ -223,6 +222,11 @@ class Node:
     def stop(self, number=SIGTERM):
         self.send_signal(number)
         self.wait_for_clean_exit()
+
+    def restart_as(self, program):
+        self.stop()
+        self.program = program
+        self.start()
 
     def wait_for_clean_exit(self):
         status = self.wait_for_exit()

@@ -10,8 +10,8 @@ READY = "ready to serve client requests"
 class Member(Node):
     """`settings` maps the names of flags to their values. None leaves a flag out."""
 
-    def __init__(self, directory, name, scheme="http"):
-        super().__init__(directory, name)
+    def __init__(self, directory, name, scheme="http", ports=None):
+        super().__init__(directory, name, ports=ports)
         self.program = RAFTKV_ETCD
         self.etcd_address = self.client_address
         self.peer_url = f"{scheme}://{self.peer_address}"

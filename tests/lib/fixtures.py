@@ -16,6 +16,7 @@ from lib.bus import ALLOW_ALL, Bus
 from lib.certificates import Authority
 from lib.cluster import RAFTKV_BENCH, RAFTKVCTL, RAFTKVD, Cluster, Node, make_directory
 from lib.machines import Network
+from lib.recordings import OF_MACHINES, Recording
 from lib.secured import Secured
 from lib.small_disks import Disk, own_mounts
 from lib.waiting import PATIENT
@@ -146,6 +147,19 @@ def directory():
     path = make_directory()
     yield path
     shutil.rmtree(path)
+
+
+@pytest.fixture
+def unpack_recording(directory):
+    """Request it before the fixtures that stop nodes, so that its ports stay reserved until then."""
+    with ExitStack() as recordings:
+
+        def unpack(kind, release):
+            place = directory / "recorded" if kind in OF_MACHINES else directory
+            place.mkdir(exist_ok=True)
+            return recordings.enter_context(Recording(kind, release)).unpack(place)
+
+        yield unpack
 
 
 @pytest.fixture

@@ -10,11 +10,11 @@ import pytest
 from lib.client import Refused
 from lib.cluster import Node, make_directory, run
 from lib.protocol import raftkv
-from lib.releases import RELEASES, REPOSITORY, build_release
+from lib.recordings import RECORDED
+from lib.releases import RELEASES, build_any_release
 from lib.waiting import wait_until
 from lib.watching import Watch, described
 
-RECORDED = REPOSITORY / "tests/cluster/upgrades/data"
 ENDINGS = ["stop", "kill"]
 HOUR_MS = 3600 * 1000
 CHOSEN_LEASE = 1 << 60
@@ -109,7 +109,7 @@ class Data:
 
 
 def fill_released_node(node, release):
-    node.program = build_release(release) / "src/daemon/raftkvd"
+    node.program = build_any_release(release) / "src/daemon/raftkvd"
     node.start()
     wait_until("it leads", lambda: node.status().leader)
     data = Data(release)
@@ -128,7 +128,7 @@ def record(release):
         data = fill_released_node(node, release)
         data.save(place)
         if ending == "stop":
-            data.ctl(build_release(release) / "src/client/raftkvctl", node, "backup", place / "backup")
+            data.ctl(build_any_release(release) / "src/client/raftkvctl", node, "backup", place / "backup")
         getattr(node, ending)()
     files = ["-C", directory, "--exclude=ballast", *ENDINGS]  # that file only reserves space
     run("tar", "-cJf", RECORDED / f"{release}.tar.xz", *files, check=True)

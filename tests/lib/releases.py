@@ -1,4 +1,4 @@
-"""The releases whose programs, data and interfaces must keep working."""
+"""All releases, whose data must open, and the few whose programs the tests run."""
 
 import os
 import subprocess
@@ -27,15 +27,16 @@ RELEASES = {
     "7d466792": 9,
     "ea18798a": 9,
 }
-OLDEST, LAST_0_1, RELEASE_0_2, *FROM_0_3 = RELEASES
-LATEST = FROM_0_3[-1]
-WITH_REPAIRS = FROM_0_3[1:]
+OLDEST, LAST_0_1, *_, LATEST = RELEASES
+COMPATIBLE = [commit for commit, protocol in RELEASES.items() if protocol >= 9]  # their nodes link with ours
+TOO_OLD = "c808d954"  # the newest release whose nodes are refused
+WITH_KNOWN_FAULTS = ["8426d4df", "fbf9cda7"]  # long tests show that they find the faults of 0.5.0 and 0.6.0
 EXIT_STATUS_NO_HISTORY = 77
 
 
 def releases_to_build():
-    """All releases in a full run, and otherwise three. The migration tests start from LAST_0_1."""
-    return list(RELEASES) if os.environ.get("RAFTKV_FULL") else [OLDEST, LAST_0_1, LATEST]
+    """Tests of stored data need none of them; see lib.recordings."""
+    return [*WITH_KNOWN_FAULTS, TOO_OLD, *COMPATIBLE] if os.environ.get("RAFTKV_FULL") else [TOO_OLD, LATEST]
 
 
 def build_command(commit, what="programs"):
@@ -44,13 +45,18 @@ def build_command(commit, what="programs"):
 
 
 @cache
-def build_release(commit, what="programs"):
-    """The directory with the programs or packages of a release. Skips the test in a shallow clone, and if
-    this run does not build the release."""
-    if commit not in releases_to_build():
-        pytest.skip("left out: their release is built only with RAFTKV_FULL=yes")
+def build_any_release(commit, what="programs"):
+    """The directory with the programs or packages of a release. Skips the test in a shallow clone."""
     result = subprocess.run(build_command(commit, what), capture_output=True, text=True)
     if result.returncode == EXIT_STATUS_NO_HISTORY:
         pytest.skip(f"needs the Git history: {result.stderr.strip()}")
     assert result.returncode == 0, result.stderr[-4000:]
     return Path(result.stdout.strip())
+
+
+def build_release(commit, what="programs"):
+    """Like build_any_release(), but also skips the test if this run does not build the release."""
+    if commit not in releases_to_build():
+        assert not os.environ.get("RAFTKV_FULL"), f"no run builds {commit}"
+        pytest.skip("left out: their release is built only with RAFTKV_FULL=yes")
+    return build_any_release(commit, what)

@@ -3,6 +3,7 @@
 import threading
 
 from lib.client import Refused, is_retriable
+from lib.waiting import wait_until
 
 
 class Writers:
@@ -39,6 +40,10 @@ class Writers:
             thread.join()
         assert not self.failures, self.failures
         return self
+
+    def wait_for_more(self, count=200):
+        goal = len(self.acknowledged) + count
+        wait_until("more writes are acknowledged", lambda: len(self.acknowledged) >= goal)
 
     def are_done(self):
         return not any(thread.is_alive() for thread in self.threads)

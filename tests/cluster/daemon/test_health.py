@@ -5,11 +5,10 @@ import threading
 
 import pytest
 
-from lib.cluster import RAFTKVCTL, RAFTKVD, Node
+from lib.cluster import RAFTKVCTL, Node
 from lib.ctl import ctl
 from lib.faults import needs_preload, start_on_hanging_disk
 from lib.proxy import Proxy
-from lib.releases import RELEASE_0_2, RELEASES, build_release
 from lib.scraping import fetch, listen, metrics_of, wait_until_ready
 from lib.terminal import Terminal
 from lib.waiting import LIMIT, PATIENT, wait_until
@@ -88,66 +87,6 @@ def test_no_failure_is_tolerated_while_the_followers_cannot_reach_each_other(mak
         passes[follower.name].set()
         wait_for_verdict(leader, "healthy", 1)
         far.stop()
-
-
-def start_released(make_cluster, release):
-    cluster = make_cluster(0, PATIENT)
-    cluster.program = build_release(release) / "src/daemon/raftkvd"
-    return cluster.start(3)
-
-
-def upgrade(node):
-    """Restarts the node with the current raftkvd, and returns the port of its probes."""
-    node.stop()
-    node.program = RAFTKVD
-    port = listen(node)
-    node.start()
-    return port
-
-
-@pytest.mark.parametrize("release", RELEASES)
-def test_members_of_earlier_releases_get_a_verdict(make_cluster, release):
-    cluster = start_released(make_cluster, release)
-    old, (new, third) = cluster.leader(), cluster.followers()
-    wait_until("raftkvctl judges by itself", lambda: health_of(old) == (0, "healthy", 1))
-    upgrade(new)
-    wait_for_verdict(new, "healthy", 1)
-    for node in old, new:
-        wait_until("a member can be stopped", lambda node=node: health_of(node, "--strict")[0] == 0)
-
-    third.stop()
-    wait_for_verdict(new, "degraded", 0)
-    wait_until("raftkvctl agrees", lambda: health_of(old) == (0, "degraded", 0))
-    assert health_of(old, "--strict") == (22, "degraded", 0)
-
-    new.stop()
-    assert health_of(old, "--timeout=0.5")[1] == "unavailable"
-    assert json.loads(ctl(old, "-o", "json", "status").stdout)["health"]["state"] == "unavailable"
-
-
-@needs_preload
-def test_a_follower_is_not_ready_while_the_leader_of_an_earlier_release_hangs(make_cluster):
-    cluster = start_released(make_cluster, RELEASE_0_2)
-    follower, old = cluster.followers()
-    old.stop()
-    switch = start_on_hanging_disk(old)
-    etcd_port = listen(follower, "ListenEtcd")
-    port = upgrade(follower)
-    cluster.wait_until_all_have_met()
-    cluster.change("transfer_leadership", name=old.name)
-    cluster.put(old, b"key", b"value")
-    wait_until_ready(port)
-    switch.touch()
-    try:
-        with old.client() as client:
-            client.send("put", timeout_ms=LIMIT * 2000, key=b"key", value=b"waits")
-            reason = "the leader does not answer"
-            wait_until("it is not ready", lambda: fetch(port, "/readyz") == (503, f"{reason}\n"))
-            assert f"RANGE ERROR:{reason}" in fetch(etcd_port, "/health")[1]
-            assert fetch(port, "/readyz?exclude=linearizable_read") == (200, "ok\n")
-    finally:
-        switch.unlink()
-    wait_until_ready(port)
 
 
 @pytest.mark.parametrize("voters", [1, 2])

@@ -14,7 +14,6 @@ from lib.certificates import client_context
 from lib.client import Client, Refused
 from lib.cluster import RAFTKVCTL, free_port, run
 from lib.http_clients import Http2, field, framed
-from lib.releases import build_release
 from lib.waiting import LIMIT, PATIENT, wait_until
 from lib.watching import Watch
 
@@ -71,9 +70,7 @@ def test_leaked_connections_leave_room_for_other_users_and_the_administrator(mak
     wait_until("their slots are free again", lambda: log_in(stack, node, "fourth"))
 
 
-@pytest.mark.parametrize("release", [None, "8426d4df"])
-def test_a_client_whose_user_is_refused_reconnects_slowly(make_cluster, directory, stack, release):
-    program = build_release(release) / "src/client/raftkvctl" if release else RAFTKVCTL
+def test_a_client_whose_user_is_refused_reconnects_slowly(make_cluster, directory, stack):
     node = make_cluster(1, ["MaxConnections=20"]).leader()
     admin = create_users(stack, node, ["culprit"])
     wait_until("no other connection is left", lambda: admin.call("clients").total == 1)
@@ -87,7 +84,7 @@ def test_a_client_whose_user_is_refused_reconnects_slowly(make_cluster, director
         return sum(row.requests for row in admin.call("clients").users if row.user == "culprit")
 
     before, started = logins(), time.monotonic()
-    assert run(program, *options, "--timeout=2", "put", "key", "value").returncode != 0
+    assert run(RAFTKVCTL, *options, "--timeout=2", "put", "key", "value").returncode != 0
     assert logins() - before <= 2 + 10 * (time.monotonic() - started)
 
 

@@ -3,7 +3,6 @@
 import pytest
 
 from lib.cluster import RAFTKVD, run
-from lib.releases import RELEASE_0_2, build_release
 from lib.waiting import wait_until
 
 EXIT_STATUS_WRONG_DIRECTORY = 4
@@ -72,17 +71,6 @@ def test_it_stops_when_its_peers_return_later_and_goes_on_once_recovered(make_cl
 def test_it_stops_with_tls(secured):
     secured.start(2)
     first = lose_first_node(secured.cluster)
-    first.launch()
-    assert_stops(first)
-
-
-def test_it_stops_for_peers_before_protocol_6(make_cluster):
-    cluster = make_cluster(1)
-    old = cluster.make_node()
-    old.program = build_release(RELEASE_0_2) / "src/daemon/raftkvd"
-    old.start()
-    cluster.add(old)
-    first = lose_first_node(cluster)
     first.launch()
     assert_stops(first)
 

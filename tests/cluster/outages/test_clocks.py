@@ -16,7 +16,6 @@ from lib.cluster import environment
 from lib.faults import needs_preload
 from lib.machines import add_user, form_cluster, refusal, set_up, stop
 from lib.processes import start_process
-from lib.releases import build_release
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
 
@@ -311,15 +310,3 @@ def test_a_damaged_backup_does_not_make_the_dates_decide(network):
         if len(files) == 2:
             files[1].write_bytes(b"damaged")
         assert set(place.iterdir()) == set(files[-4:])
-
-
-@LONG
-def test_the_last_release_uses_and_replaces_a_ca_that_is_dated_back(network):
-    [member] = form_cluster(network, 1)
-    member.use_programs(build_release("c808d954") / "src")
-    restart(member)
-    wait_until("it is healthy", lambda: is_healthy(member))
-    member.ok("invite", "--user=shop", "--role=app")
-    steps = " ".join(member.ok("certificate", "rotate", "--yes")["steps"])
-    assert "admin" in steps and "shop" not in steps  # an extended CA would lock out shop too
-    wait_until("it is healthy with the new CA", lambda: is_healthy(member))

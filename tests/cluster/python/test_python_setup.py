@@ -135,11 +135,10 @@ def test_the_library_alone_compiles_with_musl(directory):
     assert compiled.returncode == 0, compiled.stdout
 
 
-@pytest.mark.parametrize("commit", sorted({"32cdb90d", LATEST}))  # 0.8.0 was the first with the package
-def test_a_released_package_runs_its_guide_on_this_library(make_cluster, directory, commit):
-    if run("git", "-C", REPOSITORY, "cat-file", "-e", commit).returncode != 0:
+def test_a_released_package_runs_its_guide_on_this_library(make_cluster, directory):
+    if run("git", "-C", REPOSITORY, "cat-file", "-e", LATEST).returncode != 0:
         pytest.skip("needs the Git history")
-    files = subprocess.check_output(["git", "-C", REPOSITORY, "archive", commit, "python", GUIDE])
+    files = subprocess.check_output(["git", "-C", REPOSITORY, "archive", LATEST, "python", GUIDE])
     subprocess.run(["tar", "-xC", directory], input=files, check=True)
     text = examples_of((directory / GUIDE).read_text())
     text += "print(raftkv.__file__)\nwith open('/proc/self/maps') as maps: print(maps.read())"

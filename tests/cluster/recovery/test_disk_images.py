@@ -15,7 +15,6 @@ from lib.etcd_command import Member, initial_cluster
 from lib.faults import FAILING_DISK, needs_preload
 from lib.machines import form_cluster, stop
 from lib.protocol import raftkv
-from lib.releases import WITH_REPAIRS, build_release
 from lib.secured import says
 from lib.small_disks import needs_mounts
 from lib.waiting import wait_until
@@ -99,13 +98,9 @@ def test_a_member_that_contradicts_the_majority_is_repaired(make_cluster, electi
     assert_the_majority_prevails(cluster, *restore_with_one_later_image(cluster, elections, writes))
 
 
-def test_the_images_may_be_from_a_release_without_lineages(make_cluster):
-    cluster = make_cluster(0)
-    cluster.program = build_release(WITH_REPAIRS[0]) / "src/daemon/raftkvd"
-    older, newer = restore_with_one_later_image(cluster.start())
-    for node in cluster.nodes:
-        node.program = RAFTKVD
-    assert_the_majority_prevails(cluster, older, newer)
+def test_the_images_may_be_from_a_release_without_lineages(unpack_recording, make_cluster):
+    cluster = unpack_recording("images", "d694d49f").cluster(make_cluster(0), 3)
+    assert_the_majority_prevails(cluster, cluster.nodes[:2], cluster.nodes[2])
 
 
 def test_raftkv_etcd_repairs_such_a_member_too(make_cluster):

@@ -11,7 +11,7 @@ from lib.client import Refused
 from lib.cluster import RAFTKVCTL, RAFTKVD, WITHOUT_LEAKS, run
 from lib.damage import PAGE, flip, largest, lose_log, wait_until_flushed
 from lib.documented import Operator, raftkvd
-from lib.releases import LAST_0_1, OLDEST, build_release
+from lib.releases import LAST_0_1, OLDEST
 from lib.waiting import wait_until
 
 LOG = "log/log.0000000001"
@@ -212,22 +212,9 @@ def pages_of(file, kind):
 
 
 @pytest.mark.parametrize("release", [OLDEST, LAST_0_1])
-def test_the_directory_of_an_earlier_release_loses_only_damaged_keys(make_node, directory, release):
-    node = make_node(bootstrap=True)
-    node.program = build_release(release) / "src/daemon/raftkvd"
-    node.start()
-    with node.client() as client:
-        wait_until("it leads", lambda: client.put(b"key/0000", b""))
-        for number in range(300):
-            client.put(b"key/%04d" % number, b"value".ljust(20_000 if number == 150 else 300, b"."))
-        if release != OLDEST:
-            client.call("put", key=b"key/0300", lease=client.call("grant_lease", ttl_ms=3_600_000).lease)
-        client.put(b"key/0200" + b"long" * 1000, b"")
-        for number in range(40, 100):  # frees pages
-            client.delete(b"key/%04d" % number)
-    before = node.contents()
-    node.stop()
-    node.program = RAFTKVD
+def test_the_directory_of_an_earlier_release_loses_only_damaged_keys(unpack_recording, make_node, directory, release):
+    recording = unpack_recording("pages", release)
+    node, before = make_node(ports=recording.ports(0)), recording.facts["contents"]
     lose_log(node)
     original = shutil.copytree(node.data, directory / "original")
     file = next(node.data.glob("state/*/keys"))

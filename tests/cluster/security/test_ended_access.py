@@ -11,10 +11,9 @@ import pytest
 from documents import blocks, commands, document
 from lib.certificates import client_context
 from lib.client import Refused
-from lib.cluster import RAFTKVD, environment, run
+from lib.cluster import environment, run
 from lib.machines import add_user, form_cluster, killed_at, purge, refusal, set_up, stop, write
 from lib.processes import start_process
-from lib.releases import build_release
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
 
@@ -409,47 +408,3 @@ def test_a_restore_keeps_earlier_revocations_and_names_the_access_that_returns(n
         member.ok(*command.split())
     assert_revoked(files_of(late), member)
     assert "removed" in use(member, files_of(removed), "get", "app/x").stderr
-
-
-def test_a_downgrade_readmits_nobody_silently_and_keeps_the_same_state(network):
-    released = build_release("fbf9cda7") / "src"
-    first, second = form_cluster(network, 2)
-    laptop, desktop, bob = [add_user(network, first, name) for name in ("alice", "alice", "bob")]
-    given_up = copy_of(laptop)
-    laptop.ok("leave", "--yes")
-    second.raftkvd = released / "daemon/raftkvd"
-    restart(second)
-    wait_until("health reports it", lambda: "update-crl" in first.ctl("health", "--strict").stderr)
-    wait_until("the new release leads", lambda: first.ctl("transfer-leadership", first.name).returncode == 0)
-    assert f"only its CRL: {second.name}" in revoke(first, "user", "bob")
-    first.ok("role", "set", "other", "read-write:")
-    first.ok("invite", "--user=alice", "--role=other")
-    first.ok("verify")
-    listing = [*first.enter, released / "client/raftkvctl", "--bus=system", "--node=db-1", "user", "list"]
-    assert "alice" in run(*listing, variables=first.variables).stdout
-
-    refusal(first.ctl("certificate", "update-crl"), 0)
-    shutil.copy(first.etc / "authority/ca.crl", second.etc / "authority")
-    for member in first, second:
-        member.nodes[member.name].send_signal(signal.SIGHUP)
-    await_health(first)
-    first.ok("transfer-leadership", second.name)
-    for files in given_up, files_of(bob):
-        assert_revoked(files, second)
-    assert "Repeat this command once all members are upgraded" in revoke(first, "user", "bob")
-    shutil.copy(second.etc / "authority/ca.crl", first.etc / "authority")
-    carol = add_user(network, first, "carol")
-
-    # The old release has stored the same records, which are enough once it is upgraded.
-    (second.etc / "authority/ca.crl").unlink()
-    second.raftkvd = RAFTKVD
-    restart(second)
-    await_health(first)
-    assert first.ok("certificate", "list") == second.ok("certificate", "list")
-    [unrecorded] = first.ok("certificate", "list", "carol")["certificates"]
-    revoke(first, "invitation", str(unrecorded["invitation"]))
-    for files in given_up, files_of(bob), files_of(carol):
-        assert_revoked(files, second)
-    desktop.ok("put", "app/x", "1")
-    result = first.ctl("certificate", "update-crl")
-    assert result.returncode != 0 and "revoke user carol" in result.stderr

@@ -18,7 +18,6 @@ from lib.cluster import environment, with_wrong_clock
 from lib.machines import add_user, form_cluster, killed_at, losing_answers, refusal, set_up, write
 from lib.processes import start_process
 from lib.protocol import raftkv
-from lib.releases import build_release
 from lib.small_disks import needs_mounts
 from lib.tokens import proof_of
 from lib.waiting import LIMIT, wait_until
@@ -669,17 +668,6 @@ def test_root_on_the_members_replaces_an_expired_ca(network, directory):
     assert_replaced(members, old)
     shop.ok("join", "--force", second.ok("invite", "--user=shop")["token"])
     assert shop.ok("get", "app/key")["value"] == "kept"
-
-
-def test_a_member_that_does_not_report_its_crl_may_lack_a_revocation(network):
-    first, second = form_cluster(network, 2)
-    first.ok("user", "set", "alice", "app")
-    first.ok("certificate", "revoke", "user", "alice")
-    second.raftkvd = build_release("8426d4df") / "src/daemon/raftkvd"
-    for member in first, second:
-        restart(member)
-    wait_until("both serve", lambda: first.ctl("put", "key", "value").returncode == 0)
-    assert "[different-crls]" in refusal(first.ctl(*ROTATE), COMPARE_FAILED)
 
 
 def test_a_rotation_whose_answers_are_lost_does_not_deny_its_changes(network):

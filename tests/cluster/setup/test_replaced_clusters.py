@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from lib.backup_file import crc32c
 from lib.cluster import RAFTKVCTL, run
 from lib.ctl import ctl
 from lib.machines import add_user, form_cluster, purge, refusal, set_up, stop, write
-from lib.releases import build_release
 from lib.residents import REFUSAL, Archiver, Reader
 from lib.restores import cluster_of, finish, replaced_by
 from lib.small_disks import needs_mounts
@@ -136,24 +136,20 @@ def test_restore_and_join_say_which_cluster_the_clients_will_use(network, direct
 
 
 @needs_mounts
-def test_release_0_6_works_beside_the_list_and_an_upgraded_member_learns_it(network, directory):
+def test_a_member_whose_directory_lacks_the_list_learns_it(network):
+    """Release 0.6.0 did not store it."""
     [first], second = form_cluster(network, 1), network.add()
-    second.use_programs(build_release("fbf9cda7") / "src")
     expected = {cluster_of(first)}
     stop(first)
     finish(first, "recover", "--yes", "--force")
     set_up(second, "join", first.ok("invite", second.name)["token"])
-    first.ok("backup", directory / "backup")
-    second.ok("check", directory / "backup")
-    assert not replaced_by(second.data / second.name)
-
     stop(second)
-    first.raftkvd, second.raftkvd = second.raftkvd, first.raftkvd
+    identity = second.data / second.name / "identity"
+    text = re.sub(rb"(?m)^(replaces|checksum)=.*\n", b"", identity.read_bytes())
+    identity.write_bytes(text + b"checksum=%08x\n" % crc32c(text))
+    assert not replaced_by(identity.parent)
     second.launch(second.name)
-    wait_until("it learns the list", lambda: replaced_by(second.data / second.name) == expected)
-    stop(first)
-    first.launch(first.name)
-    first.ok("put", "key", "value")
+    wait_until("it learns the list", lambda: replaced_by(identity.parent) == expected)
 
 
 @pytest.mark.parametrize("tool", ["restore", "recover"])

@@ -125,7 +125,6 @@ def test_a_cluster_stays_the_same_when_all_machines_are_replaced_and_after_a_res
     restored.launch(restored.ok(*restore)["name"])
     assert restored.ok(*restore)["finished"]
     assert_is_the_same(restored)
-    del unusual["LogWrites"]  # 0.8.0 ignores it, with a warning
     for machine in new, restored:
         assert unusual.items() <= settings_of(machine, build_release(LATEST) / "src/daemon/raftkvd").items()
 

@@ -10,11 +10,8 @@ import pytest
 from lib.client import Refused
 from lib.cluster import RAFTKVCTL, free_port, run
 from lib.etcd_command import Member
-from lib.releases import build_release
 from lib.waiting import LIMIT, PATIENT, wait_until
 
-WITHOUT_QUOTA = "d694d49f"
-WITHOUT_RESERVE = "8426d4df"
 RESERVE = 16384
 VALUE = bytes(9998)  # 10,000 bytes with its key
 
@@ -91,19 +88,6 @@ def test_a_new_member_raises_no_alarm_for_an_earlier_refusal(make_cluster):
         assert new.status().alarm == "quota-near" and "are refused. Delete" not in new.said()
         assert_is_full(client)
     wait_for_alarm(cluster, "quota-reached")
-
-
-def test_no_refusal_is_reported_while_a_member_is_too_old(make_cluster):
-    cluster = make_cluster(1, ["[Raft]", "QuotaBytes=30000", *PATIENT])
-    new, old = cluster.leader(), cluster.make_node()
-    old.program, old.settings = build_release(WITHOUT_QUOTA) / "src/daemon/raftkvd", PATIENT
-    old.write_configuration()
-    old.start()
-    cluster.add(old)
-    with new.client() as client:
-        fill(client, 0, 5)
-    wait_until("it explains why", lambda: "takes effect once all members run 0.5.0" in new.said())
-    assert new.status().alarm == "quota-near" and "are refused. Delete" not in new.said()
 
 
 def test_revert_restores_keys_that_fit_only_after_its_deletes(make_cluster):
@@ -225,18 +209,3 @@ def test_locks_have_a_bounded_reserve_that_other_writes_cannot_exhaust(make_clus
             assert "leader" in json.load(connection.getresponse())
         assert take_all(client, b"lock/%d/%x") == RESERVE // 2 - 1024
         assert_is_full(client)
-
-
-def test_a_member_without_the_reserve_applies_locks_alike(make_cluster):
-    cluster = make_cluster(1, ["[Raft]", "QuotaBytes=30000", *PATIENT])
-    old = cluster.make_node()
-    old.program = build_release(WITHOUT_RESERVE) / "src/daemon/raftkvd"
-    old.start()
-    cluster.add(old)
-    with old.client() as client:
-        fill(client, 0, 3)
-        assert take_all(client, b"lock/%d/%d") == RESERVE
-    cluster.wait_until_all_are_equal()
-    with cluster.leader().client() as client:
-        assert not client.status(cluster=True).health.warnings
-        assert client.call("clients").missing_members == [old.name]

@@ -13,7 +13,6 @@ from lib.damage import wait_until_flushed
 from lib.documented import raftkvd
 from lib.faults import damaged_member_behind_proxy, needs_preload, restart_with_fault
 from lib.protocol import raftkv
-from lib.releases import FROM_0_3, build_release
 from lib.scraping import metrics_of, numbers
 from lib.secured import says
 from lib.small_disks import needs_mounts, own_disk
@@ -21,7 +20,6 @@ from lib.values import MIB, random_value
 from lib.waiting import PATIENT, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
-WITHOUT_REPAIRS = FROM_0_3[0]
 
 
 def alarms(node):
@@ -391,22 +389,6 @@ def test_a_removed_member_stays_removed(make_cluster):
     wait_until("the advice has worked", lambda: cluster.member_roles().get(node.name) == "voter")
 
 
-def test_a_repair_waits_for_the_upgrade_of_an_older_member(make_cluster):
-    cluster = make_cluster(0)
-    current, cluster.program = cluster.program, build_release(WITHOUT_REPAIRS) / "src/daemon/raftkvd"
-    node = stop_a_follower(cluster.start(3))
-    others = cluster.running()
-    lose_log(node)
-    node.program = current
-    node.start()
-    for other in others:
-        wait_until_blocked(node, "0.4.0")
-        other.stop()
-        other.program = current
-        other.start()
-    wait_until_repaired(node)
-
-
 def test_a_disk_that_keeps_failing_ends_in_an_alarm(make_cluster):
     cluster = make_cluster()
     node = stop_a_follower(cluster)
@@ -449,40 +431,6 @@ def test_lost_disks_are_counted_across_restarts_of_all_members(secured):
     wait_until_blocked(node, "repaired 3 times in a row")
     with node.client() as client, pytest.raises(Refused, match="is in repair"):
         client.get(b"key")
-
-
-def test_an_older_member_that_was_down_during_a_repair_returns(make_cluster):
-    cluster = make_cluster(0)
-    current, cluster.program = cluster.program, build_release(WITHOUT_REPAIRS) / "src/daemon/raftkvd"
-    older = stop_a_follower(cluster.start(5))
-    for node in cluster.running():
-        node.stop()
-        node.program = current
-        node.start()
-    node.stop()
-    lose_log(node)
-    node.launch()
-    wait_until_repaired(node)
-    older.start()
-    cluster.wait_until_all_are_equal()
-
-
-def test_a_lost_disk_is_not_replaced_until_that_can_be_counted(secured):
-    secured.start(3)
-    cluster, older = secured.cluster, secured.make_node()
-    older.program = build_release(WITHOUT_REPAIRS) / "src/daemon/raftkvd"
-    older.start()
-    cluster.change("add_nonvoter", name=older.name, peer_address=older.peer_address)
-    wait_until("it has data", lambda: older.status().applied_index)
-    older.stop()
-    node = stop_a_follower(cluster)
-    configure(node, "Repair=empty")
-    node.wipe()
-    node.start()
-    wait_until_blocked(node, f"{older.name} is down, and may be older")
-    older.program = node.program
-    older.start()
-    wait_until_repaired(node)
 
 
 def crc32c(data):

@@ -1,8 +1,8 @@
-"""Earlier releases restore backups and archives, even with fields that those releases do not know."""
+"""The latest release restores backups and archives, even with fields that it does not know."""
 
 import shutil
 
-from lib.cluster import RAFTKVCTL, environment, run
+from lib.cluster import RAFTKVCTL, environment
 from lib.machines import add_user, set_up, stop
 from lib.processes import start_process
 from lib.releases import LATEST, build_release
@@ -12,36 +12,6 @@ from lib.waiting import LIMIT, wait_until
 pytestmark = needs_mounts
 
 INIT = ["init", "--address=127.0.0.1"]
-
-
-def test_each_release_restores_the_backups_of_the_other(network, directory):
-    released = build_release("8426d4df") / "src"
-    first = network.add()
-    set_up(first, *INIT, "--lifetime=30d")
-    first.ok("put", "key", "value")
-    first.ok("backup", directory / "backup")
-    command = [RAFTKVCTL, "archive", directory / "archive"]
-    archiver = start_process(command, directory / "archiver", environment(**first.variables), first.enter)
-    wait_until("there is a base", lambda: list(directory.glob("archive/*.base")))
-    archiver.terminate()
-    archiver.wait(LIMIT)
-    first.raftkvctl = released / "client/raftkvctl"
-    first.ok("backup", directory / "released")
-    authority = f"--authority={shutil.copytree(first.etc / 'authority', directory / 'saved')}"
-
-    for source in directory / "backup", directory / "archive":
-        old = network.add()
-        old.use_programs(released)
-        run(old.raftkvctl, "check", source, check=True)
-        set_up(old, *INIT, f"--restore={source}")
-        assert old.ok("get", "key")["value"] == "value"
-
-    for source, has_settings in ("released", False), ("archive", True):
-        new = network.add()
-        result = new.ctl(*INIT, f"--restore={directory / source}", authority)
-        assert result.returncode == 0 and ("[unverified-ca]" in result.stderr) != has_settings
-        assert ("--etcd-port=" in result.stderr) != has_settings
-        assert ("=30d" in (new.etc / f"{new.name}.conf").read_text()) == has_settings
 
 
 def test_the_latest_release_restores_users_with_revocations_and_later_changes(network, directory):

@@ -2,7 +2,6 @@
 
 import hashlib
 import itertools
-import os
 import re
 import shutil
 import signal
@@ -12,36 +11,20 @@ import struct
 import pytest
 
 from lib.client import Refused
-from lib.cluster import RAFTKVD, Node, make_directory, run
+from lib.cluster import make_directory, run
 from lib.faults import FAILING_DISK
 from lib.protocol import raftkv
-from lib.releases import LAST_0_1, build_release
+from lib.recordings import Recording
+from lib.recordings.migration import DELETED, EVERYTHING, events, summary
+from lib.releases import LAST_0_1
 from lib.small_disks import needs_mounts, own_disk
 from lib.values import MIB
 from lib.waiting import LIMIT, wait_until
 from lib.watching import Ended, Watch
+from lib.writers import Writers
 
 PAGE = 8192
-EVERYTHING = [raftkv.KeyRange()]
-
-
-def released_daemon():
-    return build_release(LAST_0_1) / "src/daemon/raftkvd"
-
-
-def puts(items):
-    return [{"put": {"key": key, "value": value}} for key, value in items]
-
-
-def put_many(client, prefix, count, size=10):
-    for first in range(0, count, 100):
-        keys = [b"%s%06d" % (prefix, number) for number in range(first, first + 100)]
-        client.call("transaction", operations=puts((key, key.ljust(size)) for key in keys))
-
-
-def events(node, first, last, **options):
-    with Watch(node.client(), ranges=EVERYTHING, from_revision=first, **options) as watch:
-        return [event for event in watch.until(last) if event.item.modify_revision <= last]
+KEEPS_HISTORY = "[Raft]", "HistorySec=infinity"  # however old the recording is
 
 
 def fingerprint(data):
@@ -49,71 +32,45 @@ def fingerprint(data):
     return {path.relative_to(data): hashlib.sha1(path.read_bytes()).digest() for path in files}
 
 
-def summary(node):
-    """The applied index, the size and the hash of the state."""
-    return re.search(r"State: .* hash \w+", run(*node.command(), "--verify", check=True).stdout)[0]
-
-
 class Original:
     """The directory of a released node with every kind of change, and what that node answered."""
 
-    def __init__(self):
-        self.node = node = Node(make_directory(), "nodeA", bootstrap=True)
-        node.program = released_daemon()
-        node.start()
-        with node.client() as client:
-            self.first = client.put(b"key", b"first").revision
-            put_many(client, b"kept/", 500, 300)
-            client.put(b"key", os.urandom(100_000))
-            client.put(b"key", b"")
-            client.call(
-                "transaction",
-                compares=[{"key": b"key", "exists": False}],
-                operations=puts([(b"key", b"not written")]),
-                otherwise=puts([(b"other", b"value"), (b"key", b"otherwise")]),
-            )
-            client.delete(b"key")
-            lease = client.call("grant_lease", ttl_ms=3_600_000).lease
-            client.put(b"key", b"leased", lease=lease)
-            client.call("revoke_lease", lease=lease)
-            put_many(client, b"range/", 300)
-            client.call("delete", range={"prefix": b"range/"})
-            self.last = client.put(b"key", b"last").revision
-            client.call("snapshot")
-        self.contents = node.contents()
-        self.events = events(node, self.first, self.last)
-        node.stop()
+    def __init__(self, recording):
+        vars(self).update(recording.facts)
+        self.data, self.ports = recording.directory / "nodeA", recording.ports(0)
 
     def copy_to(self, data):
         shutil.rmtree(data / "state", ignore_errors=True)
-        shutil.copytree(self.node.data, data, ignore=shutil.ignore_patterns("ballast"), dirs_exist_ok=True)
+        shutil.copytree(self.data, data, dirs_exist_ok=True)
 
     def assert_is_on(self, node):
         assert node.contents() == self.contents
-        assert events(node, self.first, self.last) == self.events
+        assert events(node, self.first, self.last) == list(map(raftkv.Event.FromString, self.events))
 
 
 @pytest.fixture(scope="module")
 def original():
-    return Original()
+    with Recording("changes", LAST_0_1) as recording:
+        yield Original(recording.unpack(make_directory()))
 
 
 @pytest.fixture
 def node(make_node, original):
     """A current node on a copy of the original, not started."""
-    node = make_node()
-    node.client_port, node.peer_port = original.node.client_port, original.node.peer_port
-    node.write_configuration()
+    node = make_node(ports=original.ports, settings=KEEPS_HISTORY)
     original.copy_to(node.data)
     return node
 
 
 @pytest.fixture
-def released(make_node):
-    node = make_node(bootstrap=True, settings=("[Raft]", "TrailingEntries=1"))
-    node.program = released_daemon()
-    node.start()
-    return node
+def recorded(unpack_recording, make_node):
+    """Returns a node that is not started, and the facts of its recording."""
+
+    def make(kind):
+        recording = unpack_recording(kind, LAST_0_1)
+        return make_node(ports=recording.ports(0), settings=KEEPS_HISTORY), recording.facts
+
+    return make
 
 
 def test_watches_resume_with_values_and_previous_values(node, original):
@@ -127,10 +84,6 @@ def test_watches_resume_with_values_and_previous_values(node, original):
         node.stop()
     assert node.said().count("Migrated 502 keys") == 1
     assert sorted(path.name for path in (node.data / "state").iterdir()) == ["current", "state-2"]
-    before = fingerprint(node.data)
-    node.program = released_daemon()
-    assert re.search("has format [567]", node.fails_to_start()[1])
-    assert fingerprint(node.data) == before
 
 
 def test_revisions_are_readable_from_the_migration_on(node, original):
@@ -142,18 +95,30 @@ def test_revisions_are_readable_from_the_migration_on(node, original):
             client.get(b"key", revision=original.last - 1)
 
 
-def test_a_killed_node_with_a_compacted_log_reports_progress_and_keeps_its_history(released, directory):
-    with released.client() as client:
-        client.put(b"key", b"compacted")
-        put_many(client, b"large/", 500, 20_000)
-        client.call("snapshot")
-        last = client.put(b"key", b"retained").revision
-        put_many(client, b"large/", 500, 20_001)  # more than a table, so a merge starts
-    first, contents = released.status().first_index, released.contents()
-    before = events(released, first, last, previous=True)[-1]
-    assert before.previous_lost
-    released.kill()
-    released.program = RAFTKVD
+def test_a_migrated_node_sends_its_history_with_its_state(make_cluster, original):
+    cluster = make_cluster(0, (*KEEPS_HISTORY, "SnapshotEntries=100", "TrailingEntries=20"))
+    first = cluster.make_node(ports=original.ports)
+    cluster.nodes.append(cluster.outsiders.pop())
+    original.copy_to(first.data)
+    first.start()
+    revision = cluster.put(first, b"key", b"current").revision
+    Writers([first], count=4, writes=100, repeat=4000).start().join()
+    wait_until("the log is compacted", lambda: first.status().first_index > revision)
+    second = cluster.make_node()
+    second.start()
+    cluster.add(second)
+    cluster.wait_until_all_are_equal()
+    assert second.status().history_bytes == first.status().history_bytes
+    assert events(second, original.first, revision) == events(first, original.first, revision)
+    with second.client() as client:
+        assert client.get(b"key", revision=original.last, stale=True) == b"last"
+        with pytest.raises(Refused, match="COMPACTED"):
+            client.get(b"key", revision=original.first, stale=True)
+
+
+def test_a_killed_node_with_a_compacted_log_reports_progress_and_keeps_its_history(recorded, directory):
+    released, facts = recorded("compacted")
+    first, last = facts["first"], facts["last"]
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.bind(str(directory / "notify"))
         manager.settimeout(LIMIT)
@@ -163,36 +128,23 @@ def test_a_killed_node_with_a_compacted_log_reports_progress_and_keeps_its_histo
             notified += manager.recv(4096).decode()
     assert re.search(r"STATUS=migrating the state: \d+% of 501 keys", notified)
     assert re.search(r"Migrating the state.* \d+% of 501 keys", released.said())
-    assert released.contents() == contents
+    assert released.contents() == facts["contents"]
     after = events(released, first, last, previous=True)[-1]
-    assert after.item == before.item and (after.previous_lost or after.previous.value == b"compacted")
+    assert after.item == raftkv.KeyValue.FromString(facts["item"])
+    assert after.previous_lost or after.previous.value == b"compacted"
     with pytest.raises(Ended, match="COMPACTED"):
         events(released, first - 1, last)
 
 
-def test_an_unfinished_range_delete_continues(released):
-    count = 10_000
-
-    def stop_during_a_delete():
-        with released.client() as client:
-            put_many(client, b"range/", count)
-            first = client.put(b"kept", b"").revision + 1
-            client.send("delete", range={"prefix": b"range/"}, timeout_ms=1)
-            client.send("put", key=b"range/009999", value=b"again")
-            client.receive(), client.receive()
-        released.stop()
-        if 2 < int(re.search(r"(\d+) keys", summary(released))[1]) < count:
-            return first
-        released.start()
-
-    first = wait_until("the state has an unfinished delete", stop_during_a_delete)
-    released.program = RAFTKVD
+def test_an_unfinished_range_delete_continues(recorded):
+    released, facts = recorded("deleting")
+    first = facts["first"]
     released.start()
     assert list(released.contents()) == [b"kept", b"range/009999"]
     with Watch(released.client(), ranges=EVERYTHING, from_revision=first, without_puts=True) as watch:
-        while len(watch.events) < count:
+        while len(watch.events) < DELETED:
             watch.receive()
-    assert len({event.item.key for event in watch.events}) == count
+    assert len({event.item.key for event in watch.events}) == DELETED
 
 
 def test_a_kill_at_any_step_loses_nothing(node, original):
@@ -260,9 +212,7 @@ def test_damage_is_named_and_nothing_is_changed(node, name, offset, data):
 def test_verify_leaves_an_old_state_unchanged_and_recover_migrates_it(node, original):
     before, found = fingerprint(node.data), summary(node)
     assert fingerprint(node.data) == before
-    node.program = released_daemon()
-    assert summary(node) == found
-    node.program = RAFTKVD
+    assert found == original.summary
     run(*node.command(), "--recover", "--yes", check=True)
     node.start()
     assert node.contents() == original.contents

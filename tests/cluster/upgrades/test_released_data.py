@@ -2,9 +2,9 @@
 
 import pytest
 
-from lib.cluster import RAFTKVCTL, RAFTKVD, run
+from lib.cluster import RAFTKVCTL, run
 from lib.protocol import raftkv
-from lib.released_data import ENDINGS, fill_released_node, unpack
+from lib.released_data import ENDINGS, unpack
 from lib.releases import RELEASES
 
 pytestmark = pytest.mark.parametrize("release", RELEASES)
@@ -37,12 +37,3 @@ def test_a_released_data_directory_opens_whole(make_node, directory, release, en
 
 def test_a_released_backup_restores_whole(make_node, directory, release):
     assert_restores(make_node(), directory / "backup", unpack(release, "stop", directory))
-
-
-def test_the_current_client_backs_up_a_released_node(make_node, directory, release):
-    node = make_node(bootstrap=True)
-    data = fill_released_node(node, release)
-    data.ctl(RAFTKVCTL, node, "backup", directory / "backup")
-    node.stop()
-    node.program = RAFTKVD
-    assert_restores(node, directory / "backup", data)

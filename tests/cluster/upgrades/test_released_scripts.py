@@ -1,4 +1,4 @@
-"""Scripts get the same standard output and exit statuses from raftkvctl as from each of its releases.
+"""Scripts get the same standard output and exit statuses from raftkvctl as from its latest release.
 
 The scripts are in released_scripts.txt. All run against nodes of the current version. JSON objects may
 gain members; anything else must stay as it is."""
@@ -15,7 +15,7 @@ import pytest
 
 from lib.cluster import RAFTKVCTL, free_port, run
 from lib.protocol import raftkv
-from lib.releases import RELEASES, build_release, releases_to_build
+from lib.releases import LATEST, build_release
 from lib.waiting import PATIENT, wait_until
 
 # The timeout of each attempt. There are several attempts, because the cluster's own writes and a loaded
@@ -37,27 +37,18 @@ MASKS = {"": r"\d+ ms\b", "~": rf"{ID}|\d{{3,}}", "~~": rf"{ID}|\d[\d.]*", "+": 
 
 class Script(NamedTuple):
     state: str
-    releases: list[str]
     once: bool
     mode: str
     text: str
 
 
-def releases_since(start):
-    """`start` is a protocol version, or the commit of a release."""
-    if start in RELEASES:
-        return itertools.dropwhile(lambda name: name != start, RELEASES)
-    return [name for name in RELEASES if RELEASES[name] >= int(start)]
-
-
 def read_scripts():
     for line in Path(__file__).with_name("released_scripts.txt").read_text().splitlines():
-        if heading := re.fullmatch(r"\[(\w+) (\w+)( once)?(?: except (\w+))?\]", line):
-            state, since, once, wrong = heading.groups()
-            releases = [name for name in releases_since(since) if name != wrong]
+        if heading := re.fullmatch(r"\[(\w+)( once)?\]", line):
+            state, once = heading.groups()
         elif line and not line.startswith("#"):
             mode, text = re.fullmatch(r"(?:(~~|~|\+) )?(.*)", line).groups("")
-            yield Script(state, releases, bool(once), mode, text)
+            yield Script(state, bool(once), mode, text)
 
 
 SCRIPTS = list(read_scripts())
@@ -65,7 +56,7 @@ SCRIPTS = list(read_scripts())
 
 @pytest.fixture(scope="module")
 def released():
-    return {release: build_release(release) / "src/client/raftkvctl" for release in releases_to_build()}
+    return build_release(LATEST) / "src/client/raftkvctl"
 
 
 # ---- comparing ----
@@ -127,19 +118,14 @@ class Comparison:
         )  # fmt: skip
         return result.stdout, (place / "statuses").read_text().split(), result.returncode
 
-    def differences(self, script, options):
-        found = dict.fromkeys(self.released.keys() & script.releases)
+    def difference(self, script, options):
         for timeout in TIMEOUTS:
             new = self.output_of(RAFTKVCTL, options, script, timeout)
             assert new[1] or new[2] < 0, f"raftkvctl did not run in: {script.text}"
-            for release in list(found):
-                old = self.output_of(self.released[release], options, script, timeout)
-                found[release] = f"{script.text}\nwith '{options}'\n  {release}: {old}\n  now: {new}"
-                if old[1:] == new[1:] and keeps_output(old[0], new[0], script.mode):
-                    del found[release]
-            if not found:
-                break
-        return list(found.values())
+            old = self.output_of(self.released, options, script, timeout)
+            if old[1:] == new[1:] and keeps_output(old[0], new[0], script.mode):
+                return None
+        return f"{script.text}\nwith '{options}'\n  released: {old}\n  now: {new}"
 
     def check(self, state, threads=1):
         runs = [
@@ -150,7 +136,7 @@ class Comparison:
         ]
         assert runs
         with ThreadPoolExecutor(threads) as pool:
-            found = sum(pool.map(lambda arguments: self.differences(*arguments), runs), [])
+            found = list(filter(None, pool.map(lambda arguments: self.difference(*arguments), runs)))
         if found:
             pytest.fail("\n\n".join(found), pytrace=False)
 
@@ -229,13 +215,12 @@ def test_access_control(prepare):
     comparison.check("protected")
 
 
-@pytest.mark.parametrize("release", RELEASES)
-def test_the_scripts_use_every_command_and_option(release):
+def test_the_scripts_use_every_command_and_option(released):
     def help_of(*words):
-        return run(build_release(release) / "src/client/raftkvctl", "help", *words).stdout
+        return run(released, "help", *words).stdout
 
     commands = re.findall(r"^  ([a-z-]+)", help_of().partition("Options:")[0], re.MULTILINE)
     options = re.findall(r"^ +(--[a-z-]+)", "".join([help_of(), *map(help_of, commands)]), re.MULTILINE)
-    text = PROLOGUE + " ".join(script.text for script in SCRIPTS if release in script.releases)
+    text = PROLOGUE + " ".join(script.text for script in SCRIPTS)
     assert commands and set(commands) <= set(re.findall(r"\b(?:ctl|as \w+) ([a-z-]+)", text))
     assert options and set(options) <= set(re.findall(r"--[a-z-]+", text))

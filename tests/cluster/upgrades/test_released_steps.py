@@ -1,9 +1,7 @@
-"""The set-up commands have reported the same steps since 0.5.0. All else goes to standard error."""
+"""The set-up commands report the same steps as in the latest release. All else goes to standard error."""
 
 import re
 from contextlib import closing
-
-import pytest
 
 from lib.cluster import RAFTKVD
 from lib.machines import Network, write
@@ -14,14 +12,6 @@ from lib.waiting import LIMIT, wait_until
 pytestmark = needs_mounts
 
 VARYING = r"(?<=raftkvctl join )\S+|\b[0-9a-f]{16}\b|\d+"
-# Old messages and their corrections. For a copy of a cluster, releases up to 0.8.0 give wrong advice, which
-# moves applications away from the original.
-CORRECTED = {
-    'init: The CA is new. These users need "raftkvctl invite --user=NAME", '
-    'and "join --force" on their machines: shop.':
-    'init: The CA is new. To use the copy, these users need "raftkvctl invite --user=NAME", '
-    'and "join --directory=DIR" with a new directory: shop.',
-}
 
 
 def steps_of_a_lifetime(network, programs, backup):
@@ -62,10 +52,9 @@ def steps_of_a_lifetime(network, programs, backup):
     return [re.sub(VARYING, "N", step.replace(str(network.directory), "")) for step in steps]
 
 
-@pytest.mark.parametrize("release", ["8426d4df", LATEST])
-def test_init_join_leave_rotate_restore_and_recover(directory, release):
+def test_init_join_leave_rotate_restore_and_recover(directory):
     outputs = []
-    for name, programs in ("released", build_release(release) / "src"), ("current", RAFTKVD.parents[1]):
+    for name, programs in ("released", build_release(LATEST) / "src"), ("current", RAFTKVD.parents[1]):
         with closing(Network(directory / name)) as network:
             outputs.append(steps_of_a_lifetime(network, programs, directory / name / "backup"))
-    assert outputs[1] == [CORRECTED.get(step, step) for step in outputs[0]]
+    assert outputs[1] == outputs[0]
