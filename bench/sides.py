@@ -43,6 +43,12 @@ class Load(NamedTuple):
     seconds: float = 0  # 0: --seconds
 
 
+def require(*programs: str) -> None:
+    """Ends the script if a program is missing. Call it first, so that no measurement is made in vain."""
+    if missing := [name for name in dict.fromkeys(programs) if not shutil.which(name)]:
+        sys.exit(f'bench: not in PATH: {", ".join(missing)}. Run "scripts/deps bench".')
+
+
 def free_ports(count: int) -> list[int]:
     sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
     ports = [s.getsockname()[1] for s in sockets]
@@ -69,6 +75,7 @@ class Side:
     """A system under test: its processes, their resource usage, and the program that measures them. As a
     context manager, it starts the processes and writes all keys."""
 
+    programs: tuple[str, ...] = ()  # those that it takes from PATH
     open_loop = True  # whether the measuring program supports --rate
     tls = False
     trickle_share = 0.0  # the share of a CPU for writes that never stop; 0 if there are none
@@ -184,7 +191,7 @@ class Side:
         for process in self.processes:
             if process.poll() is not None:
                 said = "".join(log.read_text()[-1000:] for log in self.directory.glob("*.log"))
-                sys.exit(f"{said}bench: a node of {self.title} has ended")
+                sys.exit(f"{said}bench: a process of {self.title} has ended")
 
     def stop(self, how: signal.Signals) -> None:
         while self.processes:
@@ -420,6 +427,7 @@ class ZooKeeper(BenchSide):
     """With the timeouts of Debian's configuration. By default, it syncs each write before it responds."""
 
     program = "zookeeper-bench"
+    programs = ("java",)
 
     def start(self) -> None:
         addresses = self.addresses(3 * self.nodes)
@@ -474,6 +482,7 @@ class Redis(Side):
 
     It is measured with redis-benchmark, which has one thread and cannot send at a fixed rate."""
 
+    programs = ("redis-server", "redis-cli", "redis-benchmark")
     open_loop = False
 
     def start(self) -> None:

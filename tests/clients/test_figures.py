@@ -91,6 +91,27 @@ def test_calls_and_watches_over_both_buses_are_timed(programs):
     assert [*column(result, 3)] == [*calls, *(f"Watch, {bus}" for bus in buses)], result.stderr
 
 
+@pytest.mark.parametrize(
+    "words, missing",
+    [
+        (["bus"], "dbus-daemon, dbus-broker-launch"),
+        (["bus", "--bus=dbus-broker"], "dbus-broker-launch"),
+        (["budget"], "perf"),
+        (["compare", "--sides=raftkv,zookeeper", "--operations=put,pages"], "strace, go, java"),
+        (["cost-growth"], "protoc"),
+        (["figures", "--parts=floor,rsa-connections", "--output=."], "go, openssl"),
+        (["fleet"], "ip"),
+        (["scale"], "go"),
+    ],
+)
+def test_a_script_names_its_missing_programs_before_it_measures(tmp_path, words, missing):
+    command = [REPOSITORY / "bench" / words[0], f"--build={BUILD}", *words[1:]]
+    variables = {"PATH": str(tmp_path), "PYTHONDONTWRITEBYTECODE": "1"}
+    result = subprocess.run(command, capture_output=True, text=True, env=variables, cwd=tmp_path)
+    assert (result.returncode, result.stdout) == (1, "")
+    assert result.stderr == f'bench: not in PATH: {missing}. Run "scripts/deps bench".\n'
+
+
 def test_faults_interrupt_writes(programs):
     result = figures(programs, "--parts=failover", "--sides=raftkv", *TINY)
     assert "has failed" not in result.stderr, result.stderr

@@ -71,8 +71,15 @@ def launch(configuration, path):
     os.execve(LAUNCHER, [LAUNCHER, "--scope=system", f"--config-file={configuration}"], variables)
 
 
+def give_up(reason):
+    print(f"Cannot run a private dbus-broker: {reason}.", file=sys.stderr)
+    sys.exit(CANNOT)
+
+
 if __name__ == "__main__":
-    if not os.path.exists(LAUNCHER) or not hide_journal():
-        sys.exit(CANNOT)
+    if not os.path.exists(LAUNCHER):
+        give_up(f"{LAUNCHER} is missing")
+    if not hide_journal():
+        give_up("it needs the right to create a mount namespace")
     if sys.argv[1:]:
         launch(*sys.argv[1:])
