@@ -8,7 +8,7 @@ import shlex
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import cache
 from pathlib import Path
@@ -161,12 +161,23 @@ def build(name: str, *targets: str) -> Path:
     return directory
 
 
-def build_for_tests(suite: str, names: Sequence[str] = ()) -> Path:
-    """Builds the product in the directory build-test, and the targets on which the named tests of a meson
-    suite depend. Without names, builds the targets for all tests of the suite."""
-    directory = build("build-test", "build.ninja")
+def build_selected(name: str, is_needed: Callable[[dict], bool]) -> Path:
+    """Builds the product, and the targets that `is_needed` selects from meson's descriptions."""
+    directory = build(name, "build.ninja")
+    targets = [each for each in unrun.introspect(directory, "targets") if each["installed"] or is_needed(each)]
+    return build(name, *(os.path.relpath(target["filename"][0], directory) for target in targets))
+
+
+def build_for_tests(suite: str, names: Sequence[str] = (), name: str = "build-test") -> Path:
+    """Builds the product, and the targets on which the named tests of a meson suite depend. Without names,
+    builds the targets for all tests of the suite."""
+    directory = build(name, "build.ninja")
     tests = [test for test in unrun.introspect(directory, "tests") if f"raftkv:{suite}" in test["suite"]]
     needed = {target for test in tests if not names or test["name"] in names for target in test["depends"]}
-    targets = unrun.introspect(directory, "targets")
-    files = [target["filename"][0] for target in targets if target["installed"] or target["id"] in needed]
-    return build("build-test", *(os.path.relpath(file, directory) for file in files))
+    return build_selected(name, lambda target: target["id"] in needed)
+
+
+def build_for_pytest(name: str) -> Path:
+    """Builds the product, and the programs that the tests of real nodes run."""
+    folders = {REPOSITORY / folder for folder in ("bench", "examples/c", "tests/lib/programs")}
+    return build_selected(name, lambda target: Path(target["defined_in"]).parent in folders)

@@ -7,6 +7,7 @@ repository, so a shallow clone checks the same files.
 import re
 import shutil
 import subprocess
+from collections.abc import Container
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -88,18 +89,23 @@ def clang_tidy(sources: list[str], headers: list[str], build: Path) -> str:
         return "".join(pool.map(run, ([*command, name] for name in sources)))
 
 
-def lint(build: Path) -> dict[str, str | None]:
-    """Runs all linters. Maps each tool to its complaints, or to None if the tool is missing. The directory
-    `build` says how each C file is compiled."""
-    files = new_files()
+def lint(build: Path, only: Container[str] | None = None) -> dict[str, str | None]:
+    """Runs the linters on all files, or only on the given ones. Maps each tool that has a file to check to its
+    complaints, or to None if the tool is missing. The directory `build` says how each C file is compiled."""
+    every = new_files()
+    files = {kind: [name for name in names if only is None or name in only] for kind, names in every.items()}
     programs = [name for name in files["py"] if not name.startswith(("tests/", "python/"))]
-    sources, headers = files["c"], files["h"]
-    return {
-        FORMAT: run([FORMAT, "--dry-run", "--Werror", *sources, *headers]) if shutil.which(FORMAT) else None,
-        TIDY: clang_tidy(sources_to_analyze(sources), headers, build) if shutil.which(TIDY) else None,
-        "shellcheck": run(["shellcheck", *files["sh"]]) if files["sh"] else "",
-        "flake8": run(["/usr/bin/flake8", *files["py"]]) if files["py"] else "",
-        "mypy": run(["/usr/bin/mypy", *MYPY, *programs]) if programs else "",
-        "mypy --strict": run(["/usr/bin/mypy", "--strict", "python/raftkv"]),
-        "eslint": run([*ESLINT, *files["js"]]),
+    has_package = any(name.startswith("python/") for name in files["py"])
+    commands = {
+        "shellcheck": (["shellcheck"], files["sh"]),
+        "flake8": (["/usr/bin/flake8"], files["py"]),
+        "mypy": (["/usr/bin/mypy", *MYPY], programs),
+        "mypy --strict": (["/usr/bin/mypy", "--strict"], ["python/raftkv"] if has_package else []),
+        "eslint": (ESLINT, files["js"]),
     }
+    results: dict[str, str | None] = {}
+    if code := files["c"] + files["h"]:
+        results[FORMAT] = run([FORMAT, "--dry-run", "--Werror", *code]) if shutil.which(FORMAT) else None
+        sources = sources_to_analyze(files["c"])
+        results[TIDY] = clang_tidy(sources, every["h"], build) if shutil.which(TIDY) else None
+    return results | {tool: run([*words, *names]) for tool, (words, names) in commands.items() if names}

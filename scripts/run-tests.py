@@ -13,10 +13,11 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from pathlib import Path
 
+import changed
 import sets
 import suites
 import unrun
-from builds import BUILD_ROOT, LOGS, test_flags, use_compiler_cache
+from builds import BUILD_ROOT, LOGS, REPOSITORY, test_flags, use_compiler_cache
 
 # A whole run has five queues of suites, each with its niceness, which run side by side. The first four often
 # wait for timers and disks. The last one computes at a lower priority, and so uses the idle time.
@@ -32,6 +33,12 @@ QUEUES = [
 # These come first. Beside dozens of test processes, they would take ten times as long, while the hosts wait.
 FIRST_QUEUES = [(0, ["short-build", "build-packages"]), (0, ["build", "build-sanitize"])]
 SHORT_QUEUES = [(0, ["short-cluster"]), (7, ["short-unit", "short-sim"]), (0, ["short-etcd"])]
+CHANGED_QUEUES = [
+    (0, ["changed-cluster"]),
+    (0, ["changed-long"]),
+    (0, ["changed-others"]),
+    (7, ["changed-meson", "changed-fuzz", "changed-lint"]),
+]
 PROGRESS_SECONDS = 20
 # As pytest, ninja and meson print it.
 PROGRESS = re.compile(r"\[ *(\d+%)\]|^\[(\d+/\d+)\]|^ *(\d+/\d+) ", re.MULTILINE)
@@ -85,7 +92,7 @@ class Scheduler:
         shown = lines[:-1] if failed else []
         result = lines[-1] if totals else f"FAILED: it ended with status {status.returncode}: {lines[-1]}"
         if passed + failed + skipped == 0:
-            result = "built"
+            result = "built" if "build" in name else "nothing to run"
         shown.append(f"{minutes(time.monotonic() - BEGIN)} {name} has ended: {result}")
         print("\n".join(shown), flush=True)
 
@@ -116,6 +123,13 @@ class Scheduler:
             self.run_side_by_side(SHORT_QUEUES)
             unrun.record("run", "short")
 
+    def run_changed(self) -> None:
+        changed.print_selection()
+        subprocess.run([REPOSITORY / "scripts/deps", *changed.needed_jobs()], check=True)
+        self.run_side_by_side([(0, ["changed-build"])])
+        if not self.counts.failed:
+            self.run_side_by_side(CHANGED_QUEUES)
+
     def run_all(self) -> None:
         done = ["unit"] if sets.short_has_run() else []
         with tempfile.TemporaryDirectory(prefix="raftkv-packages-") as packages:
@@ -134,7 +148,8 @@ class Scheduler:
         print(*self.times, *self.failures, sep="\n")
 
 
-RUNS = {"short": Scheduler.run_short, "all": Scheduler.run_all}
+RUNS = {"short": Scheduler.run_short, "changed": Scheduler.run_changed, "all": Scheduler.run_all}
+SUITES = suites.SUITES | changed.SUITES
 
 
 def print_omissions(names: list[str]) -> None:
@@ -147,7 +162,7 @@ def print_omissions(names: list[str]) -> None:
 
 
 def main(names: list[str], arguments: list[str]) -> int:
-    allowed = [*RUNS, *suites.SUITES]
+    allowed = [*RUNS, *SUITES]
     if unknown := [name for name in names if name not in allowed]:
         sys.exit(f"test: unknown suite {unknown[0]!r} (allowed: {', '.join(allowed)})")
     counts = suites.Counts()
@@ -165,7 +180,7 @@ def main(names: list[str], arguments: list[str]) -> int:
                 if name in RUNS:
                     Scheduler(counts, arguments).run(name)
                 else:
-                    suites.SUITES[name](suites.Run(counts, arguments))
+                    SUITES[name](suites.Run(counts, arguments))
             except (subprocess.CalledProcessError, FileNotFoundError) as error:
                 counts.fail(str(error))
     if NESTED not in os.environ:

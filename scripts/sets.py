@@ -52,7 +52,7 @@ SANITIZED_FILES = {
     ],
     "etcd": SHORT_FILES["etcd"],
 }
-ALL_LEFT_OUT = """Left out: most repetitions under ASan, the programs of most releases, clang-tidy on
+ALL_LEFT_OUT = """Left out: most repetitions under ASan, the programs of some releases, clang-tidy on
 unchanged sources, and the long tests. To run them: scripts/test long"""
 
 

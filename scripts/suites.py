@@ -9,7 +9,7 @@ import subprocess
 import sys
 import tempfile
 import xml.etree.ElementTree as ElementTree
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -228,12 +228,12 @@ def run_faults(run: Run, name: str = "build-test") -> None:
     run_meson(run, build(name), "failing", LD_BIND_NOW="1")
 
 
-def run_clients(run: Run) -> None:
+def run_clients(run: Run, directory: Path, selected: Sequence[str] = ()) -> None:
     sys.path.insert(0, str(REPOSITORY / "tests/clients"))
     import kubernetes_programs
 
     kubernetes_programs.fetch()  # here, because the tests have no network
-    run_daemon_tests(run, build("build-test"), "clients")
+    run_daemon_tests(run, directory, "clients", selected)
 
 
 def run_vm(run: Run, arguments: Sequence[str] = ()) -> None:
@@ -267,9 +267,9 @@ def build_packages(run: Run) -> None:
         packages.build_once(Path(os.environ["RAFTKV_PACKAGES"]))
 
 
-def run_lint(run: Run) -> None:
+def run_lint(run: Run, directory: Path, only: Container[str] | None = None) -> None:
     """Each tool counts as one test."""
-    for tool, complaints in lint.lint(build("build-test")).items():
+    for tool, complaints in lint.lint(directory, only).items():
         if complaints is None:
             run.counts.skip(f"lint {tool}", f"needs {tool}")
         elif complaints:
@@ -369,14 +369,14 @@ SUITES: dict[str, Callable[[Run], object]] = {
     "build-fuzz": lambda run: build("build-fuzz", "fuzz-targets"),
     "build-packages": build_packages,
     "build-releases": build_releases,
-    "lint": run_lint,
+    "lint": lambda run: run_lint(run, build("build-test")),
     "cost": lambda run: run_meson(run, build("build-test"), "cost"),
     "unit": lambda run: run_meson(run, build_for_tests("unit"), "unit"),
     "sim": run_simulator,
     "faults": run_faults,
     "cluster": lambda run: run_folder(run, "cluster"),
     "etcd": run_etcd,
-    "clients": run_clients,
+    "clients": lambda run: run_clients(run, build("build-test")),
     "sanitize": run_sanitized,
     "sanitize-daemon": run_sanitized_daemon,
     "sanitize-threads": run_thread_sanitizer,

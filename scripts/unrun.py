@@ -71,21 +71,28 @@ def introspect(build: Path, what: str) -> list[dict]:
     return json.loads((build / f"meson-info/intro-{what}.json").read_text())
 
 
-def files_of_meson_tests(build: Path, suites: set[str]) -> tuple[set[Path], list[str]]:
-    """The scripts and sources of the tests that belong to these suites, and the names of the other tests."""
+def meson_tests_with_files(build: Path) -> list[tuple[dict, set[Path]]]:
+    """Each test of meson, with its scripts and the sources of its programs."""
     sources = {
         target["filename"][0]: [name for part in target["target_sources"] for name in part.get("sources", [])]
         for target in introspect(build, "targets")
     }
+    tests = []
+    for test in introspect(build, "tests"):
+        paths = [str((build / word).resolve()) for word in test["cmd"]]
+        tests.append((test, {Path(name).resolve() for path in paths for name in sources.get(path, [path])}))
+    return tests
+
+
+def files_of_meson_tests(build: Path, suites: set[str]) -> tuple[set[Path], list[str]]:
+    """The scripts and sources of the tests that belong to these suites, and the names of the other tests."""
     files: set[Path] = set()
     others = []
-    for test in introspect(build, "tests"):
-        if not suites & {suite.partition(":")[2] for suite in test["suite"]}:
+    for test, own_files in meson_tests_with_files(build):
+        if suites & {suite.partition(":")[2] for suite in test["suite"]}:
+            files |= own_files
+        else:
             others.append(f"{test['name']} (its meson suite is not run)")
-            continue
-        for word in test["cmd"]:
-            path = str((build / word).resolve())
-            files |= {Path(name).resolve() for name in sources.get(path, [path])}
     return files, others
 
 

@@ -268,6 +268,7 @@ bus_introspection = executable(
   dependencies: test_dependencies,
 )
 foreach name, row : {
+  'affected': ['project', [root, meson.project_build_root()]],
   'bus-introspection': ['api', [bus_introspection, bus_interfaces]],
   'circles': ['project', [root, meson.project_build_root()]],
   'documents': ['project', root],

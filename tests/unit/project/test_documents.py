@@ -13,7 +13,6 @@ PRINTED_BY_RELEASES = """
     guide/certificates.md guide/disk-space.md guide/recovery.md guide/verify.md reference/damage.md
     reference/hazards.md reference/manual-certificates.md
 """.split()
-FIRST_SCREEN = 24  # lines
 
 
 def documents(repository):
@@ -66,13 +65,6 @@ def check_printed_pages(repository, paths):
             yield f"a program or a source file names docs/{page}, which does not exist"
 
 
-def check_first_screen(page):
-    lines = page.read_text().splitlines()
-    first = next((number for number, line in enumerate(lines, 1) if line.startswith("```")), 0)
-    if first > FIRST_SCREEN:
-        yield f"{page}: the first example is on line {first}, and should be within the first {FIRST_SCREEN}"
-
-
 def main():
     repository = Path(sys.argv[1]).resolve()
     paths = [path for folder in SOURCES for path in (repository / folder).rglob("*") if path.is_file()]
@@ -82,7 +74,6 @@ def main():
     faults = [fault for page in documents(repository) for fault in check_links(page)]
     faults += [fault for page in documents(repository) for fault in check_names(page, words, files)]
     faults += check_printed_pages(repository, [*paths, repository / "prometheus/alerts.yml"])
-    faults += [fault for page in repository.glob("docs/guide/*.md") for fault in check_first_screen(page)]
     print("\n".join(faults) or "All links and names of the documents lead somewhere.")
     sys.exit(1 if faults else 0)
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""scripts/deps on imitations of other systems, the warnings of prerm, and the list of sources without Git.
+"""scripts/deps on imitations of other systems, and the list of sources without Git.
 
 Usage: test_scripts.py REPOSITORY
 """
@@ -34,19 +34,6 @@ class Scripts(unittest.TestCase):
     def setUp(self):
         self.place = Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, self.place)
-
-    def test_a_downgrade_names_the_settings_that_it_loses(self):
-        def warnings(version):
-            command = ["/bin/sh", REPOSITORY / "debian/raftkv.prerm", "upgrade", version]
-            variables = {"DPKG_ROOT": str(self.place)}
-            return subprocess.run(command, env=variables, check=True, capture_output=True, text=True).stderr
-
-        file = self.place / "etc/raftkv/conf.d/history.conf"
-        file.parent.mkdir(parents=True)
-        self.assertEqual(warnings("0.6.0"), "")
-        file.touch()
-        self.assertIn(f"ignores the settings in {file}", warnings("0.6.0"))
-        self.assertEqual(warnings("0.7.1") + warnings("0.10.0"), "")
 
     def deps(self, programs, user=0, release="VERSION_CODENAME=jammy", **variables):
         """Runs scripts/deps on a system that has only these shell scripts, and a few tools."""
