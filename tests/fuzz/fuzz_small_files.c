@@ -66,7 +66,7 @@ static void take_current(const char *where) {
     }
     /* It is the name of a directory here, and of nothing elsewhere. */
     check(strncmp(name, "state-", 6) == 0 && !strchr(name, '/'));
-    check(state_write_current(where, name, 0) == 0);
+    check(state_write_current(where, name) == 0);
     check(state_read_current(where, &again, &failure) == 0 && strcmp(name, again) == 0);
     free(name);
     free(again);

@@ -20,13 +20,6 @@ struct lsm_header {
     uint64_t live_weight;  /* the weight of the current rows; the rest of the runs is garbage */
 };
 
-/* Whether to write format 6: value files in key order, pages without Berkeley DB's checksum, and
- * short keys in the manifest. Release 0.2.0 supports none of these, and it must be able to open any
- * state whose protocol is older than that of 0.3.0. */
-static inline bool lsm_has_format_6(uint64_t protocol) {
-    return protocol >= PROTOCOL_V6;
-}
-
 /* Adds a current row to the totals, or with sign -1 removes it. */
 void lsm_header_count(struct lsm_header *header, const struct row *row, int sign);
 

@@ -54,7 +54,6 @@ static const size_t file_fields[] = {
 /* ---- writing ---- */
 
 struct key_encoder {
-    bool shortens;
     struct saved_key previous; /* the last key that was not empty */
 };
 
@@ -76,7 +75,7 @@ static void put_bytes(struct buffer *out, struct bytes bytes) {
 
 static void put_key(struct buffer *out, struct key_encoder *keys, const struct row_key *key) {
     struct bytes rest = key->bytes;
-    size_t shared = keys->shortens ? key_common_prefix(keys->previous.key.bytes, rest) : 0;
+    size_t shared = key_common_prefix(keys->previous.key.bytes, rest);
 
     if (rest.size > 0) {
         saved_key_set(&keys->previous, key);
@@ -139,11 +138,6 @@ static void put_bounds(struct buffer *out, struct key_encoder *keys, const struc
     _cleanup_(saved_key_deinit) struct saved_key last = {0};
     struct row_key first;
 
-    if (!keys->shortens) {
-        put_key(out, keys, &entry->file->first.key);
-        put_key(out, keys, &entry->file->last.key);
-        return;
-    }
     if (entry->file->kind == FILE_KEYS && index > 0)
         before = &entry[-1].file->last.key;
     if (entry->file->kind == FILE_KEYS && index + 1 < list->count)
@@ -189,7 +183,7 @@ static uint32_t checksum_of(const uint8_t *data, size_t size) {
 }
 
 static void encode(const struct layout *layout, struct buffer *out) {
-    struct key_encoder keys = {.shortens = lsm_has_format_6(layout->header.protocol)};
+    struct key_encoder keys = {0};
     uint32_t checksum = 0;
 
     buffer_append(out, &checksum, CHECKSUM_SIZE);

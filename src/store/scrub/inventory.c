@@ -12,7 +12,7 @@
 #include "store/fs/uncached.h"
 #include "store/log/log_files.h"
 #include "store/log/log_synced.h"
-#include "store/lsm/file/page_format.h"
+#include "store/lsm/file/raw_pages.h"
 #include "store/lsm/manifest.h"
 #include "store/state/current.h"
 
@@ -177,28 +177,10 @@ int inventory_check_presence(const struct inventory *inventory, const struct ite
 
 static ssize_t check_pages(const char *path, const struct file *file, struct item_check *check,
                            size_t budget) {
-    _cleanup_(buffer_deinit) struct buffer data = BUFFER_NULL;
-    int r = store_read_uncached(path, 0, PAGE_SIZE_MIN, &data);
-    struct page_format format;
-    size_t page_size, size;
+    ssize_t n = raw_pages_check(path, file, &check->offset, budget);
 
-    if (r < 0)
-        return r;
-    if (data.size != PAGE_SIZE_MIN || !page_format_from_header(file, data.data, &format))
-        return -EBADMSG;
-    page_size = format.page_size;
-    check->offset = MIN(MAX(check->offset / page_size, 1) * page_size, file->size);
-    size = MIN(roundup(budget, page_size), file->size - check->offset);
-    r = store_read_uncached(path, check->offset, size, &data);
-    if (r < 0)
-        return r;
-    if (data.size != size || size % page_size != 0)
-        return -EBADMSG;
-    for (size_t at = 0; at < size; at += page_size, check->offset += page_size)
-        if (!page_is_intact(file, (uint32_t)(check->offset / page_size), data.data + at, format))
-            return -EBADMSG;
-    check->finished = check->offset == file->size;
-    return (ssize_t)size;
+    check->finished = n >= 0 && check->offset == file->size;
+    return n;
 }
 
 ssize_t inventory_check_content(const struct inventory *inventory, const struct item *item,

@@ -22,15 +22,9 @@
 /* Temporary directories of earlier releases. */
 #define ASIDE_PREFIX "aside-"
 
-enum {
-    FORMAT_OF_BTREES = 1,
-    FORMAT_OF_FILES = 5,
-    FORMAT_OF_TIMES = 6,
-    /* This format has the same files as FORMAT_OF_TIMES. The higher number locks out releases 0.4.0
-     * and 0.3.0, which do not check a state's protocol. */
-    FORMAT_OF_PROTOCOL_8 = 7,
-    FORMAT_MAX = FORMAT_OF_PROTOCOL_8,
-};
+/* The readers treat the formats from FORMAT_OF_FILES on alike, because each file says what it is.
+ */
+enum { FORMAT_OF_BTREES = 1, FORMAT_OF_FILES = 5, FORMAT_MAX = 7 };
 
 static int damaged(struct failure *failure, const char *directory, const char *reason) {
     return failure_set_damage(failure, ERROR_INTERNAL, DAMAGE_STATE, DAMAGE_ADVICE,
@@ -96,17 +90,28 @@ int state_refuse_newer(const char *path, struct failure *failure) {
                        PROTOCOL_MAX);
 }
 
-int state_format_of(uint64_t protocol) {
-    if (protocol >= PROTOCOL_V8)
-        return FORMAT_OF_PROTOCOL_8;
-    return lsm_has_format_6(protocol) ? FORMAT_OF_TIMES : FORMAT_OF_FILES;
-}
-
-int state_write_current(const char *directory, const char *name, uint64_t protocol) {
-    _cleanup_free_ char *text =
-        xasprintf("format=%d\ndirectory=%s\n", state_format_of(protocol), name);
+int state_write_current(const char *directory, const char *name) {
+    _cleanup_free_ char *text = xasprintf("format=%d\ndirectory=%s\n", FORMAT_MAX, name);
 
     return store_replace_file(directory, CURRENT, text);
+}
+
+/* Returns 0 if `current` cannot be read. */
+static uint64_t format_of(const char *directory) {
+    _cleanup_free_ char *text = NULL;
+    uint64_t format;
+
+    if (store_read_file(directory, CURRENT, &text) < 0)
+        return 0;
+    return store_text_get_number(text, "format", &format) < 0 ? 0 : format;
+}
+
+bool state_has_latest_format(const char *directory) {
+    return format_of(directory) == FORMAT_MAX;
+}
+
+bool state_needs_migration(const char *directory) {
+    return format_of(directory) == FORMAT_OF_BTREES;
 }
 
 static int note_highest(void *data, const char *name) {

@@ -14,10 +14,11 @@ int state_check_release(const char *directory, const char *name, struct failure 
 /* Returns ERROR_INVALID_ARGUMENT, with the message that the state at `path` is of a newer
  * release. */
 int state_refuse_newer(const char *path, struct failure *failure);
-/* Makes `current` name the state `name`. `protocol` is that state's protocol version, and
- * determines its format. */
-int state_write_current(const char *directory, const char *name, uint64_t protocol);
-int state_format_of(uint64_t protocol);
+/* Makes `current` name the state `name`, with the latest format. */
+int state_write_current(const char *directory, const char *name);
+/* Both return false if `current` cannot be read. */
+bool state_has_latest_format(const char *directory);
+bool state_needs_migration(const char *directory);
 
 /* Creates directory/state-N with an N above all that exist. The caller frees the name. */
 int state_make_next_directory(const char *directory, char **ret_name);

@@ -270,7 +270,7 @@ int loader_make_current(struct loader *loader, bool *ret_done) {
     int r;
 
     check(loader->finished && !loader->current);
-    r = state_write_current(loader->directory, loader->name, loader->layout->header.protocol);
+    r = state_write_current(loader->directory, loader->name);
     *ret_done = loader->current = r == 0 || may_be_current(loader);
     return r;
 }

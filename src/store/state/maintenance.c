@@ -160,11 +160,14 @@ static int merge_something(struct maintenance *maintenance) {
 
 /* Updates `current` before the first manifest of a newer format is written, so that earlier
  * releases refuse the state. */
-static int raise_format(const struct state *state, uint64_t protocol) {
-    if (state_format_of(protocol) == state_format_of(state->layout->header.protocol))
+static int raise_format(struct state *state) {
+    int r;
+
+    if (!state->maintenance.raises_format)
         return 0;
-    return store_space_error(
-        state_write_current(state->directory, strrchr(state->path, '/') + 1, protocol));
+    r = state_write_current(state->directory, strrchr(state->path, '/') + 1);
+    state->maintenance.raises_format = r < 0;
+    return store_space_error(r);
 }
 
 static int run(struct state *state) {
@@ -182,7 +185,7 @@ static int run(struct state *state) {
         r = flush_table(step, state->tables[STATE_ACTIVE]);
     drop_dead_values(step);
     if (r == 0 && step->changed)
-        r = raise_format(state, step->layout->header.protocol);
+        r = raise_format(state);
     if (r == 0 && step->changed)
         r = manifest_write(step->directory, step->layout);
     if (r == 0 && step->changed)

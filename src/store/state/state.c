@@ -125,7 +125,7 @@ static int create_first(const char *directory, struct failure *failure) {
     if (r == 0)
         r = store_sync_directory(directory);
     if (r == 0)
-        r = state_write_current(directory, FIRST_DIRECTORY, 0);
+        r = state_write_current(directory, FIRST_DIRECTORY);
     if (r < 0)
         return failure_set(failure, r == -ENOSPC ? ERROR_NO_SPACE : ERROR_INTERNAL,
                            "Can't create the state in %s: %s.", path, store_strerror(r));
@@ -175,6 +175,7 @@ int state_open(struct state **ret, const struct state_options *options, struct f
         state_abandon(state);
         return r;
     }
+    state->maintenance.raises_format = !state_has_latest_format(state->directory);
     r = state_remove_leftovers(state->directory, name);
     if (r < 0)
         state_say_left_over(state->directory, r);

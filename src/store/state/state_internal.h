@@ -41,6 +41,7 @@ struct maintenance {
     _Atomic uint64_t progress;
     atomic_bool wants_flush, wants_merge;
     bool merges_all;
+    bool raises_format; /* `current` still has the format of an earlier release */
 };
 
 struct state {

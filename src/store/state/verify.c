@@ -7,6 +7,7 @@
 
 #include "base/limits.h"
 #include "store/lsm/cursor.h"
+#include "store/lsm/file/raw_pages.h"
 #include "store/lsm/manifest.h"
 #include "store/state/current.h"
 #include "store/state/hash.h"
@@ -125,6 +126,17 @@ static int check_file(struct file_reader *reader, const struct file *file) {
     return 0;
 }
 
+/* Berkeley DB ignores parts of a page's header, but a running node's scan does not. */
+static int check_pages(struct state *state, const struct file *file) {
+    _cleanup_free_ char *path = file_path(file, state->path);
+    uint64_t offset = 0;
+
+    while (offset < file->size)
+        if (raw_pages_check(path, file, &offset, BYTES_BETWEEN) < 0)
+            return pages_damaged(state->reader.pages, file, "a page has a wrong header");
+    return 0;
+}
+
 static int check_files(struct verification *verification) {
     _cleanup_(file_list_deinit) struct file_list files = layout_files(verification->state->layout);
     struct state *state = verification->state;
@@ -134,7 +146,7 @@ static int check_files(struct verification *verification) {
     for (size_t i = 0; r == 0 && i < files.count; i++) {
         const struct file *file = files.items[i].file;
 
-        r = pages_check_size(state->reader.pages, file) ?: check_file(&state->reader, file);
+        r = pages_check_size(state->reader.pages, file) ?: check_file(&state->reader, file) ?: check_pages(state, file);
         /* check_records() has read all values, so this damage is in a part that is not needed. */
         if (file->damaged && file->kind != FILE_KEYS) {
             state_last_message(state, summary->spare_damage, sizeof summary->spare_damage);

@@ -356,7 +356,6 @@ static void put_long_key(unsigned number, size_t number_at) {
     memset(key, 'k', sizeof key);
     memcpy(key + number_at, &digits, sizeof digits);
     assert_int_equal(state_begin(test.state), 0);
-    state_set_protocol(test.state, PROTOCOL_V6);
     assert_int_equal(state_put(test.state, key, sizeof key, &record), 0);
     assert_int_equal(state_commit(test.state, test.revision, 1), 0);
     if (state_weight(test.state) >= FILE_SIZE)

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/limits.h"
+#include "store/lsm/merge/step.h"
 #include "store/state/loader.h"
 #include "store/state/maintenance.h"
 #include "store/state/view.h"
@@ -260,8 +261,7 @@ static void check_floor_for_bytes(void) {
 
 static void transact(void) {
     assert_int_equal(state_begin(test.state), 0);
-    if (test.now.applied > FORMAT_6_FROM)
-        state_set_protocol(test.state, PROTOCOL_V6);
+    step_writes_format_5 = test.now.applied <= FORMAT_6_FROM;
     for (uint64_t i = 1 + below(6); i > 0; i--)
         write_revision(++test.now.applied);
     if (below(8) == 0)

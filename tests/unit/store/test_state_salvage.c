@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/limits.h"
 #include "store/log/log_salvage.h"
+#include "store/lsm/merge/step.h"
 #include "store/state/damaged.h"
 #include "store/state/history.h"
 
@@ -17,12 +18,11 @@ enum { KEYS = 3000, PAGE = 512, FILE_SIZE = 8192, LARGE = 64, KEYS_OF_A_PAGE_MAX
 
 /* The modify revision of each key; 0: it does not exist. */
 static uint64_t revisions[KEYS];
-static uint32_t protocol;
 
 static int setup(void **fixture) {
     *fixture = make_directory_in_memory();
     memset(revisions, 0, sizeof revisions);
-    protocol = PROTOCOL_V6;
+    step_writes_format_5 = false;
     return 0;
 }
 
@@ -36,7 +36,6 @@ static void add_run(struct state *state, size_t step, bool deletes) {
 
     state_applied(state, &index, &term);
     assert_int_equal(state_begin(state), 0);
-    state_set_protocol(state, protocol);
     for (size_t i = 0; i < KEYS; i += step) {
         uint8_t value[LARGE];
         struct state_record record = {1, ++index, 1, 0, value, i % 50 == 0 ? LARGE : 4};
@@ -168,9 +167,8 @@ static void a_damaged_page_costs_only_its_own_keys(void **fixture) {
     assert_in_range(damage_pages(*fixture, ".values"), 1, PAGE / LARGE + 1);
 }
 
-/* Release 0.2.0 may open such a state again, and its scrub requires the checksum. */
-static void format_5_keeps_the_library_checksum_and_is_salvaged_too(void **fixture) {
-    protocol = PROTOCOL_V5;
+static void format_5_has_the_library_checksum_and_is_salvaged_too(void **fixture) {
+    step_writes_format_5 = true;
     make_state(*fixture, true);
     assert_true(has_library_checksum(*fixture));
     assert_int_equal(salvage(*fixture), 0);
@@ -188,7 +186,6 @@ static void shortened_keys_in_the_manifest_cause_no_gap_when_an_index_is_lost(vo
 
     /* The rows end on the first page of content, and the root block on the second. */
     assert_int_equal(state_begin(state), 0);
-    state_set_protocol(state, PROTOCOL_V6);
     for (key[0] = 1; key[0] <= 2; key[0]++)
         assert_int_equal(state_put(state, key, sizeof key, &record), 0);
     assert_int_equal(state_commit(state, 1, 1), 0);
@@ -268,7 +265,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_damaged_page_costs_only_its_own_keys, setup,
                                         directory_teardown),
-        cmocka_unit_test_setup_teardown(format_5_keeps_the_library_checksum_and_is_salvaged_too,
+        cmocka_unit_test_setup_teardown(format_5_has_the_library_checksum_and_is_salvaged_too,
                                         setup, directory_teardown),
         cmocka_unit_test_setup_teardown(
             shortened_keys_in_the_manifest_cause_no_gap_when_an_index_is_lost, setup,

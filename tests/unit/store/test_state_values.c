@@ -20,7 +20,6 @@ static struct {
     char *directory;
     struct state_options options;
     struct state *state;
-    uint32_t protocol;
     uint64_t revision, bytes_read, reads, opens;
     unsigned random;
 } test;
@@ -32,7 +31,7 @@ static int setup(void **fixture) {
     test.directory = make_directory_in_memory();
     test.options = (struct state_options){test.directory, FILE_SIZE, FILE_SIZE, true};
     test.state = open_state_with(&test.options);
-    test.protocol = PROTOCOL_V6;
+    step_writes_format_5 = false;
     return 0;
 }
 
@@ -63,7 +62,6 @@ static void put(uint64_t number, size_t size) {
     memcpy(value, key, key_size);
     value[size - 1] = (uint8_t)size;
     assert_int_equal(state_begin(test.state), 0);
-    state_set_protocol(test.state, test.protocol);
     assert_int_equal(state_put(test.state, key, key_size, &record), 0);
     assert_int_equal(state_commit(test.state, test.revision, 1), 0);
     if (state_weight(test.state) >= FILE_SIZE)
@@ -395,7 +393,7 @@ static void small_values_that_are_looked_up_in_key_order_are_read_once(void **fi
 
 static void values_can_be_requested_from_files_of_format_5(void **fixture) {
     (void)fixture;
-    test.protocol = PROTOCOL_V5;
+    step_writes_format_5 = true;
     check_requests();
 }
 
@@ -418,10 +416,10 @@ static void a_scan_reads_neighbouring_values_together(void **fixture) {
 
 static void files_of_format_5_are_sorted_when_they_are_rewritten(void **fixture) {
     (void)fixture;
-    test.protocol = PROTOCOL_V5;
+    step_writes_format_5 = true;
     load(4096);
     assert_in_range(percent_read_by_list(), 150, 400);
-    test.protocol = PROTOCOL_V6;
+    step_writes_format_5 = false;
     overwrite_at_random(4096, DATA_SIZE);
     assert_int_equal(state_set_floor(test.state, test.revision), 0);
     settle(MERGE_TIGHT);

@@ -1,10 +1,12 @@
 #include "store/lsm/file/raw_pages.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <sys/param.h>
 
 #include "base/cleanup.h"
 #include "store/fs/sync.h"
+#include "store/fs/uncached.h"
 
 #define MEMORY_OFFSET (UINT64_MAX / 4) /* beyond the end of every file */
 
@@ -70,4 +72,29 @@ uint64_t raw_pages_add(struct raw_pages *raw, struct bytes data) {
 
 void raw_pages_deinit(struct raw_pages *raw) {
     buffer_deinit(&raw->memory);
+}
+
+ssize_t raw_pages_check(const char *path, const struct file *file, uint64_t *offset,
+                        size_t budget) {
+    _cleanup_(buffer_deinit) struct buffer data = BUFFER_NULL;
+    int r = store_read_uncached(path, 0, PAGE_SIZE_MIN, &data);
+    struct page_format format;
+    size_t page_size, size;
+
+    if (r < 0)
+        return r;
+    if (data.size != PAGE_SIZE_MIN || !page_format_from_header(file, data.data, &format))
+        return -EBADMSG;
+    page_size = format.page_size;
+    *offset = MIN(MAX(*offset / page_size, 1) * page_size, file->size);
+    size = MIN(roundup(budget, page_size), file->size - *offset);
+    r = store_read_uncached(path, *offset, size, &data);
+    if (r < 0)
+        return r;
+    if (data.size != size || size % page_size != 0)
+        return -EBADMSG;
+    for (size_t at = 0; at < size; at += page_size, *offset += page_size)
+        if (!page_is_intact(file, (uint32_t)(*offset / page_size), data.data + at, format))
+            return -EBADMSG;
+    return (ssize_t)size;
 }

@@ -22,3 +22,7 @@ size_t raw_pages_read(struct raw_pages *raw, const char *directory, const struct
  * any file. */
 uint64_t raw_pages_add(struct raw_pages *raw, struct bytes data);
 void raw_pages_deinit(struct raw_pages *raw);
+
+/* Checks every byte of about `budget` bytes of pages on the disk, from *offset on, and advances
+ * that. Returns how many bytes it has checked, -EBADMSG for damage, or another negative errno. */
+ssize_t raw_pages_check(const char *path, const struct file *file, uint64_t *offset, size_t budget);

@@ -15,6 +15,8 @@ enum {
     HISTORY_SPAN = 8,
 };
 
+bool step_writes_format_5;
+
 struct lsm_sizes lsm_sizes_for(size_t file_size) {
     struct lsm_sizes sizes = {.file = file_size ?: FILE_SIZE_DEFAULT, .page = PAGE_SIZE_MAX};
 
@@ -49,7 +51,7 @@ void step_end(struct merge_step *step, bool keep) {
 void step_begin_file(struct merge_step *step, enum file_kind kind) {
     const struct page_format format = {
         .page_size = step->sizes.page,
-        .library_checksum = !lsm_has_format_6(step->layout->header.protocol),
+        .library_checksum = step_writes_format_5,
     };
 
     check(!step->writer.file);
@@ -174,7 +176,7 @@ int step_write_values(struct merge_step *step, struct buffer *rows, size_t index
     for (size_t i = 0; i < count; i++)
         bytes += items[i].record.value_size;
     step_begin_file(step, FILE_VALUES);
-    step->writer.file->by_key = lsm_has_format_6(step->layout->header.protocol);
+    step->writer.file->by_key = !step_writes_format_5;
     file_writer_fit_pages(&step->writer, bytes / count);
     value_file_sort(step->writer.file, items, count);
     return add_values(step, items, count) ?: step_finish_file(step, &step->layout->values, index);

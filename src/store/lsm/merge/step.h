@@ -11,6 +11,10 @@
 #include "store/lsm/merge/mode.h"
 
 /* All sizes are derived from the file size, so that tests reach all code with little data. */
+/* Only tests set this. It makes value files in the order of ids, and pages with Berkeley DB's
+ * checksum, so that the readers of format 5 get random input. */
+extern bool step_writes_format_5;
+
 struct lsm_sizes {
     size_t file, page;
     size_t large_value;         /* values of at least this size are stored apart from their keys */

@@ -227,8 +227,7 @@ static bool wants_fewer_files(const struct merge_step *step, uint64_t weight) {
     const struct layout *layout = step->layout;
 
     return layout->values.count > tolerated_files(step) && layout->header.live_bytes > weight / 4 &&
-           step->held_by_views < 2 * READ_FILES_MAX * step->sizes.file &&
-           lsm_has_format_6(layout->header.protocol);
+           step->held_by_views < 2 * READ_FILES_MAX * step->sizes.file;
 }
 
 size_t lasting_value_file_size(const struct layout *layout, const struct lsm_sizes *sizes) {
