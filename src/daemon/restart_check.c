@@ -1,6 +1,7 @@
 #include "daemon/restart_check.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,14 +10,17 @@
 
 #include "base/address.h"
 #include "base/cleanup.h"
+#include "base/cluster/old_release.h"
 #include "base/journal.h"
 #include "base/resolver.h"
 #include "daemon/ports/certificates.h"
 #include "daemon/source_record.h"
 #include "net/listen.h"
 #include "net/socket_address.h"
+#include "node/peers/handshake.h"
 #include "store/fs/files.h"
 #include "store/fs/owner.h"
+#include "store/state/current.h"
 
 /* An address at which the restarted node would listen. */
 struct claim {
@@ -284,6 +288,25 @@ static int check_files(const struct options *options, const char *file, struct f
     return r;
 }
 
+/* ---- releases ---- */
+
+/* A restarted node would have no link to members of an old release, and a second such restart would
+ * cost the majority. The first 0.1.0 records no other members, but its state identifies it. */
+static int check_releases(const char *directory, struct failure *failure) {
+    _cleanup_free_ char *state = xasprintf("%s/state", directory);
+    uint64_t member = node_find_old_member(directory);
+
+    if (member)
+        return failure_set(failure, ERROR_UNSUPPORTED,
+                           "The member with the id %016" PRIx64 " runs " OLD_RELEASE_NAME
+                           "; " OLD_RELEASE_REMEDY ".",
+                           member);
+    if (state_needs_migration(state))
+        return failure_set(failure, ERROR_UNSUPPORTED,
+                           "The node runs " OLD_RELEASE_NAME "; " OLD_RELEASE_REMEDY ".");
+    return 0;
+}
+
 int restart_check(const struct options *options, const char *file, pid_t node,
                   struct failure *failure) {
     _cleanup_(survey_deinit) struct survey survey = {.node = node};
@@ -294,6 +317,8 @@ int restart_check(const struct options *options, const char *file, pid_t node,
         r = check_same_directory(&survey, options->data_directory, failure);
     if (r == 0)
         r = check_files(options, file, failure);
+    if (r == 0)
+        r = check_releases(options->data_directory, failure);
     if (r == 0)
         r = check_addresses(&survey, options, failure);
     return r;

@@ -31,3 +31,8 @@ void node_note_alive(struct node *node, uint64_t member_id);
 void node_link_failed(struct node *node, const struct peer *peer, const struct failure *failure);
 /* Adds the journal fields for a link: the term, and the member's id and name (empty if unknown). */
 void node_describe_peer(const struct node *node, uint64_t member_id, struct journal_event *event);
+
+/* Returns the id of a member whose protocol was below PROTOCOL_MIN when the node of this data
+ * directory last met it, or 0. The node may be running. Never refuse a start because of the result:
+ * it is outdated once all members were stopped and upgraded. */
+uint64_t node_find_old_member(const char *directory);

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/peers/peers.h"
 #include "store/fs/files.h"
@@ -15,25 +16,48 @@
 
 #define RUNS_FILE "runs"
 
-/* Parses the file. Each line is "MEMBER=INCARNATION NONCE PROTOCOL", with the id and the nonce in
- * hexadecimal. Earlier releases write no protocol. The lines "copy=MEMBER NONCE"
- * list the known copies, the oldest first. */
+static const char *next_line(const char *line) {
+    line += strcspn(line, "\n");
+    return line + (*line == '\n');
+}
+
+/* Parses "MEMBER=INCARNATION NONCE PROTOCOL", with the id and the nonce in hexadecimal. Earlier
+ * releases write no protocol. */
+static bool parse_member(const char *line, struct past_incarnation *ret) {
+    *ret = (struct past_incarnation){0};
+    return sscanf(line, "%" SCNx64 "=%" SCNu64 " %" SCNx64 "%*[ ]%" SCNu32, &ret->id,
+                  &ret->incarnation, &ret->nonce, &ret->protocol) >= 3;
+}
+
+/* After the members, the lines "copy=MEMBER NONCE" list the known copies, the oldest first. */
 static void parse(struct node *node, const char *text) {
     struct incarnations *file = &node->peers->incarnations;
 
-    for (const char *line = text; *line;) {
-        struct past_incarnation past = {0};
+    for (const char *line = text; *line; line = next_line(line)) {
+        struct past_incarnation past;
         struct known_copy copy;
 
-        if (sscanf(line, "copy=%" SCNx64 " %" SCNx64, &copy.member_id, &copy.nonce) == 2)
+        if (sscanf(line, "copy=%" SCNx64 " %" SCNx64, &copy.member_id, &copy.nonce) == 2) {
             copy_proofs_add(node, copy);
-        else if (file->count < MEMBERS_MAX &&
-                 sscanf(line, "%" SCNx64 "=%" SCNu64 " %" SCNx64 "%*[ ]%" SCNu32, &past.id,
-                        &past.incarnation, &past.nonce, &past.protocol) >= 3)
+        } else if (file->count < MEMBERS_MAX && parse_member(line, &past)) {
+            /* This node has no link to an older member anyway. Such a member, if it stays down,
+             * must not hold back the node's later restarts. */
+            past.protocol = MAX(past.protocol, PROTOCOL_MIN);
             file->past[file->count++] = past;
-        line += strcspn(line, "\n");
-        line += *line == '\n';
+        }
     }
+}
+
+uint64_t node_find_old_member(const char *directory) {
+    _cleanup_free_ char *text = NULL;
+    struct past_incarnation past;
+
+    if (store_read_file(directory, RUNS_FILE, &text) < 0)
+        return 0;
+    for (const char *line = text; *line; line = next_line(line))
+        if (parse_member(line, &past) && past.protocol < PROTOCOL_MIN)
+            return past.id;
+    return 0;
 }
 
 /* Read errors are ignored: the members will send their hellos again. */
