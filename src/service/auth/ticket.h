@@ -24,8 +24,8 @@ enum {
     TICKET_MAX = USER_NAME_MAX + 1 + 2 * (TICKET_SECRET_SIZE + sizeof(uint64_t)),
 };
 
-/* Makes this node refuse tickets older than `milliseconds`. It then also refuses unbound tickets,
- * once no member needs them. With 0, the default, tickets do not expire. If `is_renewed` is set,
+/* Makes this node refuse tickets older than `milliseconds`. It then also refuses unbound tickets.
+ * With 0, the default, tickets do not expire. If `is_renewed` is set,
  * the age counts from a ticket's last use. */
 void ticket_set_lifetime(struct service *service, uint64_t milliseconds, bool is_renewed);
 

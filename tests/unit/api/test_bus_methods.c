@@ -253,7 +253,7 @@ static void delete_answers_whether_the_key_existed(void **state) {
 
 /* A response to List with two items; valid until the next call. */
 static const Raftkv__V1__Response *list_response(ProtobufCBinaryData key, ProtobufCBinaryData value,
-                                                 ProtobufCBinaryData continuation) {
+                                                 ProtobufCBinaryData next) {
     static Raftkv__V1__KeyValue first, second;
     static Raftkv__V1__KeyValue *items[] = {&first, &second};
     static Raftkv__V1__ListResponse list;
@@ -271,7 +271,7 @@ static const Raftkv__V1__Response *list_response(ProtobufCBinaryData key, Protob
     raftkv__v1__list_response__init(&list);
     list.n_items = 2;
     list.items = items;
-    list.continuation = continuation;
+    list.continuation = list.next = next;
     list.revision = 24;
     raftkv__v1__response__init(&response);
     response.body_case = RAFTKV__V1__RESPONSE__BODY_LIST;

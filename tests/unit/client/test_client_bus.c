@@ -34,10 +34,6 @@ static int answer(sd_bus_message *m, void *userdata, sd_bus_error *error) {
     (void)error;
     if (sd_bus_message_is_method_call(m, "org.freedesktop.DBus", "Hello"))
         return sd_bus_reply_method_return(m, "s", ":1.1");
-    if (sd_bus_message_is_method_call(m, "org.raftkv1.KV", "GetBytes"))
-        return sd_bus_reply_method_return(m, "aytttt", 1, 'x', 5, 6, 2, 7);
-    if (sd_bus_message_is_method_call(m, "org.raftkv1.KV", "ListBytes"))
-        return sd_bus_reply_method_return(m, "a(ayayttt)ayt", 1, 1, 'k', 1, 'x', 5, 6, 2, 0, 7);
     if (node->answers_nothing)
         return sd_bus_reply_method_return(m, "a{sv}", 0);
     node->refused++;
@@ -88,8 +84,7 @@ static Raftkv__V1__Response *ask(struct transport *transport, Raftkv__V1__Reques
     return response;
 }
 
-static void a_node_without_options_is_asked_for_keys_without_them(void **state) {
-    Raftkv__V1__GetRequest get = RAFTKV__V1__GET_REQUEST__INIT;
+static void a_node_that_lacks_a_method_is_called_too_old(void **state) {
     Raftkv__V1__ListRequest list = RAFTKV__V1__LIST_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     Raftkv__V1__Response *response;
@@ -99,27 +94,13 @@ static void a_node_without_options_is_asked_for_keys_without_them(void **state) 
     (void)state;
     start(&node);
     transport = transport_bus_new(node.address, "nodeA", transport_now() + TIMEOUT_MS);
-    get.key = (ProtobufCBinaryData){.data = without_const("k"), .len = 1};
-    request.body_case = RAFTKV__V1__REQUEST__BODY_GET;
-    request.get = &get;
-    response = ask(transport, &request);
-    assert_null(response->error);
-    assert_int_equal(response->get->item->modify_revision, 6);
-    raftkv__v1__response__free_unpacked(response, NULL);
-    assert_int_equal(node.refused, 1);
-
     request.body_case = RAFTKV__V1__REQUEST__BODY_LIST;
     request.list = &list;
-    response = ask(transport, &request);
-    assert_null(response->error);
-    assert_int_equal(response->list->n_items, 1);
-    raftkv__v1__response__free_unpacked(response, NULL);
-    assert_int_equal(node.refused, 1); /* the transport remembers the refusal */
-
     list.reverse = true;
     response = ask(transport, &request);
     assert_int_equal(response->error->code, ERROR_UNSUPPORTED);
     assert_non_null(strstr(response->error->message, "too old"));
+    assert_int_equal(node.refused, 1);
     raftkv__v1__response__free_unpacked(response, NULL);
     transport_free(transport);
     assert_int_equal(pthread_join(node.thread, NULL), 0);
@@ -150,7 +131,7 @@ static void a_reply_to_get_without_an_item_is_an_error(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_node_without_options_is_asked_for_keys_without_them),
+        cmocka_unit_test(a_node_that_lacks_a_method_is_called_too_old),
         cmocka_unit_test(a_reply_to_get_without_an_item_is_an_error),
     };
 

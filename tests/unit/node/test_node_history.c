@@ -288,12 +288,21 @@ static void failed_writes_leave_the_history_alone_while_space_is_free(void **sta
     }
 }
 
-static void set_protocol_of_peers(unsigned number, uint32_t protocol) {
-    struct node *node = world_node(number);
+static uint64_t unset_clock(struct host *host) {
+    (void)host;
+    return 0;
+}
 
-    for (size_t i = 0; i < node->peers->known_count; i++)
-        node->peers->known[i].protocol = protocol;
-    node->peers->common_protocol_of = 0;
+/* Writes a command without the leader's time, as 0.1.0 did. Returns the revision. */
+static uint64_t put_untimed(size_t size) {
+    struct fake_host *host = &world.nodes[world_leader()].host;
+    typeof(host->base.wall_clock) wall_clock = host->base.wall_clock;
+    uint64_t revision;
+
+    host->base.wall_clock = unset_clock;
+    revision = put(size);
+    host->base.wall_clock = wall_clock;
+    return revision;
 }
 
 static enum error_code write_and_read_at(uint64_t revision) {
@@ -318,26 +327,22 @@ static enum error_code write_and_read_at(uint64_t revision) {
 }
 
 static void members_that_trimmed_alone_agree_before_a_transaction_reads_the_past(void **state) {
-    uint64_t first, recent, last;
+    uint64_t first, recent;
 
     (void)state;
     start(NODES);
-    for (unsigned i = 1; i <= NODES; i++)
-        set_protocol_of_peers(i, PROTOCOL_V4);
-    first = put(2000);
-    put(10);
-    recent = put(10);
-    last = put(10);
-    world_pass(5000);
-    world_node(3)->storage->history.max_bytes = 1000;
-    world_pass(5000);
-    assert_int_equal(state_get_backlog(world_node(3)->state).weight, 0);
-    assert_int_equal(world_applied(1), last);
+    first = put_untimed(2000);
+    put_untimed(10);
+    recent = put_untimed(10);
+    put_untimed(10);
+    assert_int_equal(state_set_floor(world_node(3)->state, first + 1), 0); /* as 0.1.0 could */
+    assert_true(world_shut_down(3));
+    world_boot(3);
+    world_node(3)->storage->history.max_age = MINUTE;
+    assert_true(world_run(world_agrees, 30000));
     assert_int_equal(floor_of(1), 0);
     assert_int_equal(floor_of(3), first + 1);
 
-    for (unsigned i = 1; i <= NODES; i++)
-        set_protocol_of_peers(i, PROTOCOL_MAX);
     world_isolate(3, true);
     assert_int_equal(write_and_read_at(recent), ERROR_UNAVAILABLE);
     world_isolate(3, false);

@@ -38,6 +38,15 @@ static int setup(void **state) {
     return 0;
 }
 
+static void raise_alarm(size_t member, enum alarm kind) {
+    static Raftkv__V1__Alarm alarms[COUNT], *lists[COUNT];
+
+    raftkv__v1__alarm__init(lists[member] = &alarms[member]);
+    members[member].alarm = alarms[member].name = without_const(alarm_name(kind));
+    members[member].alarms = &lists[member];
+    members[member].n_alarms = 1;
+}
+
 static void assert_health(const char *state, uint32_t tolerated, const char *first_problem) {
     Raftkv__V1__Health *health = health_judge(&status, 0);
 
@@ -72,7 +81,7 @@ static void every_alarm_degrades_and_the_severe_ones_cost_a_voter(void **state) 
 
         if (alarm == ALARM_REPAIRED || alarm == ALARM_QUOTA_NEAR) /* only warnings */
             continue;
-        members[1].alarm = without_const(alarm_name(alarm));
+        raise_alarm(1, alarm);
         assert_health("degraded", warns ? 2 : 1, alarm_name(alarm));
     }
 }
@@ -95,10 +104,10 @@ static void the_clock_that_differs_from_most_is_named(void **state) {
 static void slow_disks_everywhere_are_no_outage_but_full_ones_are(void **state) {
     (void)state;
     for (size_t i = 0; i < COUNT; i++)
-        members[i].alarm = without_const(alarm_name(ALARM_DISK_SLOW));
+        raise_alarm(i, ALARM_DISK_SLOW);
     assert_health("degraded", 0, "disk-slow");
     for (size_t i = 0; i < 3; i++)
-        members[i].alarm = without_const(alarm_name(ALARM_NO_SPACE));
+        raise_alarm(i, ALARM_NO_SPACE);
     assert_health("unavailable", 0, "disk space");
 }
 
@@ -189,47 +198,19 @@ static void settings_are_compared_among_the_members_that_report_them(void **stat
     (void)state;
     members[1].settings = without_const("AllowJoin=ask HistorySec=1d Newer=1 QuotaBytes=0");
     members[3].settings = without_const("HistorySec= AllowJoin=ask QuotaBytes=\033[2J");
-    members[1].revocations = members[2].revocations = without_const("none");
+    members[1].local_revocations = members[2].local_revocations = without_const("none");
     assert_health("healthy", 2, NULL);
     health = health_judge(&status, 0);
     assert_int_equal(health->n_warnings, 1);
     assert_non_null(strstr(health->warnings[0], "values of HistorySec= (b: 1d, d: not set)"));
     raftkv__v1__health__free_unpacked(health, NULL);
-    members[4].revocations = without_const("1");
+    members[4].local_revocations = without_const("1");
     assert_health("degraded", 2, "different CRLs (b: none, c: none, e: 1)");
     assert_int_equal(health_count_differences(&status), 2);
 }
 
-static void the_text_of_an_alarm_counts_only_if_a_member_sends_no_reason(void **state) {
-    static const struct {
-        const char *message;
-        Raftkv__V1__RepairReason reason;
-    } released[] = {
-        {"log/floor is missing. Asking the leader for a repair.", REPAIR_REASON(DAMAGE)},
-        {"the data directory is empty. Waiting for a leader", REPAIR_REASON(EMPTY_DIRECTORY)},
-        {"b has writes that this node lacks, so this node", REPAIR_REASON(LATER_WRITES)},
-    };
-    Raftkv__V1__Alarm alarm, *alarms = &alarm;
-    Raftkv__V1__MemberStatus member = members[0];
-
-    (void)state;
-    assert_int_equal(health_repair_reason(&member), REPAIR_REASON(NONE));
-    raftkv__v1__alarm__init(&alarm);
-    alarm.name = without_const(alarm_name(ALARM_REPAIR_BLOCKED));
-    member.alarms = &alarms;
-    member.n_alarms = 1;
-    for (size_t i = 0; i < sizeof released / sizeof *released; i++) {
-        alarm.message = without_const(released[i].message);
-        member.repair_reason = REPAIR_REASON(NONE);
-        assert_int_equal(health_repair_reason(&member), released[i].reason);
-        member.repair_reason = REPAIR_REASON(DAMAGE);
-        assert_int_equal(health_repair_reason(&member), REPAIR_REASON(DAMAGE));
-    }
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(the_text_of_an_alarm_counts_only_if_a_member_sends_no_reason, setup),
         cmocka_unit_test_setup(only_voters_count_toward_the_tolerated_failures, setup),
         cmocka_unit_test_setup(every_alarm_degrades_and_the_severe_ones_cost_a_voter, setup),
         cmocka_unit_test_setup(the_clock_that_differs_from_most_is_named, setup),

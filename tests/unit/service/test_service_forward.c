@@ -575,11 +575,11 @@ static void many_questions_each_get_their_own_answer(void **state) {
     }
 }
 
-/* A member runs an older raftkv: reads are forwarded, too. */
+/* A follower whose disk has stalled forwards reads, too. */
 static int setup(void **state) {
     int result = world_setup(state);
 
-    world.common_protocol = PROTOCOL_V1;
+    world.view.stalled = true;
     return result;
 }
 

@@ -42,7 +42,7 @@ static void begin_use(struct caller *caller, bool is_used) {
     used.invitation = &invitation;
     found.invitations = &used.invitation;
     found.n_invitations = 1;
-    world.common_protocol = PROTOCOL_V1; /* so that the lookup is forwarded too */
+    world.view.stalled = true; /* so that the lookup is forwarded too */
     follow(NODE_B);
     present_token(caller);
     answer_question(NODE_B, last_question(), RESPONSE_OF(INVITATIONS, invitations, &found));

@@ -115,7 +115,7 @@ static void a_partial_answer_of_the_leader_is_read_again_after_catching_up(void 
     uint8_t continuation = 'k';
 
     (void)state;
-    world.common_protocol = PROTOCOL_V1; /* so that reads are forwarded */
+    world.view.stalled = true; /* so that reads are forwarded */
     follow(NODE_B);
     start(list_request("k"));
     page.revision = world.view.applied_index + 5;
@@ -123,6 +123,8 @@ static void a_partial_answer_of_the_leader_is_read_again_after_catching_up(void 
     response.body_case = RAFTKV__V1__RESPONSE__BODY_LIST;
     response.list = &page;
     continues = true;
+    world.view.stalled = false;
+    service_member_changed(world.service);
     answer_question(NODE_B, question(0)->forward_id, &response);
     run_all();
     assert_int_equal(pages, 0);
