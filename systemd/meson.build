@@ -60,8 +60,8 @@ foreach name, unit : {'raftkv-restart@.service': 'raftkv@%i.service', 'raftkv-et
     install_dir: unit_directory,
   )
 endforeach
-install_data('needrestart.conf', 'needrestart-nodes.conf', 'needrestart-nodes.conf',
-  rename: ['raftkv.conf', 'raftkv-nodes.conf', 'raftkv-turns.conf'],
+install_data('needrestart.conf', 'needrestart-nodes.conf',
+  rename: ['raftkv.conf', 'raftkv-turns.conf'],
   install_dir: get_option('sysconfdir') / 'needrestart/conf.d')
 rotate_unit = configure_file(
   input: 'raftkv-rotate@.service.in',

@@ -57,13 +57,8 @@ def main(name: str, prefix: str) -> None:
     watch = proxy(path, "org.raftkv1.Watch")
     handler = watch.connect("g-signal", on_signal)
     watch.connect("notify::g-name-owner", lambda *_: loop.quit())
-    try:
-        watch.StartNumbered()
-        GLib.timeout_add_seconds(2, check_count, priority=GLib.PRIORITY_LOW)
-    except GLib.Error as error:
-        if not error.matches(Gio.dbus_error_quark(), Gio.DBusError.UNKNOWN_METHOD):
-            raise
-        watch.Start()  # a node before 0.10.0
+    watch.StartNumbered()
+    GLib.timeout_add_seconds(2, check_count, priority=GLib.PRIORITY_LOW)
     loop.run()
     sys.exit("The watch has ended.")
 

@@ -9,12 +9,10 @@ import random
 import time
 from collections import OrderedDict
 from collections.abc import Callable
-from contextlib import suppress
 from typing import AnyStr
 
 from ._calls import execute_if, get, transact
 from ._driver import Driver, Handle
-from ._errors import Unsupported
 from ._requests import Condition, Conditions, Get, ModifyRevision, Put, PutKeepingLease, Transaction, list_of
 from ._values import Data, Item, encode
 
@@ -77,11 +75,8 @@ class Turn(Handle):
 async def swap(driver: Driver, key: Data, old: Item | None, new: bytes, conditions: list[Condition]) -> bool:
     """Writes the value unless the key has changed, or a condition is false. The key keeps its lease."""
     conditions = [ModifyRevision(key, "==", old.modify_revision if old else 0), *conditions]
-    lease = old.lease if old else 0
-    if lease:
-        with suppress(Unsupported):  # with nodes of 0.1.0, the put has to name the lease
-            return bool(await transact(driver, Transaction(conditions, [PutKeepingLease(key, new)])))
-    return bool(await transact(driver, Transaction(conditions, [Put(key, new, lease=lease)])))
+    put = PutKeepingLease(key, new) if old and old.lease else Put(key, new)
+    return bool(await transact(driver, Transaction(conditions, [put])))
 
 
 async def update(

@@ -1,4 +1,4 @@
-"""A cluster from an earlier release goes up, down and up again by installing packages, while it is in use."""
+"""A cluster of the latest release goes up, down and up again by installing packages, while it is in use."""
 
 import json
 
@@ -12,10 +12,6 @@ from packages import in_directory
 from singletons import UNITS, Singleton, each, form_cluster
 
 TTL = 30  # seconds; no restart of a node takes that long
-RELEASE_0_6 = "fbf9cda7"
-PREPARATION = section("docs/reference/earlier-upgrades.md", "## Back to 0.6.0")
-UPDATE_CRL, LINK_SETTINGS, DELETE_LINKS = blocks(PREPARATION, "sh")
-CRL = "/etc/raftkv/authority/ca.crl"
 STOLEN = "/root/stolen"
 
 
@@ -37,7 +33,7 @@ def change_release(unit, packages):
     version = packages.files[0].name.split("_")[1]
     for host in unit.hosts:
         active, run = unit.settled(), unit.running()
-        assert ("admits revoked users" in packages.install(host)) == version.startswith("0.6.")
+        packages.install(host)
         wait_until("the cluster is healthy", lambda: host.run("raftkvctl", "health", "--strict"))
         assert unit.running().token == run.token
         if host != active:
@@ -64,15 +60,6 @@ def change_settings(members):
         wait_until("it is in effect", lambda: "HistorySec=1d is now" in host.run("sh", "-ec", check))
 
 
-def prepare_downgrade(members):
-    members[0].run("sh", "-ec", UPDATE_CRL)
-    for host in members[1:]:
-        host.write(CRL, members[0].run("cat", CRL))
-    for host in members:
-        host.run("systemctl", "reload", "raftkv.target")
-        host.run("sh", "-ec", LINK_SETTINGS.replace("NAME", host.name))
-
-
 def assert_is_unchanged(members, web):
     for host in members:
         settings = host.run("raftkvd", "--check-config", host.name)
@@ -82,10 +69,9 @@ def assert_is_unchanged(members, web):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("old", [LATEST, RELEASE_0_6])
-def test_an_upgrade_is_undone_and_repeated_under_writes_with_a_lock_and_a_singleton(machines, packages, old):
+def test_an_upgrade_is_undone_and_repeated_under_writes_with_a_lock_and_a_singleton(machines, packages):
     *members, web = machines
-    first, released = members[0], in_directory(build_release(old, "packages"))
+    first, released = members[0], in_directory(build_release(LATEST, "packages"))
     each(released.install, machines)
     form_cluster(members)
     first.run("raftkvctl", "role", "set", "shop", "read-write:app/", "read-write:locks/job/")
@@ -107,18 +93,10 @@ def test_an_upgrade_is_undone_and_repeated_under_writes_with_a_lock_and_a_single
         token = first.run("raftkvctl", "invite", "--user=alice", "--role=shop")
         web.run("raftkvctl", "join", f"--directory={STOLEN}", "-", input=token)
         members[1].run("raftkvctl", "certificate", "revoke", "user", "alice")
-        if old == RELEASE_0_6:
-            prepare_downgrade(members)
         change_release(unit, released)
         assert_is_unchanged(members, web)
         first.run("raftkvctl", "check", "/root/new.backup")
-        assert ("unknown key LogWrites=" in first.journal("--unit=raftkv@*")) == (old == RELEASE_0_6)
-        # A release before 0.5.0 lacks this unit, and leaves it active without a socket.
-        socket = first.show("raftkv-rotate.socket", "FragmentPath")
-        first.run("sh", "-c", f"rm {socket}; systemctl daemon-reload")
         change_release(unit, packages)
-        for host in members:
-            assert host.run("sh", "-ec", f"{DELETE_LINKS}\nfind /etc/raftkv -type l") == ""
         assert_is_unchanged(members, web)
         first.run("raftkvctl", "put", "app/upgraded", "again")
         wait_until("it is logged", lambda: any(h.journal("RAFTKV_KEY=app/upgraded") for h in members))

@@ -172,8 +172,6 @@ def test_an_upgrade_leaves_a_node_running_that_would_not_start_again(make_host, 
     assert valid.show("MainPID") not in (before[0], "0") and invalid.show("MainPID") == before[1], said
     assert f"{invalid.unit} was not restarted" in said and "Cannot listen on 192.0.2.1:4713" in said
     wait_until("the journal has it", lambda: "was not restarted" in host.journal("--priority=err", "-t", "raftkv"))
-    ask = "/usr/libexec/raftkv-try-restart", "--ask"  # as an edited rule of 0.11.0 for needrestart does
-    assert [host.complete(*ask, node.unit, ok=(0, 1)).returncode for node in (valid, invalid)] == [0, 1]
     assert needrestart_restarts(host, valid.unit) and not needrestart_restarts(host, invalid.unit)
     host.write(drop_in, "[Node]\nListenMetrics=192.0.2.1:4713\nMaxConnections=77\n")
     invalid.systemctl("reload")

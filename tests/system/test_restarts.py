@@ -1,10 +1,8 @@
 """The restarts by upgrades and needrestart, and the units at their first start, on each Debian release."""
 
-import re
 
 import pytest
 
-from documents import blocks, section
 from hosts import Host, wait_until
 from packages import Packages
 from roots import pristine_root, suites
@@ -239,13 +237,7 @@ def test_needrestart_checks_only_a_node_that_it_would_restart(host):
     said = host.run("sh", "-c", 'exec "$@" 2>&1', "sh", *automatic)
     assert f"raftkv-try-restart {UNIT}" in said and f"systemctl restart {UNIT}" not in said
     assert host.show(UNIT, "MainPID") not in (before, "0")
-    for rule in "nodes", "turns":  # dpkg does not bring back a deleted file
-        path = f"/etc/needrestart/conf.d/raftkv-{rule}.conf"
-        host.run("mv", path, "/root/rule")
-        replace_the_program(host)
-        said = host.run("sh", "-c", 'exec "$@" 2>&1', "sh", *automatic)
-        host.run("mv", "/root/rule", path)
-        assert f"raftkv-try-restart {UNIT}" in said
+
 
 
 @pytest.mark.parametrize("step", ["reload", "try-restart"])
@@ -264,17 +256,6 @@ def test_a_restart_outlasts_a_reexecution_of_systemd_at_its_last_steps(host, ste
             assert host.show(UNIT, "MainPID") not in (before, "0"), host.journal(f"--unit={JOB}", "--lines=9")
     finally:
         host.run("rm", wrapper)
-
-
-def test_the_recipe_for_a_downgrade_fails_while_the_old_program_runs(host):
-    """A single node is never strictly healthy, and the package is installed already."""
-    [recipe] = blocks(section("docs/guide/upgrades.md", "## Downgrades"), "sh")
-    recipe = re.sub(r"_[\d.]+_", "_", recipe)
-    recipe = "cd /root; " + recipe.replace(" --strict", "").replace("install", "-y --reinstall install")
-    host.write(SETTINGS, INVALID)
-    assert "(deleted)" in host.fails("sh", "-c", recipe).output
-    host.run("rm", SETTINGS)
-    assert restarts(host, "sh", "-c", recipe)
 
 
 def test_a_unit_after_the_target_waits_for_the_node_after_rescue_mode(host):

@@ -188,7 +188,6 @@ def test_needrestart_stops_at_a_shared_fault_too(site, suite):
 @pytest.mark.long
 @on_each_release
 def test_needrestart_takes_turns_with_an_edited_rule_of_the_latest_release(site, suite):
-    """That rule also lacks the exemption of the restart units."""
     hosts = site.form(suite, released=True)
 
     def edit_and_upgrade(host):

@@ -5,7 +5,7 @@ import { call } from "./bus.js";
 const BUS_PREFIX = "org.raftkv1.";
 const STATUS_TIMEOUT_MS = 5000;
 const CHANGE_TIMEOUT_MS = 3700 * 1000; // longer than the node's own limit
-const NO_HISTORY = ["Compacted", "Unavailable", "Unsupported", "InvalidArgument"]; // older nodes send InvalidArgument
+const NO_HISTORY = ["Compacted", "Unavailable", "Unsupported"];
 const OPTION_TYPES = { limit: "u", roles: "as", sort: "s" };
 
 function variant(value, type) {
@@ -79,17 +79,10 @@ export class Node {
         return (await this.call("org.raftkv1.Node.GetStatus"))[0].map(toMember);
     }
 
-    // Resolves to null if the node is too old to have the method.
     async health() {
-        try {
-            const [state, tolerated, problems] = await this.call("org.raftkv1.Node.GetHealth");
+        const [state, tolerated, problems] = await this.call("org.raftkv1.Node.GetHealth");
 
-            return { state, tolerated, problems };
-        } catch (error) {
-            if (error.code !== "UnknownMethod")
-                throw error;
-            return null;
-        }
+        return { state, tolerated, problems };
     }
 
     async configurationIndex() {
@@ -158,9 +151,7 @@ export class Node {
     // put(), null means that the key must not exist.
     put(key, value, base) {
         const { modified, lease } = base || { modified: 0, lease: 0 };
-        // Keep the key's lease. ignore_lease needs protocol 5 on all members, so it is used only for a large lease ID,
-        // which can exist only in such a cluster.
-        const keep = typeof lease === "bigint" ? { ignore_lease: true } : { lease };
+        const keep = lease ? { ignore_lease: true } : {};
 
         return this.request("KV.PutWithOptions", { only_if: { modify_revision: modified }, ...keep }, key, value);
     }

@@ -31,15 +31,15 @@ function alarmOn(name, kind, message) {
 }
 
 export function isInRepair(status) {
-    return (status.Alarms || []).some(([kind]) => kind === "repairing" || kind === "repair-blocked");
+    return status.Alarms.some(([kind]) => kind === "repairing" || kind === "repair-blocked");
 }
 
-// Returns an alert for each alarm. The selected node lists all of its own alarms, unless it is an older version.
-// Otherwise only a member's most severe alarm is known. A node in repair may know no members.
+// Returns an alert for each alarm. The selected node lists all of its own alarms. Of another member, only the most
+// severe alarm is known. A node in repair may know no members.
 export function alarms(status, members = []) {
     return [
-        (status.Alarms || []).map(([kind, message]) => alarmOn(status.Name, kind, message)),
-        members.filter(({ name, alarm }) => alarm && !(name === status.Name && status.Alarms))
+        status.Alarms.map(([kind, message]) => alarmOn(status.Name, kind, message)),
+        members.filter(({ name, alarm }) => alarm && name !== status.Name)
             .map(({ name, alarm }) => alarmOn(name, alarm)),
     ];
 }

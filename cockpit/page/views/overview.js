@@ -26,25 +26,20 @@ export async function load({ node }) {
 }
 
 function verdict(health) {
-    if (!health)
-        return h("span", { title: "Upgrade this node to see the cluster's health." }, badge("plain", "Unknown"));
     return [
         badge(HEALTH_KINDS[health.state] || "plain", capitalize(health.state)),
         health.problems.map(problem => h("div.muted", problem)),
     ];
 }
 
-// `time` is undefined on older nodes, which do not report the time of the last backup.
 function backupAge(time) {
-    if (time === undefined)
-        return NONE;
     return Number(time) ? `${duration(Math.max(0, Date.now() - Number(time) * 1000))} ago` : "None known";
 }
 
 function summary({ status, traffic }, health) {
     return card("Cluster", h("span.muted", `ID ${hexId(status.ClusterID)}`), details({
         Health: verdict(health),
-        "Tolerated failures": health && health.state !== "unknown" ? String(health.tolerated) : NONE,
+        "Tolerated failures": health.state !== "unknown" ? String(health.tolerated) : NONE,
         Leader: status.Leader || "None",
         Term: status.Term,
         Revision: status.AppliedIndex,
