@@ -103,8 +103,7 @@ The client stays with a slow node that it has chosen, even if a faster one retur
 stays if it is idle at that moment, with no request, watch or session, or if a write without a session is in flight. The same holds
 if it uses a password without TLS, if the other node confirms its leader only after a login (_EtcdAccessRules_=yes), or if a load
 balancer leads it to the same node again.
-The client does not leave a node during a large request or response. Through a proxy, it
-sees a request's progress only if the node runs 0.6.0 or later.
+The client does not leave a node during a large request or response.
 
 For a program that must also start after the original machines are gone, pass NULL as the endpoints. The list then has 127.0.0.1:4711,
 followed by the addresses that *raftkvctl*(1) keeps current in _client.conf_ or _members_, next to the client's _ca.crt_; see

@@ -79,8 +79,8 @@ Once the node is a member, *--initial-cluster*, *--initial-cluster-state* and *-
 or left out. Unlike etcd, the node still reads *--initial-advertise-peer-urls*: a new value moves the member to that
 address. Without that flag, the member keeps the address of its last successful start, or that of its restore.
 
-*--name* may change, and a new member may have the same name as another member. etcd's clients see the current *--name*,
-once all members run 0.4.0 or later and are reachable. For *raftkvctl*(1) and in the log, a member keeps its original name,
+*--name* may change, and a new member may have the same name as another member. etcd's clients see the current *--name*
+once all members are reachable. For *raftkvctl*(1) and in the log, a member keeps its original name,
 with a suffix if that name was already taken.
 
 ## Readiness

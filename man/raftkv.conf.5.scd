@@ -187,7 +187,6 @@ drop-in with an empty value.
 *EtcdTokenLifetimeSec*=
 	How long the etcd port accepts a token after the login that returned it. Clients then log in again; streams that are
 	already open continue. The members' clocks must differ by much less than this. 0 sets no limit.
-	While a member runs 0.2.0 or earlier, this has an effect only with _EtcdAccessRules_=yes.
 	Takes a time span from 0s to 365d. Default: _0_.
 	Changes take effect on reload.
 

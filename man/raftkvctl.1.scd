@@ -242,8 +242,8 @@ refusals, and what *--force* overrides.
 	stays in the cluster.
 
 	With or without a node, *leave* revokes the user's certificate, so that no copy of it works. A cloned machine must not lock out
-	the original, so the certificate is revoked only if it was issued to this machine's host name and IP address. Behind NAT, or
-	with a leader that runs 0.8.0, a matching host name may be enough, so rename a clone before you run *leave* on it.
+	the original, so the certificate is revoked only if it was issued to this machine's host name and IP address. Behind NAT,
+	a matching host name may be enough, so rename a clone before you run *leave* on it.
 
 	Run as root, *leave* also disables and stops the services for *singleton* and *pull* that use the node or the certificate, and
 	the units that those singletons run.
@@ -476,7 +476,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	In two cases, the command skips a key, names it, and exits with status 7:
 
 	- The key was written after *revert* had read it for the summary. If a key was created and deleted again in that time, only the
-	  history shows this. So if the history has been compacted meanwhile, or a member is older than 0.3.0, *revert* warns and
+	  history shows this. So if the history has been compacted meanwhile, *revert* warns and
 	  restores that key.
 	- The key's old lease cannot be used, and without a lease the key would never expire. A lease can be used if it still exists,
 	  and either it is yours or you are an administrator. A lease from another cluster can be used only if this cluster has
@@ -1040,8 +1040,6 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	answered it). Finished repairs, the alarm _quota-near_ and differing shared settings are listed as _warnings_, and do not change
 	the state. In a pipe, the problems go to standard error if the state is unavailable or unknown. The exit status is still 0.
 	*status* also warns about members that other machines can reach without TLS; in JSON they have _"unprotected": true_.
-
-	Over D-Bus, a node older than 0.6.0 reports only some of these fields.
 
 *health*
 	Exits with 0 if a majority of the voters confirms the leader. Otherwise exits with 15 (NoLeader) or 17 (Timeout), or with 1 if

@@ -74,8 +74,8 @@ terminal and as a service.
 *--check-restart*
 	Predict whether the running node with the process ID *$MAINPID* would start again, and exit with 0 if so, or else with 78.
 	Unlike *--check-config*, this depends on the machine. Each listen address must resolve, belong to this machine, be allowed for
-	the user, and be free or held only by that node. The data directory must be the one that the node uses. The unit runs this
-	check at each reload, and upgrades use its result; see _reference/packages.md_.
+	the user, and be free or held only by that node. The data directory must be the one that the node uses, and no other
+	member may run a release before 0.11.0. The unit runs this check at each reload, and upgrades use its result; see _reference/packages.md_.
 
 *--verify*
 	Read the entire data directory of a stopped node, print a summary or all problems found, and exit. The exit status is 0
