@@ -84,7 +84,7 @@ def read_backup(data):
     version, size = struct.unpack_from("<II", data, 8)
     header = snapshot.BackupHeader.FromString(data[16 : 16 + size])
     at, items, chunks = 16 + size + 4, {}, 0
-    assert version == 1
+    assert version == 6
     while True:
         (size,) = struct.unpack_from("<I", data, at)
         at += 4
