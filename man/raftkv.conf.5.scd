@@ -124,8 +124,8 @@ drop-in with an empty value.
 *Bootstrap*=
 	If _yes_, a node with an empty data directory creates a new cluster with itself as the only member. If _no_, it waits
 	to be added. Enable this only on the first node of a new cluster. It has no effect while the node has data. If the
-	directory is lost, the node creates a second cluster; see _reference/manual-setup.md_.
-	Remove the setting once the cluster exists. Default: _no_.
+	directory is lost and no other member can reach the node, it creates a second cluster; see _reference/manual-setup.md_.
+	Default: _no_.
 
 *Join*=
 	The peer addresses of a cluster to join if the data directory is empty: 1 to 16 _HOST:PORT_ entries, separated by
@@ -144,6 +144,12 @@ drop-in with an empty value.
 *InitialClusterToken*=
 	A label for the new cluster, of less than 256 bytes. Nodes with _InitialCluster_= form a cluster only if they have the
 	same token. It is no secret, and has no effect on joins or on members. Default: none.
+
+*BootstrapWaitSec*=
+	How long an empty node waits before it creates a cluster alone, with _Bootstrap=yes_ or an _InitialCluster_= of one
+	entry. If a member of an existing cluster dials the node meanwhile, the node has lost its data, and creates no cluster.
+	Members dial a missing node about twice a second. Raise the value if a connection between members takes more than
+	half a second. Use 0 for a throwaway node, as in tests. Takes 0 to 1min. Default: _1500ms_.
 
 *AllowJoin*=
 	How this node handles join requests while it is the leader. _no_ refuses them. _ask_ holds them for an administrator to

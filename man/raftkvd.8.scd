@@ -30,7 +30,7 @@ starts only if it has its own _NAME.conf_, or a drop-in that changes _ListenClie
 node if that node is in no cluster and does not use port 4711.
 
 The node reports readiness to the service manager once it has recovered its data and is listening. It does not wait
-until it is a member or has a leader.
+until it is a member or has a leader. Only a node that would create a cluster alone first waits for _BootstrapWaitSec=_.
 
 If the data directory is empty, the node creates a new cluster (_Bootstrap=yes_, _InitialCluster=_),
 requests to join one (_Join=_, subject

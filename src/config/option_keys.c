@@ -96,6 +96,10 @@ const struct option_key option_keys[KEY_COUNT] = {
                                    AT(initial_cluster_token), "<none>", 0, 0,
                                    "Form a cluster only with nodes that have the same token.",
                                    .reloads = false},
+    [KEY_BOOTSTRAP_WAIT] =
+        {"Node", "BootstrapWaitSec", OPTION_SPAN, AT(bootstrap_wait), "1500ms", 0, 60000,
+         "How long a node listens for former members before it creates a cluster alone.",
+         .reloads = false},
     [KEY_ALLOW_JOIN] =
         {"Node", "AllowJoin", OPTION_CHOICE, AT(allow_join), "ask", 0, 0,
          "How this node, as leader, handles requests to join: no, ask, nonvoter or voter.",

@@ -41,6 +41,7 @@ struct options {
     char advertise_etcd[ADDRESS_MAX + 1]; /* HOST:PORT, or a URL */
     char data_directory[PATH_MAX];
     bool bootstrap;
+    uint64_t bootstrap_wait; /* ms */
     char join[JOIN_ADDRESSES_MAX * (ADDRESS_MAX + 1)]; /* one blank between two */
     char initial_cluster[INITIAL_CLUSTER_SIZE];        /* sorted by name */
     char initial_cluster_token[OPTION_TEXT_SIZE];
@@ -147,6 +148,7 @@ enum {
     KEY_JOIN,
     KEY_INITIAL_CLUSTER,
     KEY_INITIAL_CLUSTER_TOKEN,
+    KEY_BOOTSTRAP_WAIT,
     KEY_ALLOW_JOIN,
     KEY_LEADERSHIP,
     KEY_REPAIR,

@@ -282,14 +282,15 @@ static void report_ready(struct daemon *daemon) {
     notify_ready(&daemon->notify);
 }
 
-/* Without EtcdLifecycle=yes, the node has reported readiness at its start. */
+/* Without EtcdLifecycle=yes, the node reports readiness at its start, or as soon as it has decided
+ * whether to create a cluster alone. */
 static void follow_condition(struct daemon *daemon) {
     const struct node_condition condition = service_condition(node_service(daemon->node));
 
     etcd_port_follow(&daemon->ports.etcd, condition);
-    if (daemon->notify.ready)
+    if (daemon->notify.ready || node_is_bootstrapping(daemon->node))
         return;
-    if (!condition_refuses(condition, USE_REPORT_STARTED))
+    if (!daemon->options->etcd_lifecycle || !condition_refuses(condition, USE_REPORT_STARTED))
         report_ready(daemon);
     else if (!condition_has(condition, OBSTACLE_NO_LEADER))
         notify_catching_up(&daemon->notify);
@@ -517,7 +518,7 @@ static void report_start(struct daemon *daemon) {
         journal(LOG_INFO, "%s has started. It accepts clients once it is a member and has a leader.",
                 daemon->options->name);
         notify_status_changed(&daemon->notify);
-    } else {
+    } else if (!node_is_bootstrapping(daemon->node)) {
         report_ready(daemon);
     }
     if (strcmp(name, daemon->options->name) != 0)

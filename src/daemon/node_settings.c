@@ -15,6 +15,7 @@ struct node_options node_options(const struct options *options) {
         .peer_address = options->advertise_peers,
         .client_address = options->advertise_clients,
         .bootstrap = options->bootstrap,
+        .bootstrap_wait_ms = options->bootstrap_wait,
         .join = options->join,
         .hints = options->join,
         .initial_cluster = options->initial_cluster,

@@ -35,6 +35,7 @@ struct node_options {
     const char *initial_cluster_token; /* NULL or empty: none */
     enum join_policy allow_join;  /* who asks this node, as leader */
     bool bootstrap;               /* makes a cluster of one out of an empty directory */
+    uint64_t bootstrap_wait_ms;   /* BootstrapWaitSec= */
     uint64_t election_timeout;    /* ms */
     uint64_t heartbeat;           /* ms */
     size_t state_cache_size;      /* bytes; 0: the default */
@@ -97,6 +98,8 @@ enum node_exit {
     NODE_EXIT_REOPEN,
 };
 enum node_exit node_exit(const struct node *node);
+/* Whether it is about to create a cluster alone, unless a former member dials it first. */
+bool node_is_bootstrapping(const struct node *node);
 /* Whether it waits for a repair, or has not finished one. */
 bool node_is_in_repair(const struct node *node);
 /* How to bring back writes that only this node may have. NULL unless it contradicts the cluster. */

@@ -163,6 +163,7 @@ class Node:
             f"ListenPeers={self.peer_address}",
             f"DataDirectory={self.data}",
             f"Bootstrap={'yes' if self.bootstrap else 'no'}",
+            *(["BootstrapWaitSec=0"] if self.bootstrap and self.program == RAFTKVD else []),
             *([f"ListenEtcd={self.etcd_address}"] if self.etcd_address and self.program == RAFTKVD else []),
             *self.settings,
         ]

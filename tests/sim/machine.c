@@ -509,8 +509,9 @@ void machine_crash_at_write(struct machine *machine, uint64_t operations) {
 
 static void list_all(const struct machine *machine, char ret[static INITIAL_CLUSTER_SIZE]) {
     ret[0] = '\0';
-    for (unsigned i = 1; i <= machine_count && machine->initial_cluster; i++)
-        ret += sprintf(ret, "%s=%s ", machines[i].name, machines[i].address);
+    for (unsigned i = 1; i <= machine_count; i++)
+        if (machine->initial_cluster || (machine->lists_itself && i == machine->number))
+            ret += sprintf(ret, "%s=%s ", machines[i].name, machines[i].address);
 }
 
 void machine_start(struct machine *machine) {
@@ -524,6 +525,7 @@ void machine_start(struct machine *machine) {
         .peer_address = machine->address,
         .client_address = machine->client_address,
         .bootstrap = machine->bootstrap,
+        .bootstrap_wait_ms = machine->bootstrap_wait_ms,
         .join = machine->joins && !machine->bootstrap ? others : "",
         .hints = names_are_used() ? others : NULL,
         .initial_cluster = initial_cluster,

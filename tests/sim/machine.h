@@ -55,6 +55,8 @@ struct machine {
     const char *dying_of; /* set while the node runs; it dies at the end of the turn */
     char name[16], address[32], client_address[32], directory[32];
     bool bootstrap;
+    uint64_t bootstrap_wait_ms;
+    bool lists_itself;    /* its InitialCluster= lists only this machine */
     bool initial_cluster; /* its InitialCluster= lists all machines */
     const char *token;    /* InitialClusterToken=; NULL: none */
     bool changes_name;    /* each start has the name of any machine, as etcd allows */

@@ -120,6 +120,7 @@ endforeach
 scenarios = {
   'backlogs': {'seeds': 12},
   'clocks': {'seeds': 10},
+  'first_node': {'seeds': 12},
   'first_start': {'seeds': 60},
   'full_member': {'seeds': 6},
   'idle_leases': {'seeds': 6},

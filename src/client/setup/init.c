@@ -23,7 +23,7 @@
 #include "config/parser.h"
 #include "proto/access_list.h"
 
-enum { CALLER_WAIT_MS = 2200 }; /* members dial a missing peer at least every 2 s */
+enum { CALLER_WAIT_MS = 2200 }; /* members of 0.12.0 dial a missing peer every 2 s */
 /* A rehearsal avoids the default port, which programs without configured endpoints would try. */
 enum { REHEARSAL_PORT = 4721 };
 

@@ -69,6 +69,8 @@ struct resume_offer *dial_offer(struct dial *dial);
 const struct sockaddr_storage *dial_reached_address(const struct dial *dial);
 /* Whether it has a connection, and waits for the answer to its hello. Takes NULL. */
 bool dial_awaits_welcome(const struct dial *dial);
+/* Whether the name is resolved, but no address has accepted the connection yet. */
+bool dial_is_connecting(const struct dial *dial);
 /* Closes a dial that is up, as connection_finish() does. When finished() is called, the dial is
  * gone, and a receiver that is alive has read everything. */
 void dial_finish(struct dial *dial, void (*finished)(void *data));

@@ -14,7 +14,10 @@
 enum {
     LEARNED_IDLE_MS = 5000,
     BACKOFF_MIN_MS = 50,
-    BACKOFF_MAX_MS = 2000,
+    /* A member that returns without its disk must be dialled well within BootstrapWaitSec=. */
+    BACKOFF_MAX_MS = 500,
+    LEARNED_BACKOFF_MAX_MS = 2000,
+    PROBE_MS = 2000,
     GOOD_AFTER_MS = 1000, /* a link that held this long starts over at BACKOFF_MIN_MS */
     WATCH_MS = 250,
     SPARE_MS = 500,          /* TCP itself asks for a connection again after a second */
@@ -42,12 +45,11 @@ static void move(struct link_out *link, enum link_out_state state) {
 
 /* Half of the delay is chance, so that nodes that lost each other do not meet again and again. */
 static uint64_t backoff(struct link_out *link) {
-    uint64_t delay = BACKOFF_MIN_MS;
+    uint64_t delay = BACKOFF_MIN_MS, most = link->learned ? LEARNED_BACKOFF_MAX_MS : BACKOFF_MAX_MS;
 
-    for (unsigned i = 1; i < link->failures && delay < BACKOFF_MAX_MS; i++)
+    for (unsigned i = 1; i < link->failures && delay < most; i++)
         delay *= 2;
-    if (delay > BACKOFF_MAX_MS)
-        delay = BACKOFF_MAX_MS;
+    delay = MIN(delay, most);
     return delay / 2 + links_random(link->links) % (delay / 2 + 1);
 }
 
@@ -184,7 +186,7 @@ static void on_failed(void *data, const struct failure *failure) {
         return;
     }
     link->dial = NULL;
-    if (link->spare)
+    if (link->spare && link->state == LINK_OUT_UP)
         wait_for_spare(link);
     else
         fail(link, failure);
@@ -231,10 +233,16 @@ static void on_up(void *data, const struct identity *identity,
     struct journal_event event = JOURNAL_EVENT(MESSAGE_PEER_LINKED);
 
     (void)announced;
-    if (line != link->line) {
+    if (line != link->line && link->state == LINK_OUT_UP) {
         take_spare(link, identity);
         return;
     }
+    if (line != link->line) {
+        dial_close(link->dial);
+        link->dial = TAKE(link->spare);
+        link->line = line;
+    }
+    link->spare = dial_close(link->spare);
     if (handler->check_welcome(handler->data, identity, link->peer.member_id, &failure) != 0) {
         link->dial = dial_close(link->dial);
         fail(link, &failure);
@@ -361,6 +369,9 @@ static void dial(struct link_out *link) {
     move(link, LINK_OUT_DIALLING);
     link->outdated = false;
     link->dial = start_dial(link, link->line);
+    link->spare_since = uv_now(link->links->network.loop);
+    if (link->failures > 0 && !link->learned)
+        plan_watch(link);
 }
 
 static void on_drained(void *data) {
@@ -440,6 +451,17 @@ static bool spare_may_succeed(const struct link_out *link, uint64_t now) {
     return dial_awaits_welcome(link->spare) || now - link->spare_since < SPARE_MS + round_trip_ms;
 }
 
+/* TCP repeats an unanswered connection request at intervals that double, and would miss a machine
+ * that has just come up. So new requests are sent beside the first, which a slow path may need. */
+static void watch_dialling(struct link_out *link, uint64_t now) {
+    if (!dial_is_connecting(link->dial) || dial_awaits_welcome(link->spare) ||
+        now - link->spare_since < SPARE_MS)
+        return;
+    dial_close(link->spare);
+    link->spare_since = now;
+    link->spare = start_dial(link, other_line(link));
+}
+
 /*
  * After a cut TCP repeats what was lost at intervals that double: a link can stay silent for as
  * long again as the cut was. So new connections are tried beside one that is silent, and the first
@@ -448,12 +470,17 @@ static bool spare_may_succeed(const struct link_out *link, uint64_t now) {
 static void on_watch(struct deadline *deadline) {
     struct link_out *link = container_of(deadline, struct link_out, watch);
     uint64_t now = uv_now(link->links->network.loop);
-    bool is_idle = link_check_is_idle(link); /* then the kernel has nothing to report */
+    bool is_idle;
 
     plan_watch(link);
+    if (link->state == LINK_OUT_DIALLING) {
+        watch_dialling(link, now);
+        return;
+    }
+    is_idle = link_check_is_idle(link); /* then the kernel has nothing to report */
     if (!is_idle)
         measure_round_trip(link);
-    if (link->outdated && !link->probe && now - link->probe_since >= BACKOFF_MAX_MS)
+    if (link->outdated && !link->probe && now - link->probe_since >= PROBE_MS)
         start_probe(link);
     if (is_idle || !connection_unanswered(dial_connection(link->dial))) {
         link->spare = dial_close(link->spare);

@@ -1,7 +1,7 @@
 /*
  * creation: writes a cluster's id and its first log entry into an empty data directory. That entry
- * has index 1 and term 1, and holds a configuration. This happens at the node's start for
- * Bootstrap=, or later for CreateCluster and InitialCluster=.
+ * has index 1 and term 1, and holds a configuration. This happens on a running node, except
+ * for Bootstrap=yes with BootstrapWaitSec=0.
  *
  * The id is written first, with a flag that is cleared once the entry has been written. After a
  * crash in between, the next start completes the creation regardless of Bootstrap=.
@@ -72,10 +72,13 @@ void creation_announce(const struct node *node, const char *content) {
 }
 
 static void note_created(struct node *node, uint64_t cluster_id) {
+    const struct initial_node *initial = node->forming->initial;
+    bool is_alone = !was_agreed(node, cluster_id) || (initial && initial->agreement.list.count == 1);
+
     node->identity.cluster_id = cluster_id;
     second_cluster_suspect(node);
-    creation_announce(node, was_agreed(node, cluster_id) ? "the members of InitialCluster="
-                                                         : "this node as its first member");
+    creation_announce(node,
+                      is_alone ? "this node as its first member" : "the members of InitialCluster=");
 }
 
 static int explain(const struct node *node, int error, struct failure *failure) {

@@ -9,6 +9,10 @@
  * 4. If the chosen configuration contains its member id, it writes the configuration as entry 1
  *    (creation.c).
  * 5. If not, it asks to join. The leader admits it if its place is vacant (src/raft/adding.c).
+ *
+ * A node that lists only itself has no one to ask whether it has merely lost its disk. It waits
+ * before step 3, because the members of its former cluster would dial it (second_cluster.c).
+ * Bootstrap=yes is such a list.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -20,6 +24,7 @@
 #include "base/crc32c.h"
 #include "node/forming/forming.h"
 #include "node/forming/formation_file.h"
+#include "node/node.h"
 
 enum {
     ANSWER_MS = 2000,
@@ -223,7 +228,7 @@ static bool may_start_ballot(const struct initial_node *initial) {
     uint64_t round = agreement_round(initial->node->identity.formation.promised);
     uint64_t turns =
         agreement_count(agreement, agreement->self) + 2 * MIN(round, BACKOFF_ROUNDS_MAX);
-    uint64_t from = initial->majority_since;
+    uint64_t from = initial->majority_since + initial->wait_ms;
 
     if (agreement_count(agreement, agreement->list.count) < agreement->list.count)
         from += GRACE_TURNS * initial->turn_ms;
@@ -256,6 +261,14 @@ static void take_part(struct initial_node *initial, struct formation *next) {
 static void ask_to_join(struct initial_node *initial) {
     const struct identity *dissenter = agreement_find_dissenter(&initial->agreement);
 
+    if (initial->agreement.list.count == 1) {
+        report(initial, LOG_ERR,
+               "Cluster %016" PRIx64 " exists already, and has a member %s whose data is lost or "
+               "not mounted, so this node creates none. Mount the data and restart the node, or "
+               "remove that member and add this node again.",
+               initial->node->identity.formation.existing_id, initial->node->identity.name);
+        return;
+    }
     report(initial, dissenter ? LOG_WARNING : LOG_NOTICE,
            "Cluster %016" PRIx64 " exists already%s, so this node creates none and asks to join. A "
            "member that has lost its data must be removed and added again.",
@@ -313,17 +326,23 @@ uint64_t formation_deadline(const struct node *node) {
     return deadline;
 }
 
+bool node_is_bootstrapping(const struct node *node) {
+    return is_active(node) && node->forming->initial->wait_ms > 0 &&
+           (node->identity.formation.existing_id == 0 || creation_is_initial_member(node));
+}
+
 /* ---- the start ---- */
 
 static struct initial_node *initial_node_new(struct node *node, const struct initial_cluster *list,
-                                             uint64_t election_timeout) {
+                                             const struct node_options *options) {
     const struct initial_member *self = initial_cluster_find(list, node->identity.name);
     struct initial_node *initial = xcalloc(1, sizeof *initial);
     struct agreement *agreement = &initial->agreement;
 
     check(self && strcmp(self->address, node->identity.peer_address) == 0);
     initial->node = node;
-    initial->turn_ms = MAX(election_timeout, WAITING_PAUSE_MS);
+    initial->turn_ms = MAX(options->election_timeout, WAITING_PAUSE_MS);
+    initial->wait_ms = list->count == 1 ? options->bootstrap_wait_ms : 0;
     agreement->list = *list;
     agreement->first_index = node->forming->restored.initial.first_index;
     agreement->self = (size_t)(self - list->members);
@@ -335,12 +354,25 @@ static struct initial_node *initial_node_new(struct node *node, const struct ini
     return initial;
 }
 
-int formation_open(struct node *node, const struct initial_cluster *list, const char *token,
-                   uint64_t election_timeout, struct failure *failure) {
+static void list_only_itself(const struct identity *own, struct initial_cluster *ret) {
+    _cleanup_free_ char *entry = xasprintf("%s=%s", own->name, own->peer_address);
+
+    check(initial_cluster_parse(entry, ret) == 0);
+}
+
+int formation_open(struct node *node, const struct initial_cluster *list,
+                   const struct node_options *options, struct failure *failure) {
     struct formation *own = &node->identity.formation;
+    const char *token = list ? options->initial_cluster_token ?: "" : NULL;
     bool is_empty = node->identity.cluster_id == 0;
+    struct initial_cluster itself;
     int result;
 
+    /* Without a wait, creation_at_start() creates the cluster before the node listens. */
+    if (is_empty && options->bootstrap && options->bootstrap_wait_ms > 0) {
+        list_only_itself(&node->identity, &itself);
+        list = &itself;
+    }
     if (is_empty && !list)
         return 0;
     result = formation_file_read(node->directory.path, own);
@@ -355,10 +387,10 @@ int formation_open(struct node *node, const struct initial_cluster *list, const 
         *own = (struct formation){.list = list->checksum};
     /* Take the token only if InitialCluster= matches the stored list. If it does not, a member's
      * token may be out of date. */
-    if (list && own->list == list->checksum)
+    if (token && own->list == list->checksum)
         own->token = UINT64_C(1) << 32 | crc32c(0, token, strlen(token));
     if (is_empty)
-        node->forming->initial = initial_node_new(node, list, election_timeout);
+        node->forming->initial = initial_node_new(node, list, options);
     return 0;
 }
 

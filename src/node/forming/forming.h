@@ -33,10 +33,11 @@ struct listed_node {
     struct failure failure;
 };
 
-/* An empty node with InitialCluster=. Times are host times. */
+/* An empty node with InitialCluster= or Bootstrap=yes. Times are host times. */
 struct initial_node {
     struct node *node;
     uint64_t turn_ms; /* about an election timeout */
+    uint64_t wait_ms; /* for a former member to dial; 0 unless only this node is listed */
     struct agreement agreement;
     struct listed_node listed[INITIAL_MEMBERS_MAX];
     /* Since when a majority has been available; 0 while no cluster can be formed. */
@@ -66,7 +67,7 @@ struct restored_data {
 struct forming {
     struct restored_data restored;
     struct creation creation;
-    struct initial_node *initial; /* NULL unless the node started empty, with InitialCluster= */
+    struct initial_node *initial; /* NULL unless the node started empty, and is to form a cluster */
 };
 
 /* creation.c */
@@ -107,8 +108,8 @@ uint64_t restored_deadline(const struct node *node);
 /* formation.c */
 /* Reads the node's formation state from disk into its identity. `list` is NULL without
  * InitialCluster=. */
-int formation_open(struct node *node, const struct initial_cluster *list, const char *token,
-                   uint64_t election_timeout, struct failure *failure);
+int formation_open(struct node *node, const struct initial_cluster *list,
+                   const struct node_options *options, struct failure *failure);
 void formation_tick(struct node *node);
 uint64_t formation_deadline(const struct node *node);
 void formation_deinit(struct node *node);

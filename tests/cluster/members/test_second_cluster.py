@@ -1,4 +1,4 @@
-"""A first node that has lost its data, and still has Bootstrap=yes."""
+"""A first node that has lost its data, and still has Bootstrap=yes. Unless a test says otherwise, it does not wait."""
 
 import pytest
 
@@ -30,6 +30,37 @@ def assert_goes_on(node):
     with node.client() as client:
         client.put(b"goes", b"on")
     node.stop()
+
+
+@pytest.mark.parametrize("setting", ["Bootstrap=yes", "InitialCluster={0.name}={0.peer_address}"])
+def test_by_default_it_creates_no_cluster_once_a_member_has_dialled(make_cluster, setting):
+    cluster = make_cluster(3)
+    first, *others = cluster.nodes
+    first.stop()
+    first.wipe()
+    first.bootstrap, first.settings = False, [setting.format(first)]
+    first.write_configuration()
+
+    def start_and_check():
+        start = len(first.said())
+        first.start()
+        wait_until("it is ready", lambda: " is ready" in first.said()[start:])
+        assert "Created the new cluster" not in first.said()[start:]
+        wait_until("it gives the reason", lambda: "so this node creates none" in first.said()[start:])
+        first.stop()
+
+    start_and_check()
+    for node in others:
+        node.kill()
+    start_and_check()
+
+
+def test_a_first_start_is_ready_once_it_has_its_cluster_and_requests_wait_for_that(make_node):
+    node = make_node(settings=["Bootstrap=yes"])
+    node.start()
+    with node.client() as client:
+        client.put(b"first", b"write")
+    assert node.said().index("Created the new cluster") < node.said().index(" is ready")
 
 
 def test_it_stops_for_good_and_can_be_replaced(make_cluster):
