@@ -1241,14 +1241,13 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	write that was acknowledged before the command started. If the node does not catch up with the leader within *--timeout*=,
 	the command fails with _Timeout_.
 
-	If no leader answers within 5 s, the backup holds what the node has, is marked as possibly stale, and a warning is printed.
-	This does not work with *--user*=, because a login needs a leader. Use a certificate or *--bus*= instead.
+	If no leader answers within *--timeout*=, the command fails with _NoLeader_, and leaves _FILE_ as it is.
 
 	_FILE_, or its target if it is a symbolic link, is replaced only by a complete, synced backup. Only its owner can read it.
 	The timeout applies to each step, not to the whole backup. To restore it, see *raftkvd*(8).
 
-	_COMMAND_ runs after _FILE_ has been saved and verified, and gets the backup on standard input. It has no time limit. Giving a
-	_COMMAND_ implies *--require-leader*, unless *--stale* is given. If _COMMAND_ fails, the exit status is 1, and _FILE_ is kept.
+	_COMMAND_ runs after _FILE_ has been saved and verified, and gets the backup on standard input. It has no time limit.
+	If _COMMAND_ fails, the exit status is 1, and _FILE_ is kept.
 
 	*status* and the metrics do not count a backup if its _COMMAND_ has failed, or if it was written to a device. A backup to a pipe
 	counts if the reader has read all of it, and is still running a second later. raftkvctl cannot see whether the reader fails
@@ -1261,16 +1260,16 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		Treat _FILE_ as a directory, and create it if necessary. The backup is read back, verified, and named
 		_TIME_-_CLUSTER_.backup. Only then are the oldest backups of the same cluster removed, so that _NUMBER_ remain.
 		On the node's own file system, the backup fails if it would take the space that the node needs.
-		Implies *--require-leader*.
 
 	*--force*
 		With *--keep*=, do not check whether the backup takes the space that the node needs.
 
 	*--require-leader*
-		Wait for a leader until the timeout, then fail with _NoLeader_. Use this for scheduled backups.
+		The default.
 
 	*--stale*
-		Save what the node has, without waiting and without a warning.
+		Save what the node has, without a leader, and mark the backup as possibly stale. It may lack acknowledged writes, so do
+		not overwrite another backup with it. A login needs a leader, so use a certificate or *--bus*= instead of *--user*=.
 
 *archive* _DIRECTORY_
 	Continuously archives the cluster's data in _DIRECTORY_. The archiver first saves an ordinary backup, called a base. It then

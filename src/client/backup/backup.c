@@ -68,18 +68,15 @@ static void catch_up_wait(struct transport *transport, uint32_t timeout_ms, uint
 
 /* ---- backup ---- */
 
-/* Long enough for an election, short enough for a backup during an outage. */
-enum { LEADER_WAIT_MS = 5000 };
-
 struct transfer {
     struct invocation *invocation;
     uint64_t token, sequence;
-    uint64_t confirmed; /* revision that the backup must include; 0: no leader confirmed one */
+    uint64_t confirmed; /* revision that the backup must include; 0: --stale */
     struct target target;
     struct backup_rotation *rotation; /* NULL without --keep */
     char **command;            /* takes the saved backup elsewhere; may be NULL */
     bool command_has_written;  /* to standard output */
-    bool replaces_others;      /* so it must be current and verified */
+    bool replaces_others;      /* so it must be verified */
     struct backup_header header;
     struct backup_writer writer;
     struct buffer buffer;
@@ -97,13 +94,28 @@ static int say_local(struct invocation *invocation, const char *path, int error)
     return fail_local(invocation, "%s: %s", path, target_strerror(error));
 }
 
-/* Waits until the node has all acknowledged writes, if a leader can tell which those are. Returns
+static char *advise_stale(const struct transfer *transfer) {
+    const struct invocation *invocation = transfer->invocation;
+
+    if (transfer->rotation || invocation->arguments->command->run != run_backup)
+        return NULL; /* --stale is not allowed */
+    if (invocation->route->login.user)
+        return xstrdup(
+            "raftkvctl: A login needs a leader. Use an administrator's certificate instead, or "
+            "run this as root on the node's machine with --bus=system --node=NAME. Add --stale to "
+            "save what the node has.\n");
+    if (invocation->arguments->stale)
+        return NULL;
+    return xstrdup("raftkvctl: hint: To save what the node has, which may lack acknowledged "
+                   "writes, add --stale and name a new file.\n");
+}
+
+/* Waits until the node has all acknowledged writes. Only a leader can tell which those are. Returns
  * an exit status. */
-static int catch_up(struct transfer *transfer, bool require_leader) {
+static int catch_up(struct transfer *transfer) {
     struct transport *transport = transfer->invocation->transport;
     uint32_t timeout_ms = transfer->invocation->arguments->timeout_ms;
-    uint32_t leader_wait_ms = require_leader ? timeout_ms : MIN(timeout_ms, LEADER_WAIT_MS);
-    uint64_t deadline = transport_now() + leader_wait_ms;
+    uint64_t deadline = transport_now() + timeout_ms;
     struct failure failure = {0};
     int r;
 
@@ -113,14 +125,11 @@ static int catch_up(struct transfer *transfer, bool require_leader) {
     /* Over D-Bus the node does not know our deadline, and is still waiting for a leader. */
     if (r == ERROR_TIMEOUT || (r != 0 && transport_left(deadline) == 0))
         r = failure_set(&failure, ERROR_NO_LEADER, "No leader answered within %" PRIu32 " ms.",
-                        leader_wait_ms);
-    if (r == 0) {
-        progress_phase("waiting for the node to catch up");
-        catch_up_wait(transport, timeout_ms, transfer->confirmed);
-        return 0;
-    }
-    if (require_leader || r < 0 || r == ERROR_UNAUTHENTICATED)
+                        timeout_ms);
+    if (r != 0)
         return fail_call(transfer->invocation, r, NULL, &failure);
+    progress_phase("waiting for the node to catch up");
+    catch_up_wait(transport, timeout_ms, transfer->confirmed);
     return 0;
 }
 
@@ -372,7 +381,6 @@ static int finish(struct transfer *transfer, uint64_t keep) {
 static int save(struct transfer *transfer, const char *path) {
     struct invocation *invocation = transfer->invocation;
     const struct arguments *arguments = invocation->arguments;
-    bool require_leader = arguments->require_leader || transfer->replaces_others;
     int status, r = target_open(&transfer->target, path);
 
     if (transfer->replaces_others)
@@ -381,16 +389,14 @@ static int save(struct transfer *transfer, const char *path) {
         return say_local(invocation, transfer->target.path, r);
     if (!invocation->route->bus)
         skip_differing_nodes(transfer, invocation->route->endpoints);
-    status = arguments->stale ? 0 : catch_up(transfer, require_leader);
+    status = arguments->stale ? 0 : catch_up(transfer);
     if (status == 0 && transfer->rotation && !arguments->force)
         measure_room(transfer);
     if (status == 0)
         status = receive_all(transfer);
-    if (status == error_exit_status(ERROR_NO_LEADER) && invocation->route->login.user &&
-        !require_leader)
-        invocation->failure.advice = xstrdup(
-            "raftkvctl: A login needs a leader. Use an administrator's certificate instead, or "
-            "run this as root on the node's machine with --bus=system --node=NAME.\n");
+    if (transfer->confirmed == 0 && (status == error_exit_status(ERROR_NO_LEADER) ||
+                                     status == error_exit_status(ERROR_UNAVAILABLE)))
+        invocation->failure.advice = advise_stale(transfer);
     let_go(transfer);
     progress_phase("saving the backup");
     return status != 0 ? status : finish(transfer, arguments->keep);
@@ -427,9 +433,6 @@ static int back_up(struct invocation *invocation, const struct arguments *argume
     };
     int status = save(&transfer, rotation ? rotation->incomplete : arguments->positional[0]);
 
-    if (status == 0 && transfer.header.stale && !arguments->stale)
-        warning("no leader confirmed this backup, so it may lack acknowledged "
-                "writes. Use --require-leader to make this an error.");
     if (status == 0)
         show(invocation, &transfer);
     /* Scripts read the summary from standard error. */

@@ -577,11 +577,11 @@ const struct command commands[] = {
     {"backup", "FILE [-- COMMAND...]", "Save a backup to a file",
      "Writes a consistent copy of all data to FILE, or to standard output for \"-\", while writes "
      "continue. The backup holds every write that was acknowledged before the command started. "
-     "Without a leader it holds what the node has, and a warning is printed. FILE is replaced only "
-     "by a complete backup, and only its owner can read it. --timeout= applies to each step, not "
-     "to the whole backup. To restore it, use \"init --restore\". With --keep, a leader is "
-     "required, and the oldest backups are removed after the new one has been verified. Such a "
-     "backup fails rather than take disk space that the node needs, unless --force is given.\n\n"
+     "This needs a leader; --stale saves what the node has instead. FILE is replaced only by a "
+     "complete backup, and only its owner can read it. --timeout= applies to each step, not to the "
+     "whole backup. To restore it, use \"init --restore\". With --keep, the oldest backups are "
+     "removed after the new one has been verified. Such a backup fails rather than take disk space "
+     "that the node needs, unless --force is given.\n\n"
      "COMMAND gets the verified backup on standard input, to send it elsewhere. \"status\" counts "
      "the backup only if COMMAND succeeds, which is safer than a pipe.",
      OPTIONS(OPTION_KEEP, OPTION_REQUIRE_LEADER, OPTION_STALE, OPTION_FORCE), 1, INT_MAX,

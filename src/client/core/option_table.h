@@ -73,7 +73,7 @@ OPTION(OPTION_NONVOTER, bool, nonvoter, parse_flag, "nonvoter", NULL, "Add the n
 /* ---- backups and health ---- */
 
 OPTION(OPTION_REQUIRE_LEADER, bool, require_leader, parse_flag, "require-leader", NULL,
-       "Fail if there is no leader")
+       "Fail if there is no leader (the default)")
 OPTION(OPTION_KEEP, uint64_t, keep, parse_number, "keep", "NUMBER",
        "Treat FILE as a directory, and keep this many backups in it", .repeat = REPEAT_OVERRIDES)
 OPTION(OPTION_RETENTION, uint64_t, retention_ms, parse_span, "retention", "TIME",

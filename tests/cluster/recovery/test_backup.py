@@ -340,7 +340,7 @@ def test_check_shows_when_a_backup_was_taken(cluster, saved):
     assert run(RAFTKVCTL, "check", file).stdout.endswith("written by raftkv made by a test\n")
 
 
-def test_a_backup_without_a_leader_warns_or_fails(make_cluster):
+def test_a_backup_without_a_leader_needs_stale(make_cluster):
     cluster = make_cluster(2)
     cluster.wait_until_all_are_equal()
     leader, (node,) = cluster.leader(), cluster.followers()
@@ -348,13 +348,13 @@ def test_a_backup_without_a_leader_warns_or_fails(make_cluster):
     file = cluster.directory / "backup"
     for way in ([f"--endpoints={node.client_address}"], [f"--bus={cluster.bus.address}", f"--node={node.name}"]):
         file.write_bytes(b"newer")
-        result = run(RAFTKVCTL, *way, "--timeout=200ms", "backup", "--require-leader", file)
-        assert result.returncode == NO_LEADER and file.read_bytes() == b"newer"
-        result = run(RAFTKVCTL, *way, "backup", file)
-        assert result.returncode == 0 and "warning: no leader" in result.stderr
-        assert run(RAFTKVCTL, "check", file).stdout.endswith(", possibly stale\n")
+        for target in [file], [file, "--require-leader"], ["-"], [file, "--", "true"]:
+            result = run(RAFTKVCTL, *way, "--timeout=200ms", "backup", *target)
+            assert (result.returncode, result.stdout) == (NO_LEADER, "") and "add --stale" in result.stderr
+            assert file.read_bytes() == b"newer"
         result = run(RAFTKVCTL, *way, "backup", "--stale", file)
         assert result.stdout.endswith(", possibly stale\n") and result.stderr == ""
+        assert run(RAFTKVCTL, "check", file).stdout.endswith(", possibly stale\n")
     assert ctl(node, "backup", "--stale", "--require-leader", file).returncode == USAGE
 
 
@@ -378,10 +378,10 @@ def test_a_backup_waits_for_a_node_that_lags_behind_the_leader(cluster, saved):
     node, file = cluster.leader(), saved / "backup"
     with node.client() as client, closing(LaggingNode(node, client.put(b"early", b"").revision + 50)) as lagging:
         command = [RAFTKVCTL, f"--endpoints={lagging.address}", "backup", file]
-        result = run(*command, "--require-leader", "--timeout=1")
+        result = run(*command, "--timeout=1")
         assert result.returncode in (TIMEOUT, NO_LEADER) and files(saved) == []  # the latter on a slow machine
         lagging.requests.clear()
-        with subprocess.Popen([*command, "--require-leader", f"--timeout={LIMIT}"], env=environment()) as process:
+        with subprocess.Popen([*command, f"--timeout={LIMIT}"], env=environment()) as process:
             wait_until("it waits", lambda: sum(request.list.stale for request in lagging.requests) > 1)
             write(node, 50, 1, prefix=b"late/")
         assert process.returncode == 0
