@@ -40,8 +40,47 @@ static int write_backup(struct replay *replay, int fd, struct failure *failure) 
     return merge_write(&replay->merge, &replay->base, &header, fd, failure);
 }
 
-/* Writes the state at the end of the route to `fd`. Writes nothing if the route is blocked. */
-static int replay_route(struct archive *archive, struct route *route, int fd,
+/* Finds the last span before the timeline of `base` that is of another cluster, or else the last
+ * span before that timeline. */
+static bool find_earlier_span(const struct archive *archive, const struct archive_file *base,
+                              struct archive_span *ret) {
+    size_t count;
+    _cleanup_free_ struct archive_span *spans = archive_spans(archive, &count);
+    const struct archive_span *other = NULL;
+
+    for (size_t i = 0; i < count; i++)
+        if (spans[i].timeline < base->timeline &&
+            (!other || other->cluster_id == base->cluster_id ||
+             spans[i].cluster_id != base->cluster_id))
+            other = &spans[i];
+    if (other)
+        *ret = *other;
+    return other;
+}
+
+/* The newest cluster may come from a node that has lost its data and created an empty one. So its
+ * end is the default point only if it replaces the cluster before it. */
+static int check_default_point(const struct archive *archive, const struct route *route,
+                               const struct backup_header *header, struct failure *failure) {
+    struct archive_span other;
+
+    if (!find_earlier_span(archive, &route->base, &other) ||
+        other.cluster_id == route->base.cluster_id ||
+        cluster_ids_have(&header->replaces, other.cluster_id))
+        return 0;
+    return failure_set(
+        failure, ERROR_INVALID_ARGUMENT,
+        "The archive's end is ambiguous: cluster %016" PRIx64 " ends at revision %" PRIu64
+        " (%s), but does not replace cluster %016" PRIx64 ", which ends at revision %" PRIu64
+        " (%s). Name a revision or a time; \"raftkvctl check\" lists them.",
+        route->base.cluster_id, route->position.revision,
+        moment_format((int64_t)route->position.time).text, other.cluster_id, other.last.revision,
+        moment_format((int64_t)other.last.time).text);
+}
+
+/* Writes the state at the end of the route to `fd`. Writes nothing if the route is blocked.
+ * `is_default`: no point was named. */
+static int replay_route(struct archive *archive, struct route *route, bool is_default, int fd,
                         const struct backup_context *context, struct archive_position *ret,
                         struct failure *failure) {
     _cleanup_(replay_deinit) struct replay replay = {
@@ -57,6 +96,8 @@ static int replay_route(struct archive *archive, struct route *route, int fd,
     route->blocked = base->health == ARCHIVE_DAMAGED;
     if (r == 0)
         r = route_follow(archive, route, context, take_change, &replay, failure);
+    if (r == 0 && is_default)
+        r = check_default_point(archive, route, &replay.base.summary.header, failure);
     if (r != 0)
         return r;
     if (route->until.revision > 0)
@@ -87,21 +128,12 @@ static uint64_t last_revision_of(const struct archive *archive, const struct arc
     return last;
 }
 
-/* Warns if the archive has timelines before that of `base`. The newest timeline may come from a
- * node that has lost its data and created an empty cluster. */
+/* Warns if the archive has timelines before that of `base`. */
 static void warn_of_other_timelines(const struct archive *archive, const struct archive_file *base,
                                     const struct backup_context *context) {
-    size_t count;
-    _cleanup_free_ struct archive_span *spans = archive_spans(archive, &count);
-    const struct archive_span *other = NULL;
+    struct archive_span other;
 
-    /* Pick the last span of another cluster, or else the last span of another timeline. */
-    for (size_t i = 0; i < count; i++)
-        if (spans[i].timeline < base->timeline &&
-            (!other || other->cluster_id == base->cluster_id ||
-             spans[i].cluster_id != base->cluster_id))
-            other = &spans[i];
-    if (!other)
+    if (!find_earlier_span(archive, base, &other))
         return;
     backup_warn(
         context,
@@ -109,9 +141,9 @@ static void warn_of_other_timelines(const struct archive *archive, const struct 
         ". An earlier one, with cluster ID %016" PRIx64 ", ends at revision %" PRIu64
         " (%s). To use another, name one of its times or revisions; \"raftkvctl check\" lists "
         "them.",
-        other->cluster_id == base->cluster_id ? "timelines, with gaps between them" : "clusters",
-        base->cluster_id, other->cluster_id, other->last.revision,
-        moment_format((int64_t)other->last.time).text);
+        other.cluster_id == base->cluster_id ? "timelines, with gaps between them" : "clusters",
+        base->cluster_id, other.cluster_id, other.last.revision,
+        moment_format((int64_t)other.last.time).text);
 }
 
 /* ---- steps of the clock ---- */
@@ -262,7 +294,7 @@ int archive_replay(const char *path, struct point point, int fd,
             r = find_route(&archive, point, context, &route, failure);
         if (r != 0)
             return r;
-        r = replay_route(&archive, &route, fd, context, &position, failure);
+        r = replay_route(&archive, &route, point_is_empty(point), fd, context, &position, failure);
         if (!route.blocked)
             break;
         backup_warn(context, "%s", failure->message);

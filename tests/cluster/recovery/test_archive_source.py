@@ -126,13 +126,14 @@ def test_an_archive_of_several_clusters_keeps_them_and_their_leases_apart(make_c
     result = revert(f"--to={point}")
     assert result.returncode == INCOMPLETE and result.stdout.count("from another cluster") == 3
     new_id = node.status().cluster_id
+    for command in ["import", archiver.place], ["diff", "--prefix=", f"--source={archiver.place}"]:
+        assert "InvalidArgument: The archive's end is ambiguous" in ctl(node, *command).stderr
 
     node.stop()
     node.wipe()
-    said = raftkvd(node, f"--restore={archiver.place}")
-    assert f"several clusters. This is the end of the newest, with cluster ID {new_id:016x}" in said
-    assert f"{old_id:016x}, ends at revision {point} " in said and "left out" not in said
-    node.wipe()
+    said = raftkvd(node, f"--restore={archiver.place}", status=1)
+    assert f"ambiguous: cluster {new_id:016x} ends at" in said and not node.data.exists()
+    assert f"does not replace cluster {old_id:016x}, which ends at revision {point} " in said
     said = raftkvd(node, f"--restore={archiver.place}", f"--until={point - 1}")
     assert "several" not in said and f"goes on to revision {point};" in said
     node.start()
