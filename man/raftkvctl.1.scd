@@ -130,7 +130,7 @@ refusals, and what *--force* overrides.
 	*--restore*=_PATH_
 		Start with the keys, leases, users and roles of this backup or archive, which is verified first. Without *--authority*=,
 		*init* uses the CA of this machine. If the machine has no CA, *init* creates one and lists the users who must be invited
-		again.
+		again. One of *--replace*, *--copy* and *--rehearse* is required, unless the data comes from etcd.
 
 		If an unfinished run has already restored the data, repeat it with the same data: *init* refuses a different backup, or an
 		*--until*= that selects a different revision. Even with *--force*, *init* refuses to restore while a running cluster lists
@@ -144,8 +144,7 @@ refusals, and what *--force* overrides.
 
 	*--replace*
 		With *--restore*=, replace the original cluster, from which the backup was taken. If both clusters have the same CA, a
-		client that has reached the new cluster refuses the original from then on. This is the default, with a warning, if the
-		original does not answer.
+		client that has reached the new cluster refuses the original from then on.
 
 	*--copy*
 		With *--restore*=, create a second cluster that replaces none, as for staging.

@@ -145,7 +145,7 @@ class Site:
         """Rehearses on the retired machine, where configuration management has enabled the singleton
         again."""
         host = self.retired
-        restore = f'raftkvctl init --restore="$(ls /var/backups/raftkv/{host.name}/* | tail -n 1)"'
+        restore = f'raftkvctl init --rehearse --restore="$(ls /var/backups/raftkv/{host.name}/* | tail -n 1)"'
         host.run("mount", "--types=tmpfs", "--options=mode=755", "data", "/var/lib/raftkv")
         host.run("systemctl", "enable", NGINX)
         refusal = host.fails("sh", "-c", restore).output

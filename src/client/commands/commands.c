@@ -43,8 +43,8 @@ const struct command commands[] = {
      "The name and address default to this machine's. Others connect to the first --address.\n\n"
      "With --restore, the cluster starts with the data of a backup or an archive; - is standard "
      "input. With the saved CA in --authority, applications keep their certificates. --force sets "
-     "existing data aside. Without --replace, --copy or --rehearse, it replaces the original "
-     "unless that answers.",
+     "existing data aside. A restore needs one of --replace, --copy and --rehearse, unless the "
+     "data comes from etcd.",
      OPTIONS(OPTIONS_OF_NEW_NODE, OPTION_NODE_NAME, OPTION_LIFETIME, OPTION_DIRECTORY,
              OPTION_RESTORE, OPTION_RESTORE_UNTIL, OPTION_SAVED_AUTHORITY, OPTION_RESTORE_MINIMUM,
              OPTION_CONTINUE_REVISIONS, OPTION_REPLACE, OPTION_COPY, OPTION_REHEARSE, OPTION_FORCE),

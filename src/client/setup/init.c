@@ -287,8 +287,6 @@ static int set_up(struct new_node *node, const char *own_directory) {
     if (node->survey.unfinished == SETUP_INIT && node->survey.data != DATA_NONE)
         expect_open_cluster();
     r = new_node_decide(node, examine(&restore, own_directory));
-    if (r == 0 && restores)
-        r = restore_rule_out_clone(&restore, own_directory);
     if (r != 0)
         return r;
     if (node->plan.steps == 0) {

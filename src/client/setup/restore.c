@@ -333,6 +333,7 @@ int restore_examine_source(struct restore *restore) {
     else
         r = compare_source(restore);
     node->survey.has_roles = has_note(node, HAS_ROLES);
+    node->survey.has_original = !has_note(node, NO_ORIGINAL);
     examine_authority(restore, authority.certificate);
     if (!restore->summary.header.settings.is_known)
         examine_settings(node);
@@ -398,45 +399,6 @@ void restore_examine_cluster(struct restore *restore, const char *own_directory,
 
 /* ---- changes ---- */
 
-int restore_rule_out_clone(struct restore *restore, const char *own_directory) {
-    struct new_node *node = restore->node;
-    const struct survey *survey = &node->survey;
-    int r;
-
-    if (survey->intent != INTENT_UNKNOWN || !survey->answers || survey->cluster != CLUSTER_ALONE ||
-        !(node->plan.steps & STEP_MOVE_DATA) ||
-        !machine_lacks_address(node->options.client_address))
-        return 0;
-    r = former_stop_node(node);
-    if (r != 0)
-        return r;
-    restore_examine_cluster(restore, own_directory, NULL);
-    return new_node_decide(node, 0);
-}
-
-static void report_guess(const struct new_node *node) {
-    const struct survey *survey = &node->survey;
-    const char *reason = "no majority of the original answers";
-
-    if (survey->written_as != INTENT_UNKNOWN || (survey->unfinished && survey->was_rehearsal))
-        reason = "the unfinished run has chosen that";
-    else if (survey->original_serves)
-        reason = "a majority of the original answers";
-    else if (survey->original_may_serve)
-        reason = "a server that cannot be identified answers at a member's address";
-    if (node->plan.steps & STEP_REPLACE_CLUSTER)
-        warning(
-            "Assuming --replace, because %s. If both clusters have the same CA, clients of this "
-            "one will refuse the original. For a copy, restore again with --copy --force before "
-            "they connect. Tests of a backup need --rehearse.",
-            reason);
-    else
-        warning("Assuming --copy, because %s. Clients keep using the original. To replace it, stop "
-                "its members, "
-                "%sand restore again with --replace --force.",
-                reason, node->plan.steps & STEP_REHEARSE ? "end this rehearsal, " : "");
-}
-
 void restore_begin(const struct restore *restore) {
     const struct new_node *node = restore->node;
     struct task *task = node->task;
@@ -444,8 +406,6 @@ void restore_begin(const struct restore *restore) {
      * warnings recommend would go to the real cluster. */
     bool warns = !(node->plan.steps & STEP_REHEARSE) && node->survey.intent != INTENT_COPY;
 
-    if (node->survey.intent == INTENT_UNKNOWN && !has_note(node, NO_ORIGINAL))
-        report_guess(node);
     if (node->survey.intent == INTENT_COPY &&
         (node->survey.names_authority || node->survey.current_ca == EVIDENCE_FOR))
         warning("A copy with the original's CA can issue certificates for the original.");

@@ -30,16 +30,6 @@ int restore_examine_source(struct restore *restore);
  * a member: pass its IP address as `caller`, and otherwise NULL. */
 void restore_examine_cluster(struct restore *restore, const char *own_directory,
                              const char *caller);
-/*
- * Checks whether this machine is a clone of a running machine that is the only voter of its
- * cluster.
- *
- * A node that advertises an address that this machine does not have is either a clone or behind
- * NAT. To tell which, this function stops the local node, as the restore would do anyway. If the
- * advertised address still answers, the original is running there. The function then updates
- * node->plan with the result.
- */
-int restore_rule_out_clone(struct restore *restore, const char *own_directory);
 /* Reports the backup's contents, cluster and date, and warns of later changes that the restore
  * undoes. Call it once the plan is accepted. */
 void restore_begin(const struct restore *restore);

@@ -122,7 +122,6 @@ static void note_other(struct search *search, const struct contact *contact,
     if (state == SURVIVOR_LOST || state == SURVIVOR_EMPTY)
         return;
     if (state != SURVIVOR_UNVERIFIED || !contact->hangs) {
-        survey->original_may_serve |= state == SURVIVOR_UNVERIFIED;
         endpoint_list_merge(&search->running, name);
         found(search, &survey->others_run, HAZARD_ORIGINAL_RUNNING, search->running);
     }
@@ -339,7 +338,7 @@ static bool search_once(struct survivors *survivors, struct new_node *node) {
     survey->answers = own;
     survey->has_newer = survey->has_newer_damaged = survey->others_run = false;
     survey->has_moved = survey->has_unverified = survey->has_vanished = false;
-    survey->original_serves = survey->original_may_serve = false;
+    survey->original_serves = false;
     search.knows_log = member;
     if (member) {
         search.intact = search.damaged = (struct log_end){member->last_term, member->last_index};

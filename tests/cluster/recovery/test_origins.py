@@ -105,7 +105,7 @@ def test_recover_counts_the_writes_that_only_the_log_has_and_a_refused_restore_n
     cluster_id = first.ok("status")["members"][0]["cluster_id"]
     stop(first, second)
     first.launch(first.name)
-    refused = first.ctl("init", f"--restore={directory}/backup", wrapper=later)
+    refused = first.ctl("init", "--replace", f"--restore={directory}/backup", wrapper=later)
     assert "[data]" in refused.stderr
     assert_origin(refused.stderr, cluster_id)
     with first.terminal("recover") as terminal:

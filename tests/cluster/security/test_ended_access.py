@@ -392,7 +392,7 @@ def test_a_restore_keeps_earlier_revocations_and_names_the_access_that_returns(n
     def begin_restore(*words):
         purge(member)
         write(member.etc / "db-1.conf.d/allow.conf", "[TLS]", "ClientCertificates=allow")
-        return member.ctl("init", f"--authority={saved}", *words)
+        return member.ctl("init", "--replace", f"--authority={saved}", *words)
 
     assert "[open-port]" in begin_restore(f"--restore={directory}/open").stderr
     message = refusal(begin_restore(f"--restore={directory}/backup"), 0)

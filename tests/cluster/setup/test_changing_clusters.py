@@ -34,13 +34,13 @@ def init_beside_another_node(machine, network):
 
 
 def restore(machine, network):
-    machine.ok("init", f"--restore={machine.directory}/backup", "--force")
+    machine.ok("init", "--replace", f"--restore={machine.directory}/backup", "--force")
 
 
 def restore_after_purge(machine, network):
     saved = shutil.copytree(machine.etc / "authority", machine.directory / "authority")
     purge(machine)
-    machine.ok("init", f"--restore={machine.directory}/backup", f"--authority={saved}")
+    machine.ok("init", "--replace", f"--restore={machine.directory}/backup", f"--authority={saved}")
 
 
 def begin_to_recover(machine, network):
@@ -72,7 +72,7 @@ def restart(*machines):
 
 def restore_elsewhere(network, machine):
     new, authority = network.add(), machine.etc / "authority"
-    command = ["init", f"--restore={machine.directory}/backup", f"--authority={authority}", "--force"]
+    command = ["init", "--replace", f"--restore={machine.directory}/backup", f"--authority={authority}", "--force"]
     new.ok(*command)
     new.launch(new.name)
     new.ok(*command)

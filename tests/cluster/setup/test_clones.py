@@ -99,7 +99,6 @@ class ObedientUser:
         result = run(*machine.enter, machine.raftkvctl, *words, variables=machine.variables)
         print(f"{machine.name}#", *words, f"\n{result.stdout}{result.stderr}")
         assert result.returncode != 2, "the command is invalid"
-        assert "Assuming --replace" not in result.stderr
         return result.stdout + result.stderr
 
     def run(self, *words):
@@ -198,7 +197,7 @@ def test_commands_on_a_clone_whose_node_runs_reach_that_node(originals):
     assert "No member trusts the old CA" in user.type(user.copy, "certificate", "rotate", "--stolen")
     original.assert_untouched()
     original.clone(original.first, ["running"])
-    user.run("init", f"--restore={original.backup}", "--force")
+    user.run("init", "--copy", f"--restore={original.backup}", "--force")
     original.assert_untouched()
 
 

@@ -104,7 +104,7 @@ def test_old_data_on_another_mount_is_synced_in_its_new_place_before_it_is_remov
     log.symlink_to(log.rename(directory / "log"))
     trace = directory / "programs"
     strace = ["strace", "--follow-forks", "--successful-only", "-s999", "--trace=execve", f"--output={trace}"]
-    restore = ["init", "--force", f"--restore={directory / 'backup'}"]
+    restore = ["init", "--replace", "--force", f"--restore={directory / 'backup'}"]
     first.ctl(*restore, wrapper=strace, ASAN_OPTIONS="detect_leaks=0")
     assert re.findall(r'\["(cp|mv|sync|rm)",.*/log[/"]', trace.read_text()) == ["cp", "sync", "rm", "sync"]
     assert_old_data_is_sound(first)
@@ -168,7 +168,7 @@ def test_a_restore_and_a_join_follow_a_recovery_that_has_failed(network, directo
     for member in members:
         damage(member)
         assert "--salvage" in refusal(member.ctl("recover", "--yes", "--force"), 1)
-    set_up(first, "init", f"--restore={directory}/backup", "--force")
+    set_up(first, "init", "--replace", f"--restore={directory}/backup", "--force")
     set_up(second, "join", first.ok("invite", second.name)["token"])
     assert second.ok("get", "key")["value"] == "value"
     for member in members:
@@ -238,11 +238,11 @@ def test_a_cluster_is_rebuilt_from_a_backup_with_or_without_its_ca(network, dire
     assert "last backup or archived point is" in status_on_terminal(second)
     stop(second)
 
-    restore = ["init", f"--restore={directory}/backup"]
+    restore = ["init", "--replace", f"--restore={directory}/backup"]
     assert "--force" in refusal(first.ctl(*restore), ALREADY_EXISTS)
     purge(first)
     (directory / "cut").write_bytes((directory / "backup").read_bytes()[:-9])
-    assert first.ctl("init", f"--restore={directory}/cut").returncode != 0
+    assert first.ctl("init", "--replace", f"--restore={directory}/cut").returncode != 0
     assert "no ca.key" in refusal(first.ctl(*restore, f"--authority={directory}"), NOT_FOUND)
     assert "require --restore" in refusal(first.ctl("init", f"--authority={saved}"), USAGE)
     assert list(first.etc.iterdir()) == []
@@ -275,9 +275,9 @@ def test_a_cluster_is_set_back_to_a_point_of_its_archive(network, directory):
     archiver.terminate()
     archiver.wait(LIMIT)
     stop(first)
-    words = ["init", f"--restore={archive}", f"--until={good}", "--force"]
+    words = ["init", "--replace", f"--restore={archive}", f"--until={good}", "--force"]
     interrupt(first, *words)
-    assert f"--until={good}." in refusal(first.ctl(*words[:2], "--force"), ALREADY_EXISTS)
+    assert f"--until={good}." in refusal(first.ctl(*words[:3], "--force"), ALREADY_EXISTS)
     finish(first, *words)
     assert first.ok("get", "key")["value"] == "good"
     assert_old_data_is_sound(first)
@@ -289,7 +289,7 @@ def test_an_unfinished_restore_never_passes_for_that_of_another_backup(network, 
         first.ok("put", "key", name)
         first.ok("backup", directory / name)
     stop(first)
-    early, late = (["init", "--force", f"--restore={directory / name}"] for name in ("early", "late"))
+    early, late = (["init", "--replace", "--force", f"--restore={directory / name}"] for name in ("early", "late"))
     assert killed_at(first, "wait4", 1, *late)
     first.ok(*early)
     first.ok(*early)
@@ -309,7 +309,7 @@ def test_a_restore_does_not_replace_the_ca_of_the_machine(network, directory):
     saved = shutil.copytree(first.etc / "authority", directory / "saved")
     first.ok("certificate", "rotate", "--yes", "--stolen")
     stop(first)
-    restore = ["init", f"--restore={directory}/backup", "--force"]
+    restore = ["init", "--replace", f"--restore={directory}/backup", "--force"]
     assert "holds another CA" in refusal(first.ctl(*restore, f"--authority={saved}"), ALREADY_EXISTS)
     assert "last copy" in refusal(first.ctl("certificate", "authority"), ALREADY_EXISTS)
     (first.etc / "authority/ca.crt").unlink()

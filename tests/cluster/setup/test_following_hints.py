@@ -129,7 +129,7 @@ def test_a_survivor_that_does_not_sign(administrator):
     (first.authority / "ca.key").chmod(0o600)
     wait_until("it is down", lambda: not administrator.observe())
     [backup] = administrator.backups
-    restore = "init", f"--restore={backup.path}", "--force"
+    restore = "init", "--replace", f"--restore={backup.path}", "--force"
     follow(administrator, "name_own_ca", first, *restore, backup=backup)
     (first.authority / "ca.key").unlink()
     follow(administrator, "complete_ca", first, *restore, backup=backup)

@@ -55,9 +55,10 @@ def test_a_restore_is_refused_on_a_member_of_a_running_cluster_but_not_elsewhere
         set_up(machine, "join", first.ok("invite", machine.name)["token"])
     first.ok("backup", directory / "backup")
     saved = shutil.copytree(first.etc / "authority", directory / "saved")
-    restore = ["init", f"--restore={directory}/backup", f"--authority={saved}"]
+    source = ["init", f"--restore={directory}/backup", f"--authority={saved}"]
+    restore = [*source[:2], "--replace", source[2]]
 
-    rehearsal = [*restore, "--name=db-1", "--continue-revisions", "--min-revision=5000"]
+    rehearsal = [*source, "--copy", "--name=db-1", "--continue-revisions", "--min-revision=5000"]
     assert "1 to 2^52" in refusal(spare.ctl(*restore, f"--min-revision={2**52 + 1}"), USAGE)
     assert "require --restore" in refusal(spare.ctl("init", "--continue-revisions"), USAGE)
     assert warned(spare, *rehearsal) == {"original-running"}
@@ -74,11 +75,11 @@ def test_a_restore_is_refused_on_a_member_of_a_running_cluster_but_not_elsewhere
     third.ok("list")
     stop(third)
     purge(third)
-    assert running & refused(third, "init", f"--restore={directory}/alone", restore[-1], "--force")
+    assert running & refused(third, "init", "--replace", f"--restore={directory}/alone", restore[-1], "--force")
     assert running & refused(third, *restore, "--force")
 
     stop(first, second)
-    set_up(first, *restore[:2], "--force")
+    set_up(first, *restore[:3], "--force")
     assert "other-cluster" in refused(second, *restore, "--force")
     assert "second-cluster" in refused(third, *restore)
 
@@ -96,7 +97,7 @@ def test_a_member_that_hangs_is_not_taken_for_lost(network, directory):
     finally:
         first.nodes[first.name].send_signal(signal.SIGCONT)
     stop(first, second)
-    set_up(second, *restore)
+    set_up(second, *restore, "--replace")
 
 
 def test_a_member_that_has_missed_a_rotation_creates_no_cluster(network, directory):
@@ -108,9 +109,9 @@ def test_a_member_that_has_missed_a_rotation_creates_no_cluster(network, directo
     first.ok("member", "remove", second.name)
     first.ok("certificate", "rotate", "--yes", "--stolen")
     second.launch(second.name)
-    restore = ["init", f"--restore={directory}/backup"]
+    restore = ["init", f"--restore={directory}/backup", "--replace"]
     assert "unverified-member" in refused(second, *RECOVER)
-    assert "unverified-member" in refused(second, *restore, "--force")
+    assert "unverified-member" in refused(second, *restore[:2], "--force")
     stop(second)
     set_up(second, "join", first.ok("invite", second.name)["token"])
     stop(first, second)
@@ -136,7 +137,7 @@ def test_a_backup_knows_its_ca_its_ports_and_the_lifetime(network, directory):
 
     def restore(backup, ca):
         purge(first)
-        return ["init", f"--restore={directory / backup}", f"--authority={directory / ca}.ca"]
+        return ["init", "--replace", f"--restore={directory / backup}", f"--authority={directory / ca}.ca"]
 
     assert refused(first, *restore("new", "old")) == {"replaced-ca"}
     assert warned(first, *restore("old", "new")) == set()
@@ -172,7 +173,7 @@ def test_a_restore_from_an_archive_warns_only_of_a_ca_that_the_cluster_lacked_at
         return repeat(ca, *words)
 
     def repeat(ca, *words):
-        result = first.ctl("init", f"--restore={archiver.place}", f"--authority={directory / ca}", *words)
+        result = first.ctl("init", "--replace", f"--restore={archiver.place}", f"--authority={directory / ca}", *words)
         assert result.stderr.count("The data is that of") <= 1
         return result.returncode, "-ca]" in result.stderr, "stolen" in result.stderr
 
@@ -195,7 +196,7 @@ def test_a_restore_warns_of_what_a_backup_does_not_record(network, directory):
     saved = shutil.copytree(first.etc / "authority", directory / "saved")
     stop(first)
     purge(first)
-    restore = ["init", f"--restore={directory}/backup", f"--authority={saved}"]
+    restore = ["init", "--replace", f"--restore={directory}/backup", f"--authority={saved}"]
     assert warned(first, *restore) == {"unverified-ca", "default-settings"}
     first.launch(first.name)
     result = first.ctl(*restore)
@@ -209,7 +210,7 @@ def test_a_restore_with_an_expired_ca_gives_advice_that_works(network, directory
     stop(first)
     clock = write(directory / "clock", 3660 * 86400)
     first.enter = [*first.enter, *with_wrong_clock(clock)]
-    restore = ["init", f"--restore={directory}/backup", "--force"]
+    restore = ["init", "--replace", f"--restore={directory}/backup", "--force"]
     assert "move /etc/raftkv/authority aside" in first.ctl(*restore).stderr
     saved = shutil.move(first.etc / "authority", directory / "saved")
     assert "leave out --authority=" in first.ctl(*restore, f"--authority={saved}").stderr
@@ -291,7 +292,7 @@ def test_root_adds_the_administrator_that_a_backup_lacks(network, directory):
     for words in ["user", "remove", "admin"], ["backup", directory / "backup"]:
         first.ok("--bus=system", "--node=db-1", *words)
     stop(first)
-    restore = ["init", f"--restore={directory}/backup", "--force"]
+    restore = ["init", "--replace", f"--restore={directory}/backup", "--force"]
     first.ok(*restore)
     first.launch(first.name)
     hint = re.search('Add one with "raftkvctl (.*?) ROLE"', first.ctl(*restore).stderr)
@@ -305,7 +306,7 @@ def test_a_restore_says_if_the_node_does_not_use_the_ca(network, directory):
     stop(machine)
     file = machine.etc / f"{machine.name}.conf"
     file.write_text(re.sub("SigningDirectory=.*\n", "", file.read_text()))
-    result = machine.ctl("init", f"--restore={directory}/backup", "--force")
+    result = machine.ctl("init", "--replace", f"--restore={directory}/backup", "--force")
     assert result.returncode == 0 and "ignores the CRL there. Set SigningDirectory=" in result.stderr
     assert "without SigningDirectory=" in machine.ctl("certificate", "revoke", "user", "admin").stderr
 
@@ -318,7 +319,7 @@ def test_the_comments_in_the_file_of_a_node_do_not_matter(network, directory):
     assert "already set up" in first.ok("init")["steps"][0]
     first.ok("backup", directory / "backup")
     stop(first, second)
-    set_up(first, "init", f"--restore={directory}/backup", "--force")
+    set_up(first, "init", "--replace", f"--restore={directory}/backup", "--force")
     set_up(second, "join", first.ok("invite", second.name)["token"])
     assert warned(second, "leave", "--yes") == set()
     assert [path.name for path in files(second)] == ["patient.conf"]

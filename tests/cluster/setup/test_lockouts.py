@@ -78,7 +78,7 @@ def test_root_outlasts_a_certificate_from_a_clock_that_was_ahead(network):
     member.ok("backup", backup)
     member.stop(member.name)
     enter, member.enter = member.enter, [*member.enter, *clock(member, 2 * 86400)]
-    set_up(member, "init", f"--restore={backup}", "--force")
+    set_up(member, "init", "--replace", f"--restore={backup}", "--force")
     member.stop(member.name)
     member.enter = enter
     member.launch(member.name)

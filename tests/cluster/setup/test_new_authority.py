@@ -337,7 +337,7 @@ def test_a_restored_cluster_finishes_the_rotation_that_was_saved_with_its_ca(net
     first.stop(first.name)
     saved = (first.etc / "authority").rename(directory / "saved")
     shutil.rmtree(first.etc / first.name)
-    restore = ["init", f"--restore={directory}/backup", f"--authority={saved}", "--force"]
+    restore = ["init", "--replace", f"--restore={directory}/backup", f"--authority={saved}", "--force"]
     first.ok(*restore)
     first.launch(first.name)
     assert any("certificate rotate" in step for step in first.ok(*restore)["steps"])

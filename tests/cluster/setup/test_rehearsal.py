@@ -59,8 +59,8 @@ def guide(network, directory):
 
 @pytest.mark.parametrize("user, role", [("admin", "admin"), ("shop", "app")])
 def test_a_rehearsal_leaves_the_backup_host_as_it_was(network, guide, user, role):
-    """The user admin follows the guide while the cluster is down. For another user, raftkvctl has to detect
-    by itself that the restore is a rehearsal."""
+    """The user admin follows the guide while the cluster is down. Another user asks for a copy, which
+    becomes a rehearsal on a client."""
     host = add_user(network, guide.member, user, role)
     before, home = files_of(host.home, host.etc, host.data), files_of(host.home)
     if user == "admin":
@@ -70,7 +70,7 @@ def test_a_rehearsal_leaves_the_backup_host_as_it_was(network, guide, user, role
         host.ok("certificate", "rotate", "--stolen", "--yes")
         shutil.rmtree(*host.etc.glob("authority.former-*"))
     else:
-        guide.restore.remove("--rehearse")
+        guide.restore[guide.restore.index("--rehearse")] = "--copy"
         guide.begin(host, "--force", "--address=192.0.2.12", f"--directory={host.data}/keys")
         host.ok("--endpoints=192.0.2.12:4721", "user", "list", RAFTKV_TLS=f"{host.data}/keys")
         # The backup lacks this user, so the get is refused. Even the refusal would tell the client of any
@@ -91,21 +91,6 @@ def test_a_rehearsal_keeps_the_machines_own_copy_of_the_ca(network, guide):
     guide.begin(host)
     guide.end(host)
     assert without_issued(files_of(authority)) == without_issued(before)
-
-
-def test_without_the_option_a_spare_with_the_ca_gets_the_usual_ports_and_certificate(network, guide):
-    host = network.add()
-    shutil.copytree(guide.member.etc / "authority", host.etc / "authority")
-    before = files_of(host.home, host.etc)
-    guide.restore.remove("--rehearse")
-    host.ok(*guide.restore, "--address=192.0.2.12")
-    host.launch("test")
-    host.ok(*guide.restore, "--address=192.0.2.12")
-    assert re.search("(?m)^ListenEtcd=.*:2379", (host.etc / "test.conf").read_text())
-    tls = str(host.home / ".config/raftkv")
-    assert host.ok("--endpoints=192.0.2.12:4711", "get", "app/colour", RAFTKV_TLS=tls)["value"] == "blue"
-    guide.end(host)
-    assert without_issued(files_of(host.home, host.etc)) == without_issued(before)
 
 
 def test_a_rehearsal_serves_locks_and_pulls_only_to_commands_that_name_it(network, guide):
@@ -129,6 +114,7 @@ def test_a_member_rehearses_only_with_a_second_node(guide):
 
 def test_a_real_restore_does_not_take_over_a_forgotten_rehearsal(network, guide):
     host, real = network.add(), [word for word in guide.restore if word not in ("--rehearse", "--name=test")]
+    real.append("--replace")
     guide.begin(host)
     stop(guide.member)
     for options in [], ["--force"]:

@@ -1,5 +1,4 @@
-"""A restored cluster either replaces the original or is a copy of it. The user specifies which, or else the
-command points out the choice."""
+"""A restored cluster either replaces the original or is a copy of it. The user specifies which."""
 
 import re
 import shutil
@@ -10,7 +9,7 @@ from contextlib import contextmanager
 
 from documents import examples
 from lib.cluster import RAFTKVCTL, run
-from lib.machines import add_user, form_cluster, purge, refusal, stop
+from lib.machines import add_user, files_of, form_cluster, purge, refusal, stop
 from lib.processes import start_child
 from lib.residents import REFUSAL
 from lib.restores import cluster_of, finish, replaced_by
@@ -18,7 +17,7 @@ from lib.small_disks import needs_mounts
 
 pytestmark = needs_mounts
 
-USAGE, ALREADY_EXISTS = 2, 13
+USAGE, INVALID_ARGUMENT, ALREADY_EXISTS = 2, 11, 13
 ORIGINAL = "192.0.2.11:4711"
 # Proxies without a node behind them: two that hang, one that closes, and one that sends an error.
 PROXIES = """
@@ -60,7 +59,7 @@ def test_replace_wins_over_a_running_original_and_can_be_abandoned(network, dire
     host, restore = add_user(network, original, "admin", "admin"), back_up(original, directory)
     assert "only one of" in refusal(host.ctl(*restore, "--replace", "--copy"), USAGE)
     message = finish(host, *restore, "--replace")
-    assert "[original-running]" in message and "Assuming" not in message
+    assert "[original-running]" in message
     assert replaced_on(host) == {cluster_of(original)}
 
     stop(host)
@@ -70,16 +69,30 @@ def test_replace_wins_over_a_running_original_and_can_be_abandoned(network, dire
     assert host.ok("status")["node"] == original.name
 
 
-def test_a_wrong_guess_can_be_corrected(network, directory):
-    [original], staging = form_cluster(network, 1), network.add()
-    restore = back_up(original, directory)
+def test_a_restore_never_guesses_its_purpose(network, directory):
+    [original], spare = form_cluster(network, 1), network.add()
+    host, restore = add_user(network, original, "admin", "admin"), back_up(original, directory)
+
+    def assert_refused(*machines):
+        for machine in machines:
+            before = files_of(machine.home, machine.etc, machine.data)
+            for options in [], ["--force"]:
+                assert "[no-purpose]" in refusal(machine.ctl(*restore, *options), INVALID_ARGUMENT)
+            assert files_of(machine.home, machine.etc, machine.data) == before
+
+    assert_refused(spare)
     stop(original)
-    message = refusal(staging.ctl(*restore), 0)
-    assert "Assuming --replace, because no majority of the original answers" in message
-    options = re.search("restore again with (.*) before", message)[1].split()
+    assert_refused(host, original)
+
+
+def test_a_wrong_choice_can_be_corrected(network, directory):
+    [original], staging = form_cluster(network, 1), network.add()
+    restore, options = back_up(original, directory), ["--copy", "--force"]
+    stop(original)
+    staging.ok(*restore, "--replace")
     assert "[other-backup]" in refusal(staging.ctl(*restore, *options), ALREADY_EXISTS)
     staging.launch(staging.name)
-    assert "Assuming --replace" in refusal(staging.ctl(*restore), 0) and replaced_on(staging)
+    assert staging.ok(*restore)["finished"] and replaced_on(staging)  # the unfinished run has the choice
     stop(staging)
     assert "can issue certificates for the original" in refusal(staging.ctl(*restore, *options), 0)
     assert not replaced_on(staging)
@@ -88,7 +101,6 @@ def test_a_wrong_guess_can_be_corrected(network, directory):
 def test_only_a_node_that_answers_is_a_running_cluster(network, directory):
     [original], spare = form_cluster(network, 1), network.add()
     host, restore = add_user(network, original, "admin", "admin"), back_up(original, directory)
-    assert "--copy, because a server that cannot be identified" in refusal(spare.ctl(*restore[:-1]), 0)
 
     def restore_by_hand():
         purge(spare)
@@ -100,7 +112,7 @@ def test_only_a_node_that_answers_is_a_running_cluster(network, directory):
     with proxies_on(original) as addresses:
         settings = host.home / ".config/raftkv/client.conf"
         settings.write_text(settings.read_text().replace("\nEndpoints=", f"\nEndpoints={addresses} "))
-        assert "[original-running]" not in refusal(host.ctl(*restore), 0)
+        assert "[original-running]" not in refusal(host.ctl(*restore, "--replace"), 0)
         assert replaced_on(host) == restore_by_hand() == {cluster_of(original)}
 
 
@@ -109,7 +121,7 @@ def test_replace_overrules_a_member_that_hangs(network, directory):
     restore = *back_up(member, directory), "--force"
     stop(member)
     frozen.nodes[frozen.name].send_signal(signal.SIGSTOP)
-    assert "add --replace" in refusal(member.ctl(*restore), ALREADY_EXISTS)
+    assert "add --replace" in refusal(member.ctl(*restore), INVALID_ARGUMENT)
     member.ok(*restore, "--replace")
     assert replaced_on(member) == {cluster_of(frozen)}
 

@@ -26,7 +26,7 @@ def test_only_a_whole_backup_in_a_pipe_changes_the_machine(network, directory, p
     stop(member)
     temporary.mkdir()
     spare.variables["TMPDIR"] = str(temporary)
-    restore = "init", f"--restore={path}", "--force"
+    restore = "init", "--replace", f"--restore={path}", "--force"
 
     for machine in member, spare:
         before = set(machine.directory.rglob("*"))

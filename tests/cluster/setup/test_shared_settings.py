@@ -121,7 +121,7 @@ def test_a_cluster_stays_the_same_when_all_machines_are_replaced_and_after_a_res
     new.ok("backup", directory / "backup")
     stop(*members)
     restored = add_bare(network)
-    restore = ["init", f"--restore={directory / 'backup'}", f"--authority={authority}"]
+    restore = ["init", "--replace", f"--restore={directory / 'backup'}", f"--authority={authority}"]
     restored.launch(restored.ok(*restore)["name"])
     assert restored.ok(*restore)["finished"]
     assert_is_the_same(restored)
@@ -171,6 +171,6 @@ def test_a_restore_opens_no_port_without_roles_and_keeps_a_newer_file(network, d
     change(first)
     stop(first)
     for machine, quota, omitted in (spare, "1G", ""), (first, "0", "QuotaBytes=1G, "):
-        result = machine.ctl("init", f"--restore={directory / 'backup'}", "--force")
+        result = machine.ctl("init", "--replace", f"--restore={directory / 'backup'}", "--force")
         assert f"The backup has {omitted}ClientCertificates=allow, but" in result.stderr
         assert {"QuotaBytes": quota, "ClientCertificates": "require"}.items() <= settings_of(machine).items()

@@ -37,7 +37,7 @@ def steps_of_a_lifetime(network, programs, backup):
     first.ok("role", "set", "app", "read:app/")
     run(application, "join", first.ok("invite", "--user=shop", "--role=app")["token"])
     first.ok("backup", backup)
-    run(spare, "init", f"--restore={backup}")
+    run(spare, "init", "--copy", f"--restore={backup}")
 
     first.ok("member", "remove", third.name)
     third.wait_until_it_has_left()

@@ -216,15 +216,14 @@ class Administrator:
                 server.reinstall()
             self.observe()
         options = [f"--authority={saved}"] if saved else []
-        if not self.site.is_other_build and self.chance(0.3):
-            options.append("--replace")
+        options.append("--replace")
         return self.command(self.server(), "init", f"--restore={backup.path}", *options, backup=backup)
 
     def rehearse(self):
         if not self.leader.signs or any(server.is_rotating for server in self.members):
             return False
-        choices = [[], ["--force"], [f"--directory={self.new_path('rehearsal')}"]]
-        options = self.pick(choices + [["--rehearse"], ["--copy"]] * (not self.site.is_other_build))
+        options = self.pick([[], ["--force"], [f"--directory={self.new_path('rehearsal')}"]])
+        options.append(self.pick(["--rehearse", "--copy"]))
         killed_at = self.random.randint(1, 16) * self.chance(0.3)
         return self.host.rehearse(self.model.current, self.leader.authority, options, killed_at)
 
@@ -239,7 +238,8 @@ class Administrator:
             self.power_off(server)
         if self.backups and self.chance(0.5):
             backup = self.backups[-1]
-            self.execute(Command(survivor, ["init", f"--restore={backup.path}", "--force"], backup))
+            words = ["init", "--replace", f"--restore={backup.path}", "--force"]
+            self.execute(Command(survivor, words, backup))
         else:
             self.execute(Command(survivor, ["recover", "--yes"]))
         self.observe()

@@ -42,7 +42,7 @@ FOLLOWED = {
     "add_by_hand": ['The whole command is "raftkvctl member add NAME ADDRESS"'],
     "leave_there": ['Run "raftkvctl leave" there'],
     "leave_first": ['run "raftkvctl leave --force" first'],
-    "restore": ['or "raftkvctl init --restore=PATH" with a backup'],
+    "restore": ['or "raftkvctl init --replace --restore=PATH" with a backup'],
     "omit_ca": ["Leave out --authority="],
     "name_own_ca": ["name it with --authority="],
     "complete_ca": ["Name a complete copy with --authority="],
@@ -65,12 +65,11 @@ TESTED = {
     ],
     "test_a_rehearsal_leaves_the_backup_host_as_it_was": [
         "Reach it with --config=", 'To end the rehearsal, run "raftkvctl leave --name=* --force"',
-        "Commands without --config= still go to the original", "Tests of a backup need --rehearse",
+        "Commands without --config= still go to the original",
     ],
     "test_a_real_restore_does_not_take_over_a_forgotten_rehearsal": [
         'End the rehearsal first, with "raftkvctl leave --name=* --force"',
     ],
-    "test_restore_and_join_say_which_cluster_the_clients_will_use": ["restore again with --replace --force"],
     "test_deleting_the_copied_node_of_a_clone_does_not_remove_the_original": ["use only --force"],
     "test_nothing_done_on_a_clone_harms_the_original": [
         'On a clone, run only "raftkvctl leave --name=* --force"',
@@ -84,14 +83,14 @@ TESTED = {
     "test_an_applications_token_leaves_root_an_administrator": [
         "the application's directory with --directory=", 'undo that, run "raftkvctl leave --directory=*"',
     ],
-    "test_a_wrong_guess_can_be_corrected": ["restore again with --copy --force"],
+    "test_a_restore_never_guesses_its_purpose": ["Give --replace *, --copy *, or --rehearse"],
     "test_replace_overrules_a_member_that_hangs": ["If they are gone, add --replace"],
     "test_the_list_of_a_restored_cluster_says_how_to_revoke_what_it_lacks": [
         '"raftkvctl certificate revoke user *" revokes those too',
     ],
     "test_a_member_rehearses_only_with_a_second_node": ["with another --name="],
     "test_what_is_salvaged_can_be_restored": [
-        'run "raftkvd --salvage=FILE *" on its machine, *"raftkvctl init --restore=FILE --force"',
+        'run "raftkvd --salvage=FILE *" on its machine, *"raftkvctl init --replace --restore=FILE --force"',
     ],
     "test_root_adds_the_administrator_that_a_backup_lacks": [
         '"raftkvctl --bus=system --node=* user set admin ROLE", or log in with --user=',
@@ -122,7 +121,7 @@ OTHERS = [
     "--force does not", "--force also deletes", "which --force sets aside", "Without --force, a copy",
     'has no CA from "raftkvctl init"', 'set up with "raftkvctl init" or "raftkvctl join"',
     "while raftkvctl is not used", "raftkvctl with this one", "--authority= takes a copy",
-    "With --force, ", "Assuming --replace", "Assuming --copy",
+    "With --force, ",
     "--etcd-port= (", "--metrics-port= (", "--lifetime= (",
     # These commands only show more information about a node that does not run.
     'See "journalctl --unit=*"', '"busctl list" shows it', '"raftkvd --check-config *" shows them',
