@@ -257,7 +257,7 @@ const struct option_key option_keys[KEY_COUNT] = {
                                      .reloads = true, .shared = true, .choices = demands},
     [KEY_TLS_ALLOW_PLAIN] =
         {"TLS", "AllowPlain", OPTION_BOOLEAN, AT(allow_plain), "no", 0, 0,
-         "Also allow connections without TLS, while migrating a cluster to TLS.", .reloads = false},
+         "Serve every machine and account that connects without TLS.", .reloads = false},
     [KEY_TLS_REQUIRED] = {"TLS", "Required", OPTION_BOOLEAN, AT(tls_required), "no", 0, 0,
                           "Refuse to start without a certificate.", .reloads = false},
     [KEY_TLS_SIGNING_DIRECTORY] = {"TLS", "SigningDirectory", OPTION_PATH, AT(signing_directory),

@@ -25,6 +25,7 @@ lib_whole = static_library(
     'ports/descriptors.c',
     'ports/etcd_port.c',
     'ports/metrics_port.c',
+    'ports/plain_ports.c',
     'ports/ports.c',
     'ports/preview.c',
     'ports/refresh.c',

@@ -14,6 +14,7 @@
 #include "base/journal.h"
 #include "base/resolver.h"
 #include "daemon/ports/certificates.h"
+#include "daemon/ports/plain_ports.h"
 #include "daemon/source_record.h"
 #include "net/listen.h"
 #include "net/socket_address.h"
@@ -284,7 +285,8 @@ static int check_files(const struct options *options, const char *file, struct f
     if (r == 0)
         r = source_record_check(options, file, &in_doubt, failure);
     if (r == 0 && certificates_can_be_checked())
-        r = certificates_open(&certificates, options, file, failure);
+        r = certificates_open(&certificates, options, file, failure)
+                ?: plain_ports_check_kernel(&certificates, options, failure);
     return r;
 }
 

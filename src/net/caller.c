@@ -35,6 +35,10 @@ bool caller_is_outsider(const struct connection *connection) {
            (connection_is_secure(connection) && !caller_user(connection)[0]);
 }
 
+const char *caller_objection(const struct connection *connection) {
+    return socket_owner_objection(connection->secure.owner);
+}
+
 const char *caller_user(const struct connection *connection) {
     const char *name = connection_peer_name(connection);
 

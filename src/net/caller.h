@@ -9,6 +9,9 @@
 bool caller_is_exposed(const struct connection *connection);
 /* Whether the client is on another machine, or uses TLS without a certificate. */
 bool caller_is_outsider(const struct connection *connection);
+/* Returns why the client must log in even while access control is off, as a static clause, or NULL
+ * if it need not. */
+const char *caller_objection(const struct connection *connection);
 /* The user name in the client's certificate, valid until the connection closes. Empty if there is
  * none, or if it is longer than USER_NAME_MAX: a truncated name could be another user's. */
 const char *caller_user(const struct connection *connection);

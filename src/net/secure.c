@@ -216,11 +216,26 @@ void secure_network_init(struct network *network, size_t handshakes_max) {
 
 /* ---- opening and closing ---- */
 
+bool secure_guards(const struct secure_rules *rules, struct schemes schemes) {
+    if (!rules->guards_plain)
+        return false;
+    return schemes.http ? !rules->exempts_http : !rules->credentials;
+}
+
+enum socket_owner secure_find_owner(const struct connection *c) {
+    uv_os_fd_t fd;
+
+    return uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0 ? socket_owner_of_peer(fd)
+                                                             : SOCKET_OWNER_GONE;
+}
+
 void secure_accept(struct connection *c) {
     const struct secure_rules *rules = &c->network->rules;
     struct schemes schemes = c->network->accepting;
 
     check(rules->credentials || !schemes.https);
+    if (secure_guards(rules, schemes))
+        c->secure.owner = secure_find_owner(c);
     if (!rules->credentials || (schemes.http && !schemes.https))
         return;
     c->secure.state = SECURE_UNDECIDED;
@@ -244,6 +259,7 @@ void secure_dial(struct connection *c) {
 void secure_take_over(struct connection *c, struct connection *from) {
     c->secure.state = from->secure.state;
     c->secure.answered = from->secure.answered;
+    c->secure.owner = from->secure.owner;
     c->secure.tls = TAKE(from->secure.tls);
     if (from->secure.recheck != RECHECK_NONE)
         c->secure.recheck = RECHECK_AFTER_HANDSHAKE;
@@ -267,6 +283,7 @@ static void decide(struct connection *c, uint8_t first) {
     c->secure.first_byte = first;
     if (tls_begins_with(first)) {
         c->secure.state = SECURE_GREETING;
+        c->secure.owner = SOCKET_OWNER_TRUSTED; /* the rules of TLS decide instead */
         start_counting(c);
         return;
     }

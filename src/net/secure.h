@@ -1,7 +1,10 @@
 /*
  * The optional TLS layer of a connection, between the socket and the frames. An accepted connection
  * uses TLS if its first byte starts a handshake. For an outgoing connection, this node decides when
- * it dials. Only connection.c calls these functions.
+ * it dials. Only connection.c calls the functions that change a connection.
+ *
+ * A connection without TLS proves nothing about the other side. Where the rules guard such
+ * connections, the kernel is asked once for the account that owns the other socket.
  *
  * Any client can start a handshake, so their number and their duration are limited. Their input is
  * queued, and processed in slices after that of established connections (docs/internals/tls.md).
@@ -14,6 +17,7 @@
 #include <sys/queue.h>
 
 #include "base/memory.h"
+#include "net/socket_owner.h"
 #include "tls/tls.h"
 
 struct connection;
@@ -50,6 +54,8 @@ struct secure {
     uint8_t first_byte;    /* the first byte received, if the port has TLS */
     const char *host;      /* the host to dial; the owner sets it before connection_start() */
     bool refused;          /* further input is ignored */
+    /* Of the other socket of an accepted connection; trusted unless secure_guards() applies. */
+    enum socket_owner owner;
     enum { RECHECK_NONE, RECHECK_QUEUED, RECHECK_AFTER_HANDSHAKE } recheck;
     LIST_ENTRY(secure) recheck_entry; /* link in network->to_recheck */
 };
@@ -63,7 +69,14 @@ struct secure_rules {
     const struct tls_credentials *outgoing; /* for dialling; NULL to use `credentials` */
     bool ignores_names; /* a certificate's common name is not taken as the name of a node or user */
     bool checks_origin; /* apply origin.h to links and HTTP clients */
+    bool guards_plain;  /* without TLS, trust only root and this process's account */
+    bool exempts_http;  /* but trust everyone at a listen address with http:// */
 };
+
+/* Whether a listen address accepts plain connections, and trusts only some of their owners. */
+bool secure_guards(const struct secure_rules *rules, struct schemes schemes);
+/* Asks the kernel for the owner of the other socket. */
+enum socket_owner secure_find_owner(const struct connection *connection);
 
 /* Sets up an accepted connection. */
 void secure_accept(struct connection *connection);

@@ -310,6 +310,7 @@ static void identify(struct client_session *session) {
     asker->exposed = asker->unencrypted && !session->sessions->plain_passwords;
     asker->status_rule = (uint8_t)session->sessions->status_rule;
     asker->outsider = caller_is_outsider(&session->connection);
+    asker->objection = caller_objection(&session->connection);
     snprintf(asker->user, sizeof asker->user, "%s", caller_user(&session->connection));
     asker->certificate = caller_certificate_id(&session->connection);
     session->client.on_revoked = on_revoked;

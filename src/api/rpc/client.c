@@ -55,6 +55,7 @@ struct rpc_client *rpc_client_get(struct http_client *http, struct service *serv
     list_init(&client->waiting);
     connection_describe(connection, client->asker.address, sizeof client->asker.address);
     client->asker.exposed = !plain_passwords && caller_is_exposed(connection);
+    client->asker.objection = caller_objection(connection);
     snprintf(client->asker.user, sizeof client->asker.user, "%s", caller_user(connection));
     client->asker.certificate = caller_certificate_id(connection);
     client->listed.on_revoked = on_revoked;

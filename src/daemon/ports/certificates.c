@@ -9,6 +9,7 @@
 #include "base/journal.h"
 #include "base/memory.h"
 #include "config/parser.h"
+#include "daemon/ports/plain_ports.h"
 #include "daemon/systemd/credentials.h"
 #include "metrics/statistics.h"
 #include "service/cluster/revocations.h"
@@ -232,6 +233,8 @@ static int prepare(const struct options *options, const struct certificates *cur
     if (loaded->sides[SIDE_NODE] && !options->etcd_rules)
         bring_up_to_date(options, current, loaded);
     r = current ? 0 : check_schemes(loaded, options, failure);
+    if (r == 0 && !current)
+        r = plain_ports_check(loaded, options, failure);
     if (r == 0)
         r = validate_side(loaded, current, SIDE_NODE, certified_name, tolerated, failure);
     if (r == 0)
@@ -399,6 +402,8 @@ static struct secure_rules rules_with(const struct tls_credentials *credentials,
         .plain_too = credentials && options->allow_plain,
         .demand = (enum tls_demand)options->client_certificates,
         .ignores_names = !options->certificate_users,
+        .guards_plain = !options->allow_plain,
+        .exempts_http = options->etcd_rules,
     };
 }
 

@@ -3,6 +3,7 @@
 #include "api/native/client_door.h"
 #include "api/etcd/etcd.h"
 #include "base/address.h"
+#include "daemon/ports/plain_ports.h"
 #include "net/peer/links.h"
 #include "service/cluster/link_failures.h"
 
@@ -82,6 +83,7 @@ static struct secure_rules metrics_rules(const struct certificates *certificates
     struct secure_rules rules = certificates_etcd_rules(certificates, options);
 
     rules.checks_origin = options->etcd_rules;
+    rules.guards_plain = false; /* the port shows no keys */
     return rules;
 }
 
@@ -181,9 +183,12 @@ void ports_warn_of_listeners(const struct ports *ports) {
     const char *clients = why_plain(certificates_client_rules(ports->certificates, options));
     const char *peers = why_plain(certificates_peer_rules(ports->certificates, options));
     bool trusts_any_peer = options->peer_certificates != TLS_REQUIRES_CERTIFICATE;
+    struct failure failure;
 
     if (links_expose_http(ports->links))
         peers = "there is no TLS";
+    if (plain_ports_check_kernel(ports->certificates, options, &failure) != 0)
+        journal(LOG_WARNING, "%s", failure.message);
     if (!options->clients_on_etcd_port)
         warn_of_listener("ListenClients", options->listen_clients, "AdvertiseClients",
                          options->advertise_clients, client_door_only_local(ports->clients),

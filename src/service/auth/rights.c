@@ -31,6 +31,8 @@ const struct kv_user *rights_find_user(const struct kv_access *access, const str
 bool rights_administers(const struct kv_access *access, const struct asker *asker) {
     const struct kv_user *user;
 
+    if (asker->objection && !rights_find_user(access, asker))
+        return false;
     if (asker->machine || kv_access_is_open(access))
         return !kv_certificate_is_revoked(access, &asker->certificate);
     user = rights_find_user(access, asker);
@@ -169,6 +171,11 @@ static int refuse_unknown(const struct kv_access *access, const struct asker *as
                           struct failure *failure) {
     if (kv_certificate_is_revoked(access, &asker->certificate))
         return failure_set(failure, ERROR_UNAUTHENTICATED, CERTIFICATE_REVOKED);
+    if (asker->objection && kv_access_is_open(access))
+        return failure_set(failure, ERROR_PERMISSION_DENIED,
+                           "Without TLS, this node serves only root, its own account and users who "
+                           "log in, and %s. Log in, set up TLS, or set AllowPlain=yes on the node.",
+                           asker->objection);
     if (asker->unvouched)
         return failure_set(failure, ERROR_UNAVAILABLE,
                            "This node is not a member of the cluster; use another node.");

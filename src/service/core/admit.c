@@ -72,6 +72,20 @@ static bool has_current_roles(struct call *call) {
     return false;
 }
 
+/* Refuses a client that its port serves only after a login. This node must do that, because the
+ * leader does not know of the port's objection. */
+static bool has_required_login(struct call *call) {
+    struct service *service = call->service;
+    const struct asker *asker = &call->caller.asker;
+    struct failure failure;
+
+    if (!asker->objection || service->authorizer->find_user(service->access, asker) ||
+        call_authorize(call, &failure) == 0)
+        return true;
+    service->authorizer->refuse(call, &failure);
+    return false;
+}
+
 /* Starts the call, or routes it if it needs a leader. On the leader, a write then waits in the
  * write queue. */
 static bool dispatch(struct call *call) {
@@ -84,7 +98,15 @@ static bool dispatch(struct call *call) {
     return false;
 }
 
-enum step { STEP_QUOTA, STEP_LIMITS, STEP_OPERATION, STEP_RESPONSE, STEP_ROLES, STEP_DISPATCH };
+enum step {
+    STEP_QUOTA,
+    STEP_LIMITS,
+    STEP_OPERATION,
+    STEP_RESPONSE,
+    STEP_ROLES,
+    STEP_LOGIN,
+    STEP_DISPATCH,
+};
 
 /* The steps of admission, in their order. Each returns true if the call may take the next one.
  * Otherwise it has answered the call, or made it wait. */
@@ -94,6 +116,7 @@ static bool (*const steps[])(struct call *call) = {
     [STEP_OPERATION] = begin_operation,      /* refuses */
     [STEP_RESPONSE] = has_room_for_response, /* may wait; resumes at STEP_ROLES */
     [STEP_ROLES] = has_current_roles,        /* may wait; resumes at STEP_ROLES */
+    [STEP_LOGIN] = has_required_login,       /* refuses */
     [STEP_DISPATCH] = dispatch,
 };
 

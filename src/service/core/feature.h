@@ -163,10 +163,6 @@ struct feature {
                 (*each)->hook(service, ##__VA_ARGS__);                               \
     } while (0)
 
-/* The value of asker.password_revision while the asker has a ticket whose hash has not been
- * checked. */
-#define PASSWORD_UNVERIFIED UINT64_MAX
-
 /* The decisions that the core leaves to access control; auth/rights.h describes them. */
 struct authorizer {
     int (*allows)(const struct kv_access *access, const struct asker *asker,

@@ -75,7 +75,7 @@ bool roles_must_wait(const struct call *call) {
     struct member_view view;
 
     if (roles_known_for(call->service, &call->caller.asker) ||
-        request_needs_leader(call->request) ||
+        (request_needs_leader(call->request) && !call->caller.asker.objection) ||
         (handler_needs(call->handler, call->request) == NEEDS_NOTHING &&
          !call->handler->shows_roles))
         return false;

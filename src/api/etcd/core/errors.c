@@ -63,6 +63,10 @@ struct etcd_status etcd_status_of(const Raftkv__V1__Error *error, const struct a
         return etcd_outcome_unknown;
     if (code == ERROR_UNAUTHENTICATED)
         return etcd_unauthenticated(asker, has_token);
+    /* etcd has no such refusal, so its text would not explain it. */
+    if (code == ERROR_PERMISSION_DENIED && asker->objection &&
+        (asker->password_revision == 0 || asker->password_revision == PASSWORD_UNVERIFIED))
+        return (struct etcd_status){RPC_PERMISSION_DENIED, error->message};
     if (reason < sizeof by_reason / sizeof *by_reason && by_reason[reason].code != RPC_OK)
         status = by_reason[reason];
     else if (code < ERROR_CODE_COUNT && by_code[code].code != RPC_OK)

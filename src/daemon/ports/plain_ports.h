@@ -1,0 +1,16 @@
+/*
+ * plain_ports: checks the settings against the rule for ports without TLS. Unless AllowPlain=yes is
+ * set, such a port listens only on loopback. net/secure.h has the rule for its connections.
+ */
+#pragma once
+
+#include "daemon/ports/certificates.h"
+
+/* Fails with ERROR_INVALID_ARGUMENT if the client, peer or etcd port would break the rule. It looks
+ * up host names, which blocks. An address that cannot be resolved passes, and fails at the bind. */
+int plain_ports_check(const struct certificates *certificates, const struct options *options,
+                      struct failure *failure);
+/* Fails with ERROR_UNAVAILABLE if a port has to know the owners of its connections, and the kernel
+ * does not tell them. The node would start, but serve neither root nor its peers. */
+int plain_ports_check_kernel(const struct certificates *certificates, const struct options *options,
+                             struct failure *failure);
