@@ -152,6 +152,10 @@ parent must exit without freeing the client.
 If both processes need a client, the child calls *raftkv_client_new_like*(). That creates a new client with the settings of the
 inherited one, and does not read the configuration or a password file again.
 
+An *atexit*(3) handler or the destructor of a static C++ object may use a client. For that, loading the library initializes OpenSSL
+with *OPENSSL_INIT_NO_ATEXIT*; see *OPENSSL_init_crypto*(3). If OpenSSL has been shut down nevertheless, or if its configuration
+allows no TLS, a request that needs a new TLS connection fails.
+
 # EARLIER REVISIONS
 
 *raftkv_request_set_revision*() makes a get or list, also in a transaction, read the data as it was at that revision. To read all

@@ -35,6 +35,7 @@
 #include "client/output/secrets.h"
 #include "client/pull/unit_settings.h"
 #include "client/settings/settings.h"
+#include "tls/usable.h"
 #include "tls/user.h"
 
 enum { PROBE_TIMEOUT_MS = 500, MEMBERS_TIMEOUT_MS = 1000 };
@@ -122,8 +123,17 @@ static void take_local_authority(const struct arguments *arguments) {
         new_authority_take_local(directory);
 }
 
+/* Whether the command needs OpenSSL even without TLS. The others do not pay for starting it. */
+static bool needs_openssl(const struct arguments *arguments) {
+    enum command_group group = arguments->command->group;
+
+    return group == GROUP_SETUP || group == GROUP_ACCESS || group == GROUP_BACKUP ||
+           (arguments->flags & COMMAND_HASHES);
+}
+
 static int dispatch(struct invocation *invocation, struct arguments *arguments,
                     struct route *route) {
+    struct failure failure;
     int status;
 
     if (arguments->version) {
@@ -136,6 +146,8 @@ static int dispatch(struct invocation *invocation, struct arguments *arguments,
     }
     if (option_rules_check(arguments, stderr) < 0)
         return EXIT_STATUS_USAGE;
+    if (needs_openssl(arguments) && openssl_check_usable(&failure) != 0)
+        return fail_local(invocation, "%s", failure.message);
     status = arguments->settings ? pull_settings_apply(invocation, arguments) : 0;
     if (status != 0)
         return status;

@@ -23,6 +23,7 @@
 #include "store/fs/files.h"
 #include "store/fs/sync.h"
 #include "daemon/tools/tools.h"
+#include "tls/usable.h"
 
 /* The fields are those that systemd itself uses for its files. */
 static void report(void *data, int priority, const char *file, unsigned line, const char *message) {
@@ -174,6 +175,7 @@ int main(int argc, char **argv) {
     static struct options options;
     struct arguments arguments;
     _cleanup_free_ char *file = NULL;
+    struct failure failure;
     int status;
 
     daemon_prepare();
@@ -183,6 +185,12 @@ int main(int argc, char **argv) {
     status = arguments_parse(&arguments, argc, argv);
     if (status >= 0)
         return status;
+    if (openssl_check_usable(&failure) != 0) {
+        journal(LOG_ERR, "%s", failure.message);
+        if (arguments.work == WORK_RUN)
+            notify_failed(failure.message, 0);
+        return EX_CONFIG;
+    }
     if (arguments.directory)
         return run_tool_on_directory(&options, &arguments);
     if (arguments.work == WORK_RUN)

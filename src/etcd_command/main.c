@@ -22,6 +22,7 @@
 #include "etcd_command/wildcards.h"
 #include "offline/offline.h"
 #include "store/fs/owner.h"
+#include "tls/usable.h"
 
 /* ---- --help and --version ---- */
 
@@ -207,7 +208,8 @@ int main(int argc, char **argv) {
         if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", O_RDWR) != fd)
             return EXIT_FAILURE;
     if (snapshot_is_requested(argc, argv))
-        return snapshot_command(argc, argv);
+        return openssl_check_usable(&failure) == 0 ? snapshot_command(argc, argv)
+                                                   : fail(&failure, EX_CONFIG);
     if (flags_parse(&settings, argv + 1, &action, &failure) != 0)
         return fail(&failure, EXIT_WRONG_USAGE);
     if (action == ACTION_CHECK_RESTART &&
@@ -217,6 +219,8 @@ int main(int argc, char **argv) {
         print_etcd_help();
     else if (action == ACTION_VERSION)
         print_etcd_version();
+    else if (openssl_check_usable(&failure) != 0)
+        return fail(&failure, EX_CONFIG);
     else
         return use_settings(&settings, action);
     return finish_output();

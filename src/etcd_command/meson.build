@@ -33,7 +33,7 @@ raftkv_etcd = executable(
   'raftkv-etcd',
   ['data_directory.c', 'launch.c', 'main.c', 'restored_member.c', 'snapshot.c', 'snapshot_export.c', 'snapshot_restore.c', 'snapshot_status.c'],
   c_args: '-DDAEMON_PATH="@0@"'.format(get_option('prefix') / get_option('sbindir') / 'raftkvd'),
-  link_with: [lib_etcd_settings, lib_etcd_export, lib_client, lib_whole, lib_daemon, lib_backup_source, lib_offline, node_libraries],
+  link_with: [lib_etcd_settings, lib_etcd_export, lib_client, lib_whole, lib_daemon, lib_backup_source, lib_offline, lib_tls, node_libraries],
   link_depends: daemon_link,
   dependencies: [dep_proto, node_dependencies, libjson_c, libuv, libsystemd],
   include_directories: includes,

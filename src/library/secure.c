@@ -11,12 +11,22 @@
 #include "base/environment.h"
 #include "base/limits.h"
 #include "tls/contents.h"
+#include "tls/usable.h"
 #include "tls/user.h"
 
 enum {
     READ_SIZE = 64 * 1024,
     OUTPUT_KEPT_MAX = 1024 * 1024, /* a larger buffer is freed when it is empty */
 };
+
+/* At its first use, OpenSSL registers an exit handler that frees its state for good. That handler
+ * would run before the program's older exit handlers and C++ destructors, which may use a client.
+ */
+__attribute__((constructor)) static void keep_openssl_until_the_end(void) {
+#ifdef OPENSSL_INIT_NO_ATEXIT
+    OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+#endif
+}
 
 /* ---- files ---- */
 
@@ -95,7 +105,8 @@ static bool digest_files(const struct secure_files *files, uint8_t *ret) {
                                        describe_file(files->key, &text)
                                  : describe_directory(files->choice, &text);
 
-    return is_known && EVP_Digest(text.data, text.size, ret, NULL, EVP_sha256(), NULL) == 1;
+    return is_known && openssl_check_usable(NULL) == 0 &&
+           EVP_Digest(text.data, text.size, ret, NULL, EVP_sha256(), NULL) == 1;
 }
 
 static int load_if_changed(struct secure_files *files, struct failure *failure) {
@@ -125,6 +136,7 @@ int secure_begin(struct tls **ret, struct secure_files *files, const char *addre
                  struct failure *failure) {
     char host[ADDRESS_MAX + 1];
     const struct tls_options options = {.role = TLS_DIALS_HOST, .host = host, .can_wait = can_wait};
+    struct tls *tls;
     unsigned port;
     int r = load_if_changed(files, failure) ?: check_certificate_remains(files, failure);
 
@@ -132,7 +144,13 @@ int secure_begin(struct tls **ret, struct secure_files *files, const char *addre
     if (r != 0 || !files->parsed)
         return r;
     check(address_split(address, host, &port) == 0);
-    *ret = tls_new(files->parsed, &options);
+    tls = tls_new(files->parsed, &options);
+    if (tls_has_failed(tls)) {
+        r = failure_set(failure, ERROR_INVALID_ARGUMENT, "%s.", tls_reason(tls));
+        tls_free(tls);
+        return r;
+    }
+    *ret = tls;
     return 0;
 }
 

@@ -402,7 +402,7 @@ int connection_start(struct connection *c, enum connection_way way, unsigned dea
         r = set_option(fd, TCP_KEEPCNT, PROBES);
     /* Keepalive says nothing while output waits to be acknowledged. */
     if (r == 0)
-        r = set_option(fd, TCP_USER_TIMEOUT, dead_after_s * 1000);
+        r = set_option(fd, TCP_USER_TIMEOUT, c->may_stall ? 0 : dead_after_s * 1000);
     if (r == 0)
         r = uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read);
     if (r == 0 && way == CONNECTION_ACCEPTED)
@@ -492,15 +492,21 @@ size_t connection_room(const struct connection *c, unsigned ms) {
     return (uint64_t)unsent > limit / 2 ? 0 : (size_t)(limit - (uint64_t)unsent);
 }
 
-bool connection_unanswered(const struct connection *c) {
-    enum { REPEATED = 2, SILENT_MS = 400 };
+bool connection_unanswered_for(const struct connection *c, unsigned ms) {
+    enum { REPEATED = 2 };
     struct tcp_info info = {0};
 
     /* What could not even leave this machine, or finds no window, is probed for. */
     return get_tcp_info(c, &info) &&
-           info.tcpi_last_ack_recv >= SILENT_MS &&
+           info.tcpi_last_ack_recv >= ms &&
            (info.tcpi_probes >= REPEATED ||
             (info.tcpi_unacked > 0 && info.tcpi_retransmits >= REPEATED));
+}
+
+bool connection_unanswered(const struct connection *c) {
+    enum { SILENT_MS = 400 };
+
+    return connection_unanswered_for(c, SILENT_MS);
 }
 
 void connection_finish(struct connection *c) {

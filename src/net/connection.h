@@ -63,6 +63,10 @@ struct connection {
     size_t owner_input, owner_output; /* bytes that the owner holds; part of those two */
     uint64_t received, sent;          /* bytes, ever */
     bool delivering;                  /* within frame_reader_next() and its frames */
+    /* May be set before the start. The other side may then stop reading for any time. The owner has
+     * to look for connection_unanswered_for() itself, because TCP_USER_TIMEOUT cannot tell a full
+     * window from a dead machine (tcp(7)). */
+    bool may_stall;
     bool paused;
     bool finishing;
     bool shut;
@@ -106,6 +110,8 @@ const char *connection_peer_name(const struct connection *connection);
 /* Whether what was sent is repeated in vain: not even the other machine's kernel answers. That of a
  * node that is busy or paused does. */
 bool connection_unanswered(const struct connection *connection);
+/* The same, and that kernel has been silent for at least `ms`. */
+bool connection_unanswered_for(const struct connection *connection, unsigned ms);
 /* The kernel's smoothed round-trip time in microseconds. It is only measured while data is sent, so
  * this returns 0 if none was in the last `age_ms`. */
 uint64_t connection_round_trip(const struct connection *c, uint64_t age_ms);

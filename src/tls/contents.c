@@ -11,6 +11,7 @@
 #include "base/environment.h"
 #include "base/shortage.h"
 #include "tls/private.h"
+#include "tls/usable.h"
 
 enum { SELF_SIGNED_DAYS = 3650 };
 
@@ -165,7 +166,7 @@ static int read_trust(const struct tls_files *files, struct trust *trust, struct
 
 int tls_contents_read(struct tls_contents *contents, const struct tls_files *files,
                       struct failure *failure) {
-    int r = read_trust(files, &contents->trust, failure);
+    int r = openssl_check_usable(failure) ?: read_trust(files, &contents->trust, failure);
 
     if (r == 0 && files->policy && files->policy->self_signed)
         return files->previous ? keep_certificate(contents, files->previous)

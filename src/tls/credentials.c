@@ -5,6 +5,7 @@
 #include "tls/certificates/crl.h"
 #include "tls/certificates/spare.h"
 #include "tls/private.h"
+#include "tls/usable.h"
 
 enum { CHAIN_BYTES_MAX = 32 * 1024 }; /* of the other side's certificates */
 
@@ -113,14 +114,17 @@ static int check_crls(const struct tls_contents *contents, struct failure *failu
     return 0;
 }
 
-SSL_CTX *tls_context_new(void) {
+SSL_CTX *tls_context_new(struct failure *failure) {
     SSL_CTX *context = SSL_CTX_new(TLS_method());
 
-    check(context);
+    /* Where TLS 1.2 is allowed, it is restricted as for HTTP/2 (RFC 9113, section 9.2). */
+    if (!context || SSL_CTX_set_cipher_list(context, "ECDHE+AESGCM:ECDHE+CHACHA20") != 1) {
+        openssl_fail("set up TLS", failure);
+        SSL_CTX_free(context);
+        return NULL;
+    }
     check(SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1);
     check(SSL_CTX_set_max_proto_version(context, 0) == 1);
-    /* Where TLS 1.2 is allowed, it is restricted as for HTTP/2 (RFC 9113, section 9.2). */
-    check(SSL_CTX_set_cipher_list(context, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1);
     SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
     /* Sessions are never resumed, so that every connection's certificate is verified anew. */
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
@@ -141,12 +145,15 @@ int tls_credentials_new(struct tls_credentials **ret, const struct tls_contents 
         xcalloc(1, sizeof *credentials);
     int r = 0;
 
-    credentials->context = tls_context_new();
+    credentials->context = tls_context_new(failure);
+    if (!credentials->context)
+        return ERROR_INVALID_ARGUMENT;
     /* etcd trusts every certificate in its CA file, and sends only the chain in its certificate
      * file. It lets the other side decide whether that chain is strong enough. */
     if (files->policy) {
         SSL_CTX_set_security_level(credentials->context, 0);
-        check(SSL_CTX_set1_sigalgs_list(credentials->context, TLS_ETCD_SIGNATURES) == 1);
+        if (SSL_CTX_set1_sigalgs_list(credentials->context, TLS_ETCD_SIGNATURES) != 1)
+            r = openssl_fail("offer the signature algorithms of etcd", failure);
     } else {
         r = use_authorities(credentials->context, contents->trust.authorities, files->authority,
                             failure);

@@ -47,8 +47,9 @@ struct tls_credentials {
  * if that name is too long or contains a NUL. */
 void tls_common_name(X509 *certificate, char ret[static TLS_NAME_MAX + 1]);
 
-/* Returns a context with the settings that all sessions of raftkv share. */
-SSL_CTX *tls_context_new(void);
+/* Returns a context with the settings that all sessions of raftkv share, or NULL if OpenSSL's
+ * configuration allows none. */
+SSL_CTX *tls_context_new(struct failure *failure);
 
 /* The verification callback of every context. */
 int tls_verify_handshake(X509_STORE_CTX *context, void *unused);
@@ -70,4 +71,8 @@ struct tls_failure tls_explain(SSL *ssl, enum tls_role role);
 const char *tls_explain_certificate(long error, enum tls_role role);
 /* Why OpenSSL has just refused one of our own certificates; clears its queue of errors. */
 const char *tls_explain_unusable(void);
+/* Why a session fails before it has sent its ClientHello. */
+#define TLS_NO_HELLO                                                                              \
+    "OpenSSL's configuration on this machine leaves no usable protocol version, cipher suite or " \
+    "group"
 #define TLS_WEAK_HASH "it relies on a signature with a weak hash, such as SHA-1"

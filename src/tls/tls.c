@@ -316,16 +316,22 @@ struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_
         SSL_set_accept_state(tls->ssl);
     } else {
         SSL_set_connect_state(tls->ssl);
-        check(SSL_do_handshake(tls->ssl) == -1 && tls->output.size > 0);
+        ERR_clear_error();
+        if (SSL_get_error(tls->ssl, SSL_do_handshake(tls->ssl)) != SSL_ERROR_WANT_READ)
+            tls->failure.reason = TLS_NO_HELLO;
         ERR_clear_error();
     }
     return tls;
 }
 
-struct tls *tls_guest_new(const uint8_t fingerprint[static TLS_FINGERPRINT_SIZE]) {
-    const struct tls_credentials none = {.context = tls_context_new()};
-    struct tls *tls = tls_new(&none, &(struct tls_options){.role = TLS_DIALS_AS_GUEST});
+struct tls *tls_guest_new(const uint8_t fingerprint[static TLS_FINGERPRINT_SIZE],
+                          struct failure *failure) {
+    const struct tls_credentials none = {.context = tls_context_new(failure)};
+    struct tls *tls;
 
+    if (!none.context)
+        return NULL;
+    tls = tls_new(&none, &(struct tls_options){.role = TLS_DIALS_AS_GUEST});
     memcpy(tls->fingerprint, fingerprint, sizeof tls->fingerprint);
     SSL_CTX_free(none.context);
     return tls;
@@ -425,6 +431,10 @@ struct buffer *tls_output(struct tls *tls) {
 }
 
 /* ---- queries ---- */
+
+bool tls_has_failed(const struct tls *tls) {
+    return tls->failure.reason != NULL;
+}
 
 const char *tls_reason(const struct tls *tls) {
     return tls->failure.reason ? tls->failure.reason : "nothing is wrong";

@@ -40,12 +40,14 @@ enum { TLS_FINGERPRINT_SIZE = 32 };
 
 struct tls;
 
-/* The session may outlive the credentials. A session that dials has output to send immediately. */
+/* The session may outlive the credentials. A session that dials has output to send immediately,
+ * unless tls_has_failed(). */
 struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_options *options);
 /* Dials as a guest, who has no TLS files yet. The other side must present a node certificate. Its
  * chain must include the CA certificate whose SHA-256 hash is `fingerprint`. The host is not
- * checked. */
-struct tls *tls_guest_new(const uint8_t fingerprint[static TLS_FINGERPRINT_SIZE]);
+ * checked. Returns NULL if OpenSSL's configuration allows no TLS. */
+struct tls *tls_guest_new(const uint8_t fingerprint[static TLS_FINGERPRINT_SIZE],
+                          struct failure *failure);
 /* Accepts NULL, and returns NULL. */
 struct tls *tls_free(struct tls *tls);
 
@@ -70,6 +72,7 @@ size_t tls_memory(const struct tls *tls);
 
 /* Why the session failed, in lower case and without a final period. Never quotes the other side. */
 const char *tls_reason(const struct tls *tls);
+bool tls_has_failed(const struct tls *tls);
 /* Whether the session failed because the other side rejected our certificate, or required one that
  * we lack. The other side has then aborted its handshake, and has processed none of our data. */
 bool tls_is_refused(const struct tls *tls);

@@ -10,6 +10,7 @@
 #include "tls/certificates/crl.h"
 #include "tls/etcd_names.h"
 #include "tls/private.h"
+#include "tls/usable.h"
 
 static int check_node(const struct tls_credentials *credentials, const char *node,
                       struct failure *failure) {
@@ -89,7 +90,10 @@ static int check_handshake(const struct tls_credentials *credentials, struct fai
             break;
         done = r == 1;
     }
-    if (!done)
+    /* The certificate plays no part before the server has received a ClientHello. */
+    if (!done && SSL_in_before(server))
+        openssl_fail("start a TLS handshake", failure);
+    else if (!done)
         failure_set(failure, ERROR_INVALID_ARGUMENT, "%.300s: The certificate cannot be used: %s.",
                     credentials->certificate_path, tls_explain_unusable());
     SSL_free(client);

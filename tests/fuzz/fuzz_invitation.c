@@ -125,7 +125,7 @@ static void take_der_request(struct input input) {
 static void take_server(struct input input) {
     static const uint8_t fingerprint[TLS_FINGERPRINT_SIZE];
     _cleanup_(buffer_deinit) struct buffer received = BUFFER_NULL;
-    struct tls *tls = tls_guest_new(fingerprint);
+    struct tls *tls = tls_guest_new(fingerprint, NULL);
 
     if (tls_receive(tls, input.data, input.size, &received) == TLS_FAILED)
         check(*tls_reason(tls));

@@ -48,7 +48,7 @@ static void handshakes(void) {
     static const uint8_t server[] = {
         22, 3, 3, 0, 50, 2, 0, 0, 46, 3, 3, [44] = 0x13, 1, 0, 0, 6, 0, 43, 0, 2, 3, 4};
     static const uint8_t fingerprint[TLS_FINGERPRINT_SIZE], admits_guests[] = {5, 255};
-    struct tls *guest = tls_guest_new(fingerprint);
+    struct tls *guest = tls_guest_new(fingerprint, NULL);
 
     write_with("tls", admits_guests, sizeof admits_guests, tls_output(guest)->data,
                tls_output(guest)->size);

@@ -6,6 +6,8 @@
 #include "metrics/statistics.h"
 #include "api/native/client_door_private.h"
 
+enum { DEAD_AFTER_S = 120 };
+
 /* ---- connections ---- */
 
 static void admit_session(struct client_door *door, struct client_session *session) {
@@ -61,6 +63,7 @@ int client_door_open(struct client_door **ret, const struct client_door_options 
     door->sessions.port.budget = options->budget;
     door->sessions.port.keeps_reserve = true;
     client_door_set_limits(door, options->max_connections, options->max_in_flight);
+    door->sessions.dead_after_s = DEAD_AFTER_S;
     door->sessions.plain_passwords = options->plain_passwords;
     door->sessions.status_rule = options->status_rule;
     door->sessions.service = options->service;

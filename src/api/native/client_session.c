@@ -18,7 +18,6 @@
 #include "service/watch/watcher.h"
 
 enum {
-    DEAD_AFTER_S = 120,
     GRACE_MS = 5000, /* for the requests in flight of a client that is no longer trusted */
     TURN_WATCH_KEYS_MAX = 2048, /* indexed for one connection before others get their turn */
 };
@@ -81,6 +80,8 @@ static void end(struct client_session *session) {
     if (session->guest)
         deadline_stop(&session->guest->deadline);
     LIST_REMOVE(session, entry);
+    if (LIST_EMPTY(&session->sessions->open))
+        deadline_stop(&session->sessions->search_for_dead);
     session->watcher = watcher_free(session->watcher);
     cancel_requests(session);
 }
@@ -630,6 +631,33 @@ static const struct connection_events events = {
     .closed = on_closed,
 };
 
+static void close_dead(struct deadline *deadline);
+
+static void schedule_search(struct client_sessions *sessions) {
+    enum { SEARCHES_PER_PERIOD = 4 };
+
+    if (sessions->search_for_dead.active || LIST_EMPTY(&sessions->open))
+        return;
+    sessions->search_for_dead.passed = close_dead;
+    deadline_start(&sessions->port.network, &sessions->search_for_dead,
+                   sessions->dead_after_s * 1000 / SEARCHES_PER_PERIOD);
+}
+
+/* Closes the connections whose machine has vanished while output was waiting. TCP keepalive finds
+ * only the idle ones. */
+static void close_dead(struct deadline *deadline) {
+    struct client_sessions *sessions =
+        container_of(deadline, struct client_sessions, search_for_dead);
+
+    for (struct client_session *session = LIST_FIRST(&sessions->open), *next; session;
+         session = next) {
+        next = LIST_NEXT(session, entry);
+        if (connection_unanswered_for(&session->connection, sessions->dead_after_s * 1000))
+            client_session_close(session);
+    }
+    schedule_search(sessions);
+}
+
 static struct client_session *new_session(struct client_sessions *sessions) {
     struct client_session *session = xcalloc(1, sizeof *session);
 
@@ -642,6 +670,8 @@ static struct client_session *new_session(struct client_sessions *sessions) {
     LIST_INSERT_HEAD(&sessions->open, session, entry);
     connection_init(&session->connection, &sessions->port.network, &events, FRAME_PLAIN,
                     CLIENT_FRAME_SIZE_MAX);
+    session->connection.may_stall = true;
+    schedule_search(sessions);
     port_count_input(&sessions->port, &session->connection, evict);
     return session;
 }
@@ -650,7 +680,7 @@ struct client_session *client_session_adopt(struct client_sessions *sessions,
                                             struct connection *from) {
     struct client_session *session = new_session(sessions);
 
-    if (connection_take_over(&session->connection, from, DEAD_AFTER_S) < 0)
+    if (connection_take_over(&session->connection, from, sessions->dead_after_s) < 0)
         client_session_close(session);
     return session;
 }
@@ -660,7 +690,7 @@ struct client_session *client_session_accept(struct client_sessions *sessions) {
 
     session->connection.secure.admits_guests = service_admits_guests(sessions->service);
     if (listener_accept(&sessions->port.listener, &session->connection.tcp) < 0 ||
-        connection_start(&session->connection, CONNECTION_ACCEPTED, DEAD_AFTER_S) < 0)
+        connection_start(&session->connection, CONNECTION_ACCEPTED, sessions->dead_after_s) < 0)
         client_session_close(session);
     return session;
 }

@@ -25,6 +25,8 @@ struct client_sessions {
     TAILQ_HEAD(, guest) guests; /* until they have closed; the longest idle is first */
     size_t guest_count;
     unsigned max_in_flight; /* requests under way on one connection */
+    unsigned dead_after_s;  /* a connection is closed if its machine is silent for so long */
+    struct deadline search_for_dead; /* active while sessions are open */
     struct complaints complaints;
     char etcd_address[ADDRESS_MAX + 1]; /* for messages; empty if the node has no etcd port */
     bool plain_passwords; /* as of the door's options */

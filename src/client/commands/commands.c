@@ -210,8 +210,8 @@ const struct command commands[] = {
      OPTIONS(OPTION_FOLLOW, OPTION_PREPARE, OPTION_SETTINGS, OPTION_ONE_AT_A_TIME, OPTION_COMMAND_TIMEOUT), 2, INT_MAX, run_pull, GROUP_KEYS,
      .examples = "raftkvctl pull nginx/ ./copy\n"
                  "raftkvctl pull nginx/ /etc/nginx/shared --prepare='nginx -t' -- nginx -s reload",
-     .flags = COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP | COMMAND_DEPLOYS,
-     .variant = {OPTION_FOLLOW, COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP | COMMAND_KEEPS_RUNNING}},
+     .flags = COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP | COMMAND_DEPLOYS | COMMAND_HASHES,
+     .variant = {OPTION_FOLLOW, COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP | COMMAND_KEEPS_RUNNING | COMMAND_HASHES}},
     {"rollout", "[PREFIX]", "Show which machines have a push",
      "Shows who pushed last, and the report of each machine that runs pull --follow: its version, "
      "its state, and why it is stuck. The exit status is 0 if all running machines have the current "
@@ -220,7 +220,7 @@ const struct command commands[] = {
      .examples = "raftkvctl rollout nginx/\n"
                  "raftkvctl rollout nginx/ --retry\n"
                  "raftkvctl rollout --forget=web-3",
-     .flags = COMMAND_ANY_MEMBER},
+     .flags = COMMAND_HASHES | COMMAND_ANY_MEMBER},
     {"diff", "[KEY]", "Show how keys have changed",
      "Compares KEY, or the keys selected by --prefix, --match and --exclude, between two points. A "
      "point is a revision or a time, and --to defaults to now. Text values are shown as a unified "

@@ -55,6 +55,7 @@ enum command_flag {
     COMMAND_OWN_FILES = 1 << 7,   /* it deletes this machine's node, or else the caller's files */
     COMMAND_TAKES_VALUE = 1 << 8, /* its second argument is a value, which may be secret */
     COMMAND_DEPLOYS = 1 << 9,     /* it installs what it reads on this machine */
+    COMMAND_HASHES = 1 << 10,     /* it computes the versions of directories, with OpenSSL */
 };
 
 /*

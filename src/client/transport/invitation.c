@@ -66,7 +66,9 @@ static int greet(struct attempt *attempt, const struct invitation_token *token,
     uint64_t deadline = MIN(attempt->deadline, transport_now() + GREETING_MS);
     const char *reason = NULL;
 
-    attempt->stream.tls = tls_guest_new(token->fingerprint);
+    attempt->stream.tls = tls_guest_new(token->fingerprint, failure);
+    if (!attempt->stream.tls)
+        return ERROR_INVALID_ARGUMENT;
     while (!reason && !tls_is_open(attempt->stream.tls))
         reason = exchange(attempt, deadline);
     if (!reason && !tls_is_guest(attempt->stream.tls))

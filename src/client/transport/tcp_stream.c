@@ -111,8 +111,11 @@ static int receive_some(struct tcp_stream *stream) {
 
 int tcp_stream_exchange(struct tcp_stream *stream, uint64_t deadline) {
     short events = send_some(stream) ? POLLIN | POLLOUT : POLLIN;
-    int r = wait_for(stream->fd, events, deadline) ? receive_some(stream) : -ETIMEDOUT;
+    int r;
 
+    if (stream->tls && tls_has_failed(stream->tls))
+        return fail(stream, -EPROTO, tls_reason(stream->tls));
+    r = wait_for(stream->fd, events, deadline) ? receive_some(stream) : -ETIMEDOUT;
     if (r == 0)
         return fail(stream, -ECONNRESET, "the server has closed the connection");
     if (r > 0 || r == -EAGAIN || r == -EINTR)

@@ -90,6 +90,22 @@ static void run_tls(char **words) {
     call(raftkv_put(raftkv_text("tls"), raftkv_text("")));
 }
 
+static void put_at_exit(void) {
+    call(raftkv_put(raftkv_text("last"), raftkv_text("")));
+    raftkv_client_free(client);
+}
+
+/* Uses TLS, and then makes another connection in an exit handler that is older than that use. */
+static void run_at_exit(char **words) {
+    struct raftkv_client *first = client;
+
+    must(atexit(put_at_exit) == 0);
+    call(raftkv_put(raftkv_text("first"), raftkv_text("")));
+    must(raftkv_client_new(&client, words[0]) == 0);
+    raftkv_client_free(first);
+    exit(0);
+}
+
 /* ---- every request, waited for ---- */
 
 static void check_keys(void) {
@@ -613,7 +629,7 @@ int main(int argc, char **argv) {
         {"encoded", 1, run_encoded},   {"everything", 0, run_everything},
         {"threads", 1, run_threads},   {"tls", 3, run_tls},
         {"history", 1, run_history},   {"early-writes", 1, run_early_writes},
-        {"prompted", 1, run_prompted},
+        {"prompted", 1, run_prompted}, {"at-exit", 1, run_at_exit},
     };
 
     must(argc > 2 && raftkv_client_new(&client, argv[1][0] ? argv[1] : NULL) == 0);

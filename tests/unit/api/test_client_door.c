@@ -1,5 +1,6 @@
 /* The client door on a real loop, over a service that this file fakes. */
 #include <arpa/inet.h>
+#include <linux/filter.h>
 #include <malloc.h>
 #include <setjmp.h>
 #include <signal.h>
@@ -811,6 +812,40 @@ static void a_client_that_has_stopped_reading_is_closed_when_others_need_the_roo
     wire_close(&wire);
 }
 
+/* Makes the socket's kernel ignore all packets, like a machine that has lost its power. */
+static void vanish(const struct wire *wire) {
+    struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
+    const struct sock_fprog program = {.len = 1, .filter = &drop};
+
+    assert_int_equal(setsockopt(wire->fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program),
+                     0);
+}
+
+/* The clients that vanish one after the other also measure how long the first one pauses. */
+static void a_paused_client_stays_connected_and_a_vanished_one_does_not(void **state) {
+    struct world *world = *state;
+    struct wire paused, gone;
+
+    world->door->sessions.dead_after_s = 1;
+    world->service.value_size = 6 * 1024 * 1024;
+    connect_wire(world, &paused);
+    send_get(&paused, 1);
+    await_count(world, &world->service.handled, 1);
+    world->service.hold = true;
+    world->service.value_size = 1;
+    for (int round = 0; round < 2; round++) {
+        connect_wire(world, &gone);
+        send_get(&gone, 1);
+        await_count(world, &world->service.holding, 1);
+        vanish(&gone);
+        answer_held(&world->service);
+        await_connections(world, 1);
+        wire_close(&gone);
+    }
+    expect_answer(&paused, 1);
+    wire_close(&paused);
+}
+
 static void a_client_that_reads_slowly_gets_all_answers(void **state) {
     struct world *world = *state;
     struct wire wire;
@@ -991,6 +1026,7 @@ int main(void) {
         TEST(a_burst_of_large_answers_is_delivered),
         TEST(of_all_clients_the_one_with_most_unread_answers_is_closed),
         TEST(nobody_with_unread_answers_is_read_while_all_together_have_many),
+        TEST(a_paused_client_stays_connected_and_a_vanished_one_does_not),
         TEST(a_client_that_reads_slowly_gets_all_answers),
         TEST(a_client_that_has_stopped_reading_is_closed_when_others_need_the_room),
         TEST(a_client_that_does_not_read_its_watches_gets_no_more_until_it_does),

@@ -405,7 +405,7 @@ static void meet_guest(struct side *guest, struct side *server, const struct aut
     uint8_t fingerprint[TLS_FINGERPRINT_SIZE];
 
     authority_fingerprint(expected, fingerprint);
-    *guest = (struct side){.tls = tls_guest_new(fingerprint)};
+    *guest = (struct side){.tls = tls_guest_new(fingerprint, NULL)};
     *server = (struct side){.credentials = authority_credentials(ours, wanted)};
     server->tls = tls_new(server->credentials, &options);
     talk(guest, server, 1000);

@@ -1,0 +1,15 @@
+/* usable: whether this process can use OpenSSL at all. Its configuration may leave no algorithms,
+ * as when it asks for a FIPS provider that is not installed. */
+#pragma once
+
+#include "base/error.h"
+
+/*
+ * Tries a hash and a random number. Returns 0 or ERROR_INVALID_ARGUMENT. After a success, these
+ * operations fail only for lack of memory, so their callers may use check().
+ */
+int openssl_check_usable(struct failure *failure);
+
+/* Reports that OpenSSL cannot do `action`, such as "set up TLS", with the first reason in its queue
+ * of errors. Clears that queue, and returns ERROR_INVALID_ARGUMENT. */
+int openssl_fail(const char *action, struct failure *failure);
