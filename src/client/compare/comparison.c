@@ -20,9 +20,17 @@ static void select_key(struct comparison *comparison) {
         comparison->new_without_lease++;
 }
 
-static bool is_unchanged(const KeyValue *before, const KeyValue *after) {
+static bool has_same_mode(const struct comparison *comparison, struct bytes key) {
+    return !comparison->compares_modes || file_modes_find(&comparison->old_modes, key) ==
+                                              file_modes_find(&comparison->new_modes, key);
+}
+
+static bool is_unchanged(const struct comparison *comparison) {
+    const KeyValue *before = comparison->old_item, *after = comparison->new_item;
+
     return before && after && before->lease == after->lease &&
-           compare_fields(before->value, after->value) == 0;
+           compare_fields(before->value, after->value) == 0 &&
+           has_same_mode(comparison, (struct bytes){before->key.data, before->key.len});
 }
 
 int comparison_next(struct comparison *comparison) {
@@ -36,8 +44,26 @@ int comparison_next(struct comparison *comparison) {
         if (comparison->keys++ % 1000 == 0)
             progress_count("comparing", comparison->keys - 1, 0, "keys");
         select_key(comparison);
-    } while (is_unchanged(comparison->old_item, comparison->new_item));
+    } while (is_unchanged(comparison));
     return 0;
+}
+
+/* Call it after opening `after`, so that a mode is never older than its key. */
+static int read_latest_modes(struct comparison *comparison, struct invocation *invocation) {
+    int status = file_modes_read(&comparison->new_modes, invocation, NULL, (struct point){0});
+
+    comparison->compares_modes =
+        !comparison->old_modes.is_unknown && !comparison->new_modes.is_unknown;
+    return status;
+}
+
+static int read_modes(struct comparison *comparison, struct invocation *invocation) {
+    const struct key_stream *before = &comparison->before;
+    bool is_backup = before->path && before->source.kind != BACKUP_SOURCE_ARCHIVE;
+    const struct point point = {.revision = is_backup ? 0 : before->revision};
+
+    return file_modes_read(&comparison->old_modes, invocation, before->path, point)
+               ?: read_latest_modes(comparison, invocation);
 }
 
 int comparison_open(struct comparison *comparison, struct invocation *invocation, struct point from,
@@ -56,6 +82,8 @@ int comparison_open(struct comparison *comparison, struct invocation *invocation
         status = key_stream_open_source(&comparison->after, invocation, source, to);
     else
         status = key_stream_open_cluster(&comparison->after, invocation, to);
+    if (status == 0 && comparison->compares_modes)
+        status = read_modes(comparison, invocation);
     if (status != 0)
         return status;
     if (!comparison->before.item && !comparison->after.item)
@@ -70,10 +98,14 @@ int comparison_open_sorted(struct comparison *comparison, struct invocation *inv
     if (status != 0)
         return status;
     status = key_stream_open_cluster(&comparison->after, invocation, (struct point){0});
+    if (status == 0)
+        status = read_latest_modes(comparison, invocation);
     return status != 0 ? status : comparison_next(comparison);
 }
 
 void comparison_close(struct comparison *comparison) {
     key_stream_close(&comparison->before);
     key_stream_close(&comparison->after);
+    file_modes_deinit(&comparison->old_modes);
+    file_modes_deinit(&comparison->new_modes);
 }

@@ -6,12 +6,17 @@
  */
 #pragma once
 
+#include "client/compare/file_modes.h"
 #include "client/compare/key_stream.h"
 
 /* Two sorted streams of keys that are being compared. An open comparison must not be moved in
  * memory. A zeroed one is closed. */
 struct comparison {
     struct key_stream before, after;
+    /* The modes of pushed files on each side. They are compared only if both are known. */
+    struct file_modes old_modes, new_modes;
+    /* To compare modes, set this before comparison_open(), and pass an empty `to`. */
+    bool compares_modes;
     /* The old and the new version of the key that currently differs. One is NULL if its side lacks
      * the key, and both are NULL after the last difference. */
     const Raftkv__V1__KeyValue *old_item, *new_item;
@@ -31,10 +36,10 @@ struct comparison {
 int comparison_open(struct comparison *comparison, struct invocation *invocation, struct point from,
                     struct point to);
 /* Opens a comparison between the keys in a sorter and the cluster's latest state, and moves to the
- * first difference. The sorter is borrowed. */
+ * first difference. The sorter is borrowed. The caller sets `old_modes` first. */
 int comparison_open_sorted(struct comparison *comparison, struct invocation *invocation,
                            struct sorter *before);
-/* Moves to the next key whose existence, value or lease differs. */
+/* Moves to the next key whose existence, value, lease or mode differs. */
 int comparison_next(struct comparison *comparison);
 void comparison_close(struct comparison *comparison);
 

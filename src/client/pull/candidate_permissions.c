@@ -1,11 +1,13 @@
 /*
- * Keys have no permissions, so pull has to choose them for the files that it writes. The owner,
+ * Keys have no owner, so pull has to choose the permissions of the files that it writes. The owner,
  * group, mode and ACL of a path each come from the first of these sources that applies:
  *
  * 1. --prepare=, if it has changed that attribute. It can add only those access rights that the
  *    pulled directory's own mode grants.
  * 2. The record of private paths (private_paths.h).
  * 3. The path's parent directory.
+ *
+ * The mode that was pushed adjusts the result of 2 or 3.
  */
 #include "client/pull/candidate_permissions.h"
 
@@ -111,7 +113,7 @@ static struct file_permissions with_changes(struct file_permissions result,
      * who may read the file. Keep pull's own choice for those bits, and take over only the
      * others. */
     if (S_ISREG(own->mode) && ((own->mode ^ before->mode) & DEFFILEMODE) == 0)
-        result.mode |= own->mode & ~(mode_t)DEFFILEMODE;
+        result.mode = (result.mode & DEFFILEMODE) | (own->mode & ~(mode_t)DEFFILEMODE);
     else if (own->mode != before->mode)
         result.mode = own->mode;
     return result;
@@ -160,6 +162,34 @@ static int adopt(struct adoption *adoption, int fd, const char *path,
     return file_permissions_copy(&result, fd);
 }
 
+/* Returns the flags with which a file was pushed. If they cannot be read, an installed file keeps
+ * those that it has. */
+static unsigned pushed_mode_of(const struct adoption *adoption, const char *path) {
+    const struct candidate_permissions *permissions = adoption->permissions;
+    const struct permission_row *row =
+        permission_table_find(&adoption->target->private.pushed, path);
+    _cleanup_free_ char *key = xasprintf("%s%s", permissions->prefix, path);
+
+    if (!permissions->modes->is_unknown || !row)
+        return file_modes_find(permissions->modes, text_bytes(key));
+    return (row->permissions.mode & S_IROTH ? 0 : FILE_PRIVATE) |
+           (row->permissions.mode & S_IXUSR ? FILE_EXECUTABLE : 0);
+}
+
+/* A private file is left to its owner only if all users could read it otherwise. In a directory
+ * that is closed to others, the administrator has chosen the readers, such as a service's group. */
+static void apply_pushed_mode(struct adoption *adoption, const char *path,
+                              struct file_permissions *usual) {
+    const unsigned mode = pushed_mode_of(adoption, path);
+
+    if ((mode & FILE_PRIVATE) && (usual->mode & S_IROTH))
+        usual->mode &= ~(mode_t)(S_IRWXG | S_IRWXO);
+    if (mode & FILE_EXECUTABLE)
+        usual->mode |= (usual->mode & (S_IRUSR | S_IRGRP | S_IROTH)) >> 2;
+    if (mode != 0)
+        permission_table_set(&adoption->permissions->pushed, path, usual);
+}
+
 static int adopt_entry(void *data, struct walk_entry *entry, struct failure *failure) {
     _cleanup_(file_permissions_deinit) struct file_permissions parent = {0};
     struct adoption *adoption = data;
@@ -184,6 +214,8 @@ static int adopt_entry(void *data, struct walk_entry *entry, struct failure *fai
     usual.label = parent.label;
     if (kept && geteuid() != 0) /* --prepare= must be able to edit a read-only file */
         usual.mode |= S_IWUSR;
+    if (type == S_IFREG)
+        apply_pushed_mode(adoption, entry->path, &usual);
     return adopt(adoption, fd, entry->path, &parent, usual);
 }
 
@@ -212,4 +244,5 @@ void candidate_permissions_deinit(struct candidate_permissions *permissions) {
     file_permissions_deinit(&permissions->directory);
     file_permissions_deinit(&permissions->top);
     permission_table_deinit(&permissions->given);
+    permission_table_deinit(&permissions->pushed);
 }

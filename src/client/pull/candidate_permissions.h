@@ -2,10 +2,15 @@
  * rejects unsafe entries that --prepare= has created there, such as hard links. */
 #pragma once
 
+#include "client/compare/file_modes.h"
 #include "client/pull/target.h"
 
-/* The permissions of the version that is being built. The caller zeroes this struct before use. */
+/* The permissions of the version that is being built. The caller sets `modes` and `prefix`, and
+ * zeroes the rest. */
 struct candidate_permissions {
+    const struct file_modes *modes;
+    const char *prefix;
+    struct permission_table pushed; /* for private_paths_set_pushed() */
     /* `directory` holds the permissions of the pulled directory. `top` holds those of the new
      * directory that will replace it. */
     struct file_permissions directory, top;

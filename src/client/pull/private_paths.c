@@ -29,7 +29,29 @@ const struct file_permissions *private_paths_find(const struct private_paths *pa
     return row && (row->permissions.mode & S_IFMT) == type ? &row->permissions : NULL;
 }
 
+bool private_paths_is_as_pushed(const struct private_paths *paths, const char *path,
+                                const struct file_permissions *own) {
+    const struct permission_row *row = permission_table_find(&paths->pushed, path);
+    struct file_permissions given;
+
+    if (!row || !S_ISREG(own->mode))
+        return false;
+    given = row->permissions;
+    given.mode = (given.mode & DEFFILEMODE) | (own->mode & ~(mode_t)DEFFILEMODE);
+    return file_permissions_equal(own, &given);
+}
+
 /* ---- the files ---- */
+
+/* An error is ignored, here and when the file is saved. Without it, files that were pushed as
+ * private count as having been made private on this machine, which exposes nothing. */
+static void load_pushed(struct private_paths *paths, const char *work_path) {
+    _cleanup_(buffer_deinit) struct buffer encoded = BUFFER_NULL;
+
+    paths->pushed_file = xasprintf("%s/modes", work_path);
+    if (file_load(paths->pushed_file, 0, RECORD_SIZE_MAX, &encoded) == 0)
+        (void)permission_table_decode(&paths->pushed, buffer_bytes(&encoded));
+}
 
 static char *lasting_file_of(const char *directory, const char *work_path) {
     _cleanup_free_ char *state = NULL;
@@ -52,6 +74,7 @@ int private_paths_load(struct private_paths *paths, const char *directory, const
     const char *file = paths->file = xasprintf("%s/private", work_path);
     int r;
 
+    load_pushed(paths, work_path);
     paths->lasting_file = lasting_file_of(directory, work_path);
     if (paths->lasting_file && !path_exists(file) && access(paths->lasting_file, F_OK) == 0)
         file = paths->lasting_file;
@@ -70,6 +93,18 @@ static int write_record(const char *file, struct bytes encoded) {
     if (encoded.size == 0)
         return unlink(file) < 0 && errno != ENOENT ? -errno : 0;
     return file_save(file, encoded, &(struct file_options){.mode = 0600});
+}
+
+void private_paths_set_pushed(struct private_paths *paths, struct permission_table *pushed) {
+    _cleanup_(buffer_deinit) struct buffer before = BUFFER_NULL, after = BUFFER_NULL;
+
+    permission_table_encode(&paths->pushed, &before);
+    permission_table_encode(pushed, &after);
+    if (bytes_compare(buffer_bytes(&before), buffer_bytes(&after)) != 0)
+        (void)write_record(paths->pushed_file, buffer_bytes(&after));
+    permission_table_deinit(&paths->pushed);
+    paths->pushed = *pushed;
+    *pushed = (struct permission_table){0};
 }
 
 static void write_lasting_copy(struct private_paths *paths, struct bytes encoded) {
@@ -150,7 +185,7 @@ static int scan_entry(void *data, struct walk_entry *entry, struct failure *fail
     r = fd < 0 ? fd : file_permissions_read(&own, fd) ?: file_permissions_read(&parent, entry->at);
     if (r < 0)
         return r;
-    /* Do not record execute bits, because only --prepare= decides which files are executable. */
+    /* Do not record execute bits, because push and --prepare= decide on those. */
     if (type == S_IFREG)
         own.mode &= S_IFMT | DEFFILEMODE;
     /* The administrator may have opened the parent directory to more users since the last update.
@@ -159,7 +194,9 @@ static int scan_entry(void *data, struct walk_entry *entry, struct failure *fail
     if (type == S_IFDIR && (parent.mode & ~own.mode & ACCESSPERMS) != 0)
         former = NULL;
     if (!(known && file_permissions_equal(known, &own)) &&
-        (is_inherited(&own, &parent, &scan->top) || (former && is_inherited(&own, former, former))))
+        (is_inherited(&own, &parent, &scan->top) ||
+         (former && is_inherited(&own, former, former)) ||
+         private_paths_is_as_pushed(scan->paths, entry->path, &own)))
         permission_table_remove(&scan->paths->table, entry->path);
     else
         record_unless_public(scan->paths, entry->path, &own);
@@ -196,6 +233,8 @@ int private_paths_scan(struct private_paths *paths, int fd, struct failure *fail
 void private_paths_deinit(struct private_paths *paths) {
     permission_table_deinit(&paths->table);
     buffer_deinit(&paths->saved);
+    permission_table_deinit(&paths->pushed);
+    free(paths->pushed_file);
     free(paths->file);
     free(paths->lasting_file);
 }

@@ -1,5 +1,5 @@
 /*
- * Keys have no modes, so pull records which paths of its directory are private, and keeps them
+ * Pull records which paths of its directory have been made private on this machine, and keeps them
  * private in later versions. A path stays recorded even if one version lacks it, or if the
  * directory is deleted. For a directory on a tmpfs, the record also survives a reboot.
  *
@@ -19,6 +19,11 @@ struct private_paths {
      * Otherwise NULL. */
     char *lasting_file;
     struct buffer saved;
+    /* The permissions that pull has given to the installed files that were pushed as private or
+     * executable. A file that still has them is not recorded in `table`, so it follows the next
+     * push. */
+    struct permission_table pushed;
+    char *pushed_file;
 };
 
 /* Loads the record of private paths from pull's work directory. If a reboot has erased it there,
@@ -31,6 +36,11 @@ int private_paths_scan(struct private_paths *paths, int fd, struct failure *fail
 /* Call it after an update, and before private_paths_scan(). Records `top`, the permissions of the
  * pulled directory, from which the new files have inherited theirs. */
 void private_paths_set_inherited(struct private_paths *paths, const struct file_permissions *top);
+/* Call it after an update, and before private_paths_scan(). Takes the rows out of `pushed`. */
+void private_paths_set_pushed(struct private_paths *paths, struct permission_table *pushed);
+/* Whether a file has the permissions `own` only because it was pushed as private. */
+bool private_paths_is_as_pushed(const struct private_paths *paths, const char *path,
+                                const struct file_permissions *own);
 /* Returns the recorded permissions of a private path, or NULL if the path inherits its permissions.
  * `type` is S_IFREG or S_IFDIR. The path of the pulled directory itself is ".". */
 const struct file_permissions *private_paths_find(const struct private_paths *paths,

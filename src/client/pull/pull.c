@@ -253,6 +253,7 @@ int run_pull(struct invocation *invocation, const struct arguments *arguments) {
     turn_leave(&pull.turn);
     reporter_deinit(&pull.reporter);
     raftkv_mirror_free(pull.mirror);
+    file_modes_deinit(&pull.modes.table);
     if (pull.endpoints)
         raftkv_client_free(pull.client);
     free(pull.endpoints);

@@ -60,14 +60,15 @@ static bool is_public(const char *directory) {
 
 /* If --prepare= has failed, returns the end of its output as a malloc'd string, and otherwise NULL.
  * The string goes into the systemd unit's status, which every user can read. The output may quote a
- * secret, so for a private directory the string only refers to the journal. */
-static char *excerpt_of(const struct job_outcome *outcome, const char *directory) {
+ * secret, so if a file is private, the string only refers to the journal. */
+static char *excerpt_of(const struct pull_update *update) {
+    const struct job_outcome *outcome = &update->prepared;
     size_t size = outcome->output_size < EXCERPT_MAX ? outcome->output_size : EXCERPT_MAX;
     char *text;
 
     if (size == 0 || outcome->wait_status == 0)
         return NULL;
-    if (!is_public(directory))
+    if (update->modes->table.has_private || !is_public(update->target->path))
         return xstrdup("Its output is in the journal.");
     text = xasprintf("%.*s", (int)size, outcome->output + outcome->output_size - size);
     for (char *end = text; (end = strchr(end, '\n'));)
@@ -110,7 +111,7 @@ void pull_report_update(struct pull_report *report, const struct pull_update *up
     if (!problem || strcmp(problem, report->problems[PULL_UPDATE] ?: "") != 0)
         print_output(&update->prepared);
     free(report->excerpt);
-    report->excerpt = excerpt_of(&update->prepared, report->target->path);
+    report->excerpt = excerpt_of(update);
     pull_report_problem(report, PULL_UPDATE, problem);
     if (failure)
         return;

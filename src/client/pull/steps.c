@@ -46,8 +46,10 @@ static void take_change(void *data, const struct raftkv_item *before,
     struct pull *pull = data;
     uint64_t now = loop_now();
 
-    if (before && after && keys_compare(before->value, after->value) == 0 &&
-        (before->lease == 0) == (after->lease == 0))
+    /* To change only a mode, push writes the file's key again with the same value. */
+    if ((before && before->lease == 0) || (after && after->lease == 0))
+        pull->modes.is_current = false;
+    else if (before && after && keys_compare(before->value, after->value) == 0)
         return;
     pull->revision = 0;
     pull->burst_end = MIN(pull->burst_end, now + BURST_MAX_MS);
@@ -67,6 +69,7 @@ void pull_start_mirror(struct pull *pull) {
                                            .exact = take_revision};
 
     raftkv_mirror_free(pull->mirror);
+    pull->modes.is_current = false;
     pull->revision = 0;
     pull->mirror =
         mirror_new(pull->client, raftkv_prefix(pull->prefix), options, take_change, pull);
@@ -95,7 +98,9 @@ int pull_begin_update(struct pull *pull, struct pull_update *ret, struct failure
     *ret = (struct pull_update){.target = &pull->target,
                                 .hooks = &pull->hooks,
                                 .keys = {pull->mirror, pull->prefix, pull->target.work_path},
-                                .revision = pull->revision};
+                                .revision = pull->revision,
+                                .client = pull->client,
+                                .modes = &pull->modes};
     pull->burst_end = pull->due[PULL_UPDATE] = LOOP_NEVER;
     pull->version = version_of_mirror(pull->mirror);
     if (!version_equal(report->wanted, pull->version.id) || report->state == MACHINE_DENIED) {

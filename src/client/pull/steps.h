@@ -30,6 +30,7 @@ struct pull {
     /* While keys keep changing, the update is delayed until this time at most. LOOP_NEVER if no
      * change is waiting to be installed. */
     uint64_t burst_end;
+    struct pushed_modes modes;
 
     /* When each step runs next, on the clock of loop_now(), or LOOP_NEVER. */
     uint64_t due[PULL_STEP_COUNT];

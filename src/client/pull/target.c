@@ -499,7 +499,7 @@ static int restrict_previous(const struct pull_target *target, const struct pull
 
     if (current < 0)
         return 0;
-    r = tree_modes_restrict(old, current, target->path, failure);
+    r = tree_modes_restrict(old, current, &target->private, failure);
     if (r == 0)
         r = tree_listing_read(&files, old, target->path, failure);
     if (r != 0 || tree_listing_digests_equal(files.digest, previous->digest))

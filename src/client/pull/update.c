@@ -75,13 +75,18 @@ static int sync_candidate(struct pull_candidate *candidate, struct failure *fail
 
 /* ---- the steps ---- */
 
-static int write_candidate(struct pull_candidate *candidate, struct key_files keys,
+static int write_candidate(struct pull_candidate *candidate, const struct pull_update *update,
                            struct failure *failure) {
     int r = pull_target_new_candidate(candidate->target, &candidate->fd, failure);
 
     if (r != 0)
         return r;
-    r = key_files_write(keys, candidate->fd, candidate->target->path, failure);
+    r = key_files_write(update->keys, candidate->fd, candidate->target->path, failure);
+    if (r != 0)
+        return r;
+    /* A request can change pull's copy of the keys, so it must wait until the files are written. */
+    r = pushed_modes_read(update->modes, update->client, update->keys.prefix, update->revision,
+                          failure);
     if (r != 0)
         return r;
     return candidate_permissions_set(&candidate->permissions, candidate->target, candidate->fd,
@@ -118,7 +123,7 @@ static int run_steps(struct pull_candidate *candidate, struct pull_update *updat
     const struct update_guard *guard = &update->guard;
     struct pull_target *target = update->target;
     bool notes_pushed = !update->may_be_undone && key_files_are_pushed(update->keys);
-    int r = write_candidate(candidate, update->keys, failure);
+    int r = write_candidate(candidate, update, failure);
 
     if (r != 0)
         return r;
@@ -155,7 +160,11 @@ static int run_steps(struct pull_candidate *candidate, struct pull_update *updat
 }
 
 int pull_update_run(struct pull_update *update, struct failure *failure) {
-    struct pull_candidate candidate = {.target = update->target, .fd = -1};
+    struct pull_candidate candidate = {
+        .target = update->target,
+        .fd = -1,
+        .permissions = {.modes = &update->modes->table, .prefix = update->keys.prefix},
+    };
     int r = run_steps(&candidate, update, failure);
 
     close_descriptor(&candidate.fd);
@@ -163,6 +172,7 @@ int pull_update_run(struct pull_update *update, struct failure *failure) {
         pull_target_drop_candidate(update->target);
     if (r == 0) {
         private_paths_set_inherited(&update->target->private, &candidate.permissions.top);
+        private_paths_set_pushed(&update->target->private, &candidate.permissions.pushed);
         pull_target_remember_permissions(update->target);
     }
     candidate_permissions_deinit(&candidate.permissions);

@@ -3,6 +3,7 @@
 
 #include "client/pull/hooks.h"
 #include "client/pull/key_files.h"
+#include "client/pull/pushed_modes.h"
 #include "client/pull/target.h"
 
 /* Optional callbacks that run during an update. A callback aborts the update by returning nonzero
@@ -21,6 +22,8 @@ struct pull_update {
     const struct pull_hooks *hooks;
     struct key_files keys; /* must have passed key_files_check() */
     uint64_t revision;
+    struct raftkv_client *client; /* reads `modes` */
+    struct pushed_modes *modes;
     struct update_guard guard;
     /* Set this if the caller may roll the update back. pull_update_run() then does not call
      * key_files_note_pushed(). The caller must call that function once the update is final. */

@@ -10,6 +10,7 @@
 
 #include "base/limits.h"
 #include "base/without_const.h"
+#include "client/compare/file_modes.h"
 #include "proto/bytes.h"
 
 typedef Raftkv__V1__Compare Compare;
@@ -44,6 +45,7 @@ void batch_reset(struct batch *batch) {
     for (size_t i = 0; i < batch->count; i++) {
         free(without_const(batch->items[i].key.data));
         free(without_const(batch->items[i].value.data));
+        free(without_const(batch->items[i].mode_key.data));
     }
     batch->count = batch->bytes = 0;
 }
@@ -58,7 +60,9 @@ struct batch *batch_free(struct batch *batch) {
 }
 
 size_t batch_item_size(const struct batch_item *item) {
-    return COMPARES_MAX * item->key.size + item->value.size + ITEM_OVERHEAD;
+    size_t mode_size = item->sets_mode ? item->key.size + ITEM_OVERHEAD : 0;
+
+    return COMPARES_MAX * item->key.size + item->value.size + ITEM_OVERHEAD + mode_size;
 }
 
 bool batch_holds(uint64_t count, uint64_t size) {
@@ -87,8 +91,14 @@ bool batch_can_take(const struct batch *batch, const struct batch_item *item) {
 
 void batch_append(struct batch *batch, const struct batch_item *item) {
     struct batch_item *copy = &batch->items[batch->count++];
+    struct buffer mode_key = BUFFER_NULL;
 
+    if (item->sets_mode) {
+        buffer_append_text(&mode_key, FILE_MODES_ROOT);
+        buffer_append(&mode_key, item->key.data, item->key.size);
+    }
     *copy = *item;
+    copy->mode_key = buffer_bytes(&mode_key);
     copy->key.data = xmemdup(item->key.data, item->key.size);
     copy->value.data = xmemdup(item->value.data, item->value.size);
     copy->outcome = BATCH_WRITTEN;
@@ -108,8 +118,8 @@ struct part {
     struct batch_item *item;
     struct nested nested;
     Compare compares[COMPARES_MAX], *compare_list[COMPARES_MAX];
-    struct batch_operation write;
-    Operation *write_list[1];
+    struct batch_operation write, mode_write;
+    Operation *write_list[2];
 };
 
 struct message {
@@ -169,6 +179,14 @@ Operation *batch_operation_set(struct batch_operation *write, const struct batch
         write->operation.put = &write->put;
     }
     return &write->operation;
+}
+
+Operation *batch_operation_set_mode(struct batch_operation *write, const struct batch_item *item) {
+    const struct batch_item mode = {.key = item->mode_key,
+                                    .value = text_bytes(file_mode_text(item->mode)),
+                                    .deletes = item->mode == 0};
+
+    return batch_operation_set(write, &mode);
 }
 
 static Request *finish(struct message *message, bool in_groups) {
@@ -264,6 +282,9 @@ static bool add_writes(struct batch *batch, struct message *message) {
             continue;
         part = add_part(message, item, true);
         part->write_list[0] = batch_operation_set(&part->write, item);
+        if (item->sets_mode)
+            part->write_list[part->nested.transaction.n_operations++] =
+                batch_operation_set_mode(&part->mode_write, item);
         if (!batch->conditional) {
             message->part_list[message->count - 1] = &part->write.operation;
         } else if (item->expected == 0 && batch->absent_since > 0) {

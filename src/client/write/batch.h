@@ -28,8 +28,12 @@ struct batch_item {
     uint64_t lease;
     bool needs_lease; /* the old lease has ended, and a revert grants another one */
     bool deletes;
+    /* In a conditional batch: also store `mode` for the key; see compare/file_modes.h. */
+    bool sets_mode;
+    unsigned mode;
     uint64_t expected; /* the modify revision that the key must have; 0: it must be missing */
 
+    struct bytes mode_key;      /* set by batch_append() */
     enum batch_outcome outcome; /* set by batch_write() */
     enum batch_state state;     /* set by batch_compare() */
 };
@@ -91,6 +95,9 @@ struct batch_operation {
 /* Fills `write` for the item, and returns its operation, which borrows the item's key and value. */
 Raftkv__V1__TransactionOperation *batch_operation_set(struct batch_operation *write,
                                                       const struct batch_item *item);
+/* The same for the write of the item's mode. */
+Raftkv__V1__TransactionOperation *batch_operation_set_mode(struct batch_operation *write,
+                                                           const struct batch_item *item);
 /* Sends a request with writes_try(), returns that function's result, and sets `outcome_unknown`. */
 int batch_send(struct batch *batch, Request *request, Response **ret, struct failure *failure);
 

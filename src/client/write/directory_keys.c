@@ -8,93 +8,36 @@
 #include "base/limits.h"
 #include "base/temporary.h"
 #include "client/input/walk.h"
-#include "client/output/text.h"
-
-enum { NAMED_FILES_MAX = 20 }; /* how many files one warning names */
-
-struct named_files {
-    struct buffer names;
-    size_t count;
-};
 
 struct directory_reader {
     struct directory_keys *keys;
     const char *top;
     mode_t top_mode;
     struct buffer value;
-
-    struct named_files missed, executable, private;
-    /* The --exclude= pattern that was probably meant for the first file in `missed`. */
-    const char *missing_pattern;
 };
-
-/* ---- warnings ---- */
-
-static void name_file(struct named_files *files, const char *path) {
-    _cleanup_free_ char *name = text_shell_word((const uint8_t *)path, strlen(path));
-
-    if (++files->count > NAMED_FILES_MAX)
-        return;
-    if (files->count > 1)
-        buffer_append_text(&files->names, ", ");
-    buffer_append_text(&files->names, name);
-}
-
-static bool is_private(const struct walk_entry *file) {
-    for (const struct walk_entry *above = file->parent; above; above = above->parent)
-        if (!(above->status.stx_mode & S_IXOTH))
-            return true;
-    return !(file->status.stx_mode & S_IROTH);
-}
-
-static void note_surprises(struct directory_reader *reader, const struct walk_entry *file,
-                           const char *key) {
-    const char *pattern = exclusions_find_missed(&reader->keys->exclusions, file->path);
-
-    reader->missing_pattern = reader->missing_pattern ?: pattern;
-    if (pattern)
-        name_file(&reader->missed, file->path);
-    if (file->status.stx_mode & (S_IXUSR | S_IXGRP | S_IXOTH))
-        name_file(&reader->executable, file->path);
-    if ((reader->top_mode & S_IXOTH) && is_private(file)) {
-        name_file(&reader->private, file->path);
-        buffer_append(&reader->keys->private_keys, key, strlen(key) + 1);
-    }
-}
-
-static void warn_of(const struct named_files *files, const char *fact, const char *advice) {
-    char more[48] = "";
-
-    if (files->count > NAMED_FILES_MAX)
-        snprintf(more, sizeof more, " and %zu more", files->count - NAMED_FILES_MAX);
-    if (files->count > 0)
-        warning("%s: %.*s%s. %s", fact, (int)files->names.size, (const char *)files->names.data,
-                more, advice);
-}
-
-static void warn_of_surprises(const struct directory_reader *reader) {
-    _cleanup_free_ char *advice =
-        xasprintf("To match at any depth, use --exclude='*/%s'.", reader->missing_pattern ?: "");
-
-    warn_of(&reader->missed, "--exclude= matches from the top, so these files are not left out",
-            advice);
-    warn_of(&reader->executable, "These files lose their permission to execute",
-            "To restore it, run chmod +x in pull's --prepare=.");
-    warn_of(&reader->private, "These files are private, but their mode is not stored",
-            "Pull them into a private directory.");
-}
 
 static void reader_deinit(struct directory_reader *reader) {
     buffer_deinit(&reader->value);
-    buffer_deinit(&reader->missed.names);
-    buffer_deinit(&reader->executable.names);
-    buffer_deinit(&reader->private.names);
 }
 
-/* ---- files ---- */
+/* Whether the file's own mode, or that of a pushed directory above it, keeps other users out. */
+static bool is_private(const struct directory_reader *reader, const struct walk_entry *file) {
+    for (const struct walk_entry *above = file->parent; above; above = above->parent)
+        if (!(above->status.stx_mode & S_IXOTH))
+            return true;
+    return !(reader->top_mode & S_IXOTH) || !(file->status.stx_mode & S_IROTH);
+}
+
+static unsigned mode_of(const struct directory_reader *reader, const struct walk_entry *file) {
+    bool is_executable = file->status.stx_mode & (S_IXUSR | S_IXGRP | S_IXOTH);
+
+    return (is_private(reader, file) ? FILE_PRIVATE : 0) | (is_executable ? FILE_EXECUTABLE : 0);
+}
 
 static int check_file(const char *top, const struct walk_entry *entry, const char *key,
-                      struct failure *failure) {
+                      unsigned mode, struct failure *failure) {
+    const size_t size_max = KEY_SIZE_MAX - (mode != 0 ? strlen(FILE_MODES_ROOT) : 0);
+
     if (S_ISLNK(entry->status.stx_mode))
         return failure_set(
             failure, ERROR_INVALID_ARGUMENT,
@@ -105,11 +48,11 @@ static int check_file(const char *top, const struct walk_entry *entry, const cha
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "%s/%s is not a regular file. To leave it out, use --exclude=.", top,
                            entry->path);
-    if (strlen(key) > KEY_SIZE_MAX || entry->depth > FILE_DEPTH_MAX)
+    if (strlen(key) > size_max || entry->depth > FILE_DEPTH_MAX)
         return failure_set(failure, ERROR_TOO_LARGE,
-                           "A key may have %d bytes and be %d directories deep. This path is too "
+                           "A key may have %zu bytes and be %d directories deep. This path is too "
                            "long: %s/%s",
-                           KEY_SIZE_MAX, FILE_DEPTH_MAX, top, entry->path);
+                           size_max, FILE_DEPTH_MAX, top, entry->path);
     return 0;
 }
 
@@ -120,6 +63,7 @@ static int read_entry(void *data, struct walk_entry *entry, struct failure *fail
     bool is_directory = S_ISDIR(entry->status.stx_mode);
     _cleanup_free_ char *key =
         xasprintf("%s%s%s", keys->selection.prefix, entry->path, is_directory ? "/" : "");
+    const unsigned mode = mode_of(reader, entry);
     _cleanup_close_ int fd = -1;
     int r;
 
@@ -132,7 +76,7 @@ static int read_entry(void *data, struct walk_entry *entry, struct failure *fail
                            reader->top, entry->path, strerror(-followed));
     if (entry->skip || is_directory)
         return 0;
-    r = check_file(reader->top, entry, key, failure);
+    r = check_file(reader->top, entry, key, mode, failure);
     if (r != 0)
         return r;
     fd = walk_entry_open(entry);
@@ -146,7 +90,8 @@ static int read_entry(void *data, struct walk_entry *entry, struct failure *fail
         return failure_set(failure, ERROR_TOO_LARGE,
                            "%s/%s is larger than %d MiB, the limit for a value.", reader->top,
                            entry->path, VALUE_SIZE_MAX >> 20);
-    note_surprises(reader, entry, key);
+    if (mode != 0)
+        file_modes_add(&keys->modes, text_bytes(key), mode);
     keys->count++;
     return sorter_add(keys->sorted, text_bytes(key), buffer_bytes(&reader->value), failure);
 }
@@ -170,8 +115,7 @@ int directory_keys_read(struct directory_keys *keys, const struct arguments *arg
     exclusions_init(&keys->exclusions, arguments, prefix, fd);
     keys->selection.exclude = keys->exclusions.patterns;
     r = directory_walk(fd, &walk, failure);
-    if (r == 0)
-        warn_of_surprises(&reader);
+    file_modes_sort(&keys->modes);
     if (r != 0 || keys->count > 0)
         return r;
     return failure_set(failure, ERROR_INVALID_ARGUMENT,
@@ -180,17 +124,8 @@ int directory_keys_read(struct directory_keys *keys, const struct arguments *arg
                        path, prefix);
 }
 
-bool directory_keys_is_private(const struct directory_keys *keys, struct bytes key) {
-    const char *names = (const char *)keys->private_keys.data;
-
-    for (size_t at = 0; at < keys->private_keys.size; at += strlen(names + at) + 1)
-        if (bytes_compare(text_bytes(names + at), key) == 0)
-            return true;
-    return false;
-}
-
 void directory_keys_deinit(struct directory_keys *keys) {
-    buffer_deinit(&keys->private_keys);
+    file_modes_deinit(&keys->modes);
     exclusions_deinit(&keys->exclusions);
     sorter_free(keys->sorted);
 }

@@ -66,10 +66,18 @@ static const char *path_below(int top, const char *path) {
     return rest;
 }
 
+/* Whether the pattern is a name, which has no slash except at its end. */
+static bool is_name(const char *pattern) {
+    size_t size = strcspn(pattern, "/");
+
+    return size > 0 && strlen(pattern) <= size + 1;
+}
+
 /* Adds every plausible interpretation of an --exclude= pattern, so that push does not publish a
  * file by mistake. In "push conf app/", the file conf/secret can be named in three ways: by its key
  * (app/secret), by its path in the pushed directory `top` (secret), or by the path that the shell
- * completes (conf/secret). */
+ * completes (conf/secret). As in rsync and Git, a name matches at any depth, and a leading slash
+ * stands for the pushed directory. */
 static void add_pattern(struct exclusions *exclusions, int top, const char *pattern) {
     const char *prefix = exclusions->prefix;
     const char *path = without_dot(pattern), *rest = path_below(top, path);
@@ -80,7 +88,12 @@ static void add_pattern(struct exclusions *exclusions, int top, const char *patt
         exclude_tree(exclusions, "", pattern);
     if (*pattern != '*' && !(rest && *pattern == '/') &&
         (!has_prefix || faccessat(top, prefix, F_OK, 0) == 0))
-        exclude_tree(exclusions, prefix, path);
+        exclude_tree(exclusions, prefix, *path == '/' ? path + 1 : path);
+    if (*pattern != '*' && is_name(pattern) && is_name(path)) {
+        _cleanup_free_ char *deeper = xasprintf("*/%s", pattern);
+
+        exclude_tree(exclusions, prefix, deeper);
+    }
     if (rest)
         exclude_tree(exclusions, prefix, rest);
 }
@@ -111,19 +124,6 @@ bool exclusions_match(struct exclusions *exclusions, const char *key) {
                 any = exclusion->has_matched = true;
     }
     return any;
-}
-
-const char *exclusions_find_missed(const struct exclusions *exclusions, const char *path) {
-    for (size_t i = 0; i < exclusions->count; i++) {
-        const char *given = exclusions->list[i].given;
-        _cleanup_free_ char *folder = selection_folder(given);
-        _cleanup_free_ char *below = xasprintf("%s*", folder ?: "/");
-
-        for (const char *slash = strchr(path, '/'); slash; slash = strchr(slash + 1, '/'))
-            if (fnmatch(given, slash + 1, 0) == 0 || fnmatch(below, slash + 1, 0) == 0)
-                return given;
-    }
-    return NULL;
 }
 
 static bool all_have_matched(const struct exclusions *exclusions) {

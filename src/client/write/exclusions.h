@@ -25,9 +25,6 @@ void exclusions_init(struct exclusions *exclusions, const struct arguments *argu
                      const char *prefix, int top);
 /* Whether an --exclude= pattern matches the key. Sets `has_matched` for each pattern that does. */
 bool exclusions_match(struct exclusions *exclusions, const char *key);
-/* Finds an --exclude= pattern that was probably meant for `path`, but lacks its leading
- * directories, such as "secret" for "conf/secret". Returns that pattern, or NULL. */
-const char *exclusions_find_missed(const struct exclusions *exclusions, const char *path);
 /* Warns of each pattern that has matched no file, and matches no key of the selected prefix.
  * Returns an exit status. */
 int exclusions_warn_unused(struct exclusions *exclusions, struct invocation *invocation);

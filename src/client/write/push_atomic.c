@@ -14,6 +14,8 @@
  */
 #include "client/write/push_atomic.h"
 
+#include <sys/param.h>
+
 #include "base/check.h"
 #include "base/limits.h"
 #include "client/compare/selection.h"
@@ -24,11 +26,12 @@ typedef Raftkv__V1__KeyValue KeyValue;
 enum {
     SPANS_MAX = 1000,
     CONDITION_OVERHEAD = 32, /* the bytes that an encoded condition needs beyond its keys */
-    WRITES_MAX = BATCH_ITEMS_MAX + 1,
+    WRITES_MAX = 2 * BATCH_ITEMS_MAX + 1, /* the keys, their modes, and `kept` */
     CONDITIONS_MAX = BATCH_ITEMS_MAX + SPANS_MAX + 1,
 };
 
-_Static_assert(WRITES_MAX + CONDITIONS_MAX <= TRANSACTION_PARTS_MAX, "a push is one transaction");
+_Static_assert(WRITES_MAX + BATCH_ITEMS_MAX + 2 <= TRANSACTION_PARTS_MAX,
+               "a push is one transaction, which has room for a span");
 
 /* One key, or a range of adjacent keys, that a condition of the transaction checks for changes. */
 struct span {
@@ -39,7 +42,7 @@ struct span {
 
 struct spans {
     struct span list[SPANS_MAX];
-    size_t count, bytes;
+    size_t count, count_max, bytes;
 };
 
 struct push_attempt {
@@ -88,7 +91,7 @@ static void add_span(struct spans *spans, const struct batch *batch, const KeyVa
                      size_t copies) {
     size_t bytes = spans->bytes + copies * item->key.len + CONDITION_OVERHEAD;
 
-    if (spans->count == SPANS_MAX ||
+    if (spans->count == spans->count_max ||
         (spans->count > 0 && batch->bytes + bytes + KEY_SIZE_MAX > ENTRY_SIZE_MAX))
         return;
     spans->bytes = bytes;
@@ -107,6 +110,15 @@ static void set_successor(struct buffer *successor, struct bytes key) {
     }
     while (++successor->data[successor->size - 1] == 0)
         successor->size--;
+}
+
+/* Returns how many spans fit into a transaction beside the batch's own writes and conditions. */
+static size_t room_for_spans(const struct batch *batch) {
+    size_t parts = 2; /* the condition on new keys, and the write of `kept` */
+
+    for (size_t i = 0; i < batch->count; i++)
+        parts += batch->items[i].sets_mode ? 3 : 2;
+    return MIN((size_t)SPANS_MAX, TRANSACTION_PARTS_MAX - parts);
 }
 
 static void add_own_key(struct push_attempt *attempt, const KeyValue *item, bool starts_run) {
@@ -178,6 +190,12 @@ static struct batch_operation *add_write(struct push_attempt *attempt,
     return &attempt->writes[i];
 }
 
+static void add_mode_write(struct push_attempt *attempt, const struct batch_item *item) {
+    size_t i = attempt->transaction.n_operations++;
+
+    attempt->write_list[i] = batch_operation_set_mode(&attempt->writes[i], item);
+}
+
 static void build_transaction(struct push_attempt *attempt, const struct write_plan *plan) {
     const struct batch *batch = attempt->batch;
     bool is_large = attempt->singles.count < attempt->keys, only_deletes = true;
@@ -190,6 +208,8 @@ static void build_transaction(struct push_attempt *attempt, const struct write_p
     for (size_t i = 0; i < batch->count; i++) {
         add_condition(attempt, batch->items[i].key, batch->items[i].expected);
         add_write(attempt, &batch->items[i]);
+        if (batch->items[i].sets_mode)
+            add_mode_write(attempt, &batch->items[i]);
         only_deletes &= batch->items[i].deletes;
     }
     add_range_condition(attempt, &attempt->whole)->target_case =
@@ -218,6 +238,7 @@ static int try_push(struct batch *batch, const struct write_plan *plan, bool *re
     int r, status;
 
     attempt->batch = batch;
+    attempt->singles.count_max = attempt->runs.count_max = room_for_spans(batch);
     status = list_again(attempt, plan);
     if (status != 0)
         return status;

@@ -13,13 +13,14 @@
 
 /* A plan stores each step as this header, followed by the value to write. */
 struct step_header {
-    uint64_t action, lease, expected, needs_lease;
+    uint64_t action, lease, expected, needs_lease, sets_mode, mode;
 };
 
 enum { KNOWN_LEASES = 1021 };
 
 struct planner {
     struct write_plan *plan;
+    const struct comparison *comparison;
     const struct key_stream *before;
     struct {
         uint64_t id;
@@ -86,8 +87,9 @@ static int check_lease(struct planner *planner, const Raftkv__V1__KeyValue *old,
 }
 
 static int store_step(struct write_plan *plan, struct sorter *store, const struct plan_step *step) {
-    const struct step_header header = {step->action, step->item.lease, step->item.expected,
-                                       step->item.needs_lease};
+    const struct step_header header = {step->action,         step->item.lease,
+                                       step->item.expected,  step->item.needs_lease,
+                                       step->item.sets_mode, step->item.mode};
     struct failure failure = {0};
 
     plan->record.size = 0;
@@ -146,18 +148,26 @@ static void note_marker(struct write_plan *plan, const Raftkv__V1__KeyValue *old
 
 /* Prints one key's changes for --diff. With JSON output they go to standard error, because standard
  * output must be one JSON document. */
-static void show_lines(const struct write_plan *plan, const Raftkv__V1__KeyValue *current,
+static void show_lines(const struct planner *planner, const Raftkv__V1__KeyValue *current,
                        const Raftkv__V1__KeyValue *file) {
-    const struct output *output = &plan->invocation->output, errors = {.file = stderr};
+    const struct comparison *comparison = planner->comparison;
+    const struct output *output = &planner->plan->invocation->output, errors = {.file = stderr};
     struct output_changes changes = {.output = output->json ? &errors : output};
     const struct bytes key = bytes_in((file ?: current)->key);
+    unsigned from = file_modes_find(&comparison->new_modes, key);
+    unsigned to = file_modes_find(&comparison->old_modes, key);
     _cleanup_free_ char *name = text_escape(key.data, key.size);
 
-    if (directory_keys_is_private(plan->files, key))
+    if (file && current && comparison->compares_modes && from != to)
+        fprintf(changes.output->file, "Mode of %s changes from %s to %s\n", name,
+                file_mode_text(from), file_mode_text(to));
+    if (file && current && bytes_compare(bytes_in(file->value), bytes_in(current->value)) == 0)
+        return;
+    if ((from | to) & FILE_PRIVATE)
         fprintf(changes.output->file, "Private file %s differs (contents not shown)\n", name);
-    else if (!file && plan->files->private_keys.size > 0)
-        /* The push has private files, so hide the contents of a deleted key too. The key may hold a
-         * private file that has been renamed. */
+    else if (!file && comparison->old_modes.has_private)
+        /* The key may hold a private file that has been renamed, and that was pushed without its
+         * mode. */
         fprintf(changes.output->file, "Deleted file %s may be private (contents not shown)\n",
                 name);
     else
@@ -187,6 +197,13 @@ static bool may_get_new_ttl(const Raftkv__V1__KeyValue *old, const Raftkv__V1__K
            !(current && current->lease > 0 && !is_key_lease_id(current->lease));
 }
 
+/* Makes the item also store the wanted mode, if the cluster has another one. */
+static void add_mode(const struct comparison *comparison, struct batch_item *item) {
+    item->mode = item->deletes ? 0 : file_modes_find(&comparison->old_modes, item->key);
+    item->sets_mode = comparison->compares_modes &&
+                      item->mode != file_modes_find(&comparison->new_modes, item->key);
+}
+
 static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
                     const Raftkv__V1__KeyValue *current) {
     const ProtobufCBinaryData *key = old ? &old->key : &current->key;
@@ -206,6 +223,7 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
         step.item.value = (struct bytes){old->value.data, old->value.len};
         step.item.lease = old->lease;
     }
+    add_mode(planner->comparison, &step.item);
     status = is_left_alone ? 0 : check_lease(planner, old, &usable);
     if (status != 0)
         return status;
@@ -222,13 +240,14 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
     if (unfinished_folder_size(step.item.key) > 0)
         note_marker(planner->plan, old, current);
     else if (usable && planner->plan->invocation->arguments->diff)
-        show_lines(planner->plan, current, old);
+        show_lines(planner, current, old);
     count_step(planner->plan, &step);
     return store_step(planner->plan, planner->plan->store, &step);
 }
 
 static int add_steps(struct write_plan *plan, struct comparison *comparison) {
-    struct planner planner = {.plan = plan, .before = &comparison->before};
+    struct planner planner = {
+        .plan = plan, .comparison = comparison, .before = &comparison->before};
     int status = 0;
 
     while (status == 0 && !comparison_ended(comparison)) {
@@ -241,7 +260,7 @@ static int add_steps(struct write_plan *plan, struct comparison *comparison) {
 }
 
 int write_plan_make_revert(struct write_plan *plan, struct invocation *invocation) {
-    _cleanup_(comparison_close) struct comparison comparison = {0};
+    _cleanup_(comparison_close) struct comparison comparison = {.compares_modes = true};
     int status = comparison_open(&comparison, invocation, invocation->arguments->to_point,
                                  (struct point){0});
 
@@ -263,12 +282,16 @@ int write_plan_make_revert(struct write_plan *plan, struct invocation *invocatio
 
 int write_plan_make_push(struct write_plan *plan, struct invocation *invocation,
                          struct directory_keys *files) {
-    _cleanup_(comparison_close) struct comparison comparison = {0};
+    _cleanup_(comparison_close) struct comparison comparison = {.old_modes = files->modes};
     int status = comparison_open_sorted(&comparison, invocation, files->sorted);
 
+    files->modes = (struct file_modes){0};
+    if (status == 0 && !comparison.compares_modes && comparison.old_modes.rows.size > 0)
+        warning("Private and executable files lose their modes, because this user may not "
+                "use " FILE_MODES_ROOT "%s. Upgrade the nodes, or allow that in the user's role.",
+                files->selection.prefix);
     *plan = (struct write_plan){
         .invocation = invocation,
-        .files = files,
         .pushes = true,
         .preview_revision = comparison.after.revision,
         .store = sorter_new(temporary_directory(), SORTER_MEMORY_DEFAULT),
@@ -290,6 +313,8 @@ int write_plan_next(struct write_plan *plan, struct plan_step *ret) {
                  .value = {record.data + sizeof header, record.size - sizeof header},
                  .lease = header.lease,
                  .needs_lease = header.needs_lease,
+                 .sets_mode = header.sets_mode,
+                 .mode = (unsigned)header.mode,
                  .deletes = header.action == ACTION_DELETE,
                  .expected = header.expected},
     };

@@ -21,7 +21,6 @@ struct plan_step {
 /* A zeroed plan has no steps. */
 struct write_plan {
     struct invocation *invocation;
-    const struct directory_keys *files; /* what a push writes; NULL for a revert */
     /* For a revert: the revision whose keys are restored. For a push, once it has finished: a
      * revision at which the keys were equal to the files. */
     uint64_t to_revision;
@@ -65,7 +64,8 @@ struct write_plan {
     struct buffer record;
 };
 
-/* These two functions make a plan for the keys that the invocation's arguments select. */
+/* These two functions make a plan for the keys that the invocation's arguments select. A push
+ * takes the modes out of `files`. */
 int write_plan_make_revert(struct write_plan *plan, struct invocation *invocation);
 int write_plan_make_push(struct write_plan *plan, struct invocation *invocation,
                          struct directory_keys *files);

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/file_modes_root.h"
 #include "base/memory.h"
 #include "kv/kv.h"
 #include "service/auth/ticket.h"
@@ -96,13 +97,35 @@ struct look {
     int result;
 };
 
+static bool is_file_mode(struct bytes key) {
+    return key.size >= strlen(FILE_MODES_ROOT) &&
+           memcmp(key.data, FILE_MODES_ROOT, strlen(FILE_MODES_ROOT)) == 0;
+}
+
+/* Whether the span holds only the modes of pushed files to which the user has this right. Without
+ * this rule, a role for one prefix would get private files without their protection. */
+static bool may_use_modes(const struct kv_user *user, enum kv_right right,
+                          const struct kv_span *modes) {
+    const size_t skipped = strlen(FILE_MODES_ROOT);
+    struct kv_span files, allowed;
+    bool partly;
+
+    /* An end that is the root itself would become the empty end, which means no limit. */
+    if (!is_file_mode(modes->first) || !is_file_mode(modes->end) || modes->end.size == skipped)
+        return false;
+    files = (struct kv_span){{modes->first.data + skipped, modes->first.size - skipped},
+                             {modes->end.data + skipped, modes->end.size - skipped}};
+    return kv_user_may(user, right, &files, &partly, &allowed);
+}
+
 static void look_at(struct look *look, enum kv_right right, const struct kv_span *wanted) {
     const char *name = look->user->stored->user->name, *does = right == KV_READ ? "read" : "write";
     char all[SPAN_TEXT_MAX], part[SPAN_TEXT_MAX];
     struct kv_span allowed;
     bool partly;
 
-    if (look->result != 0 || kv_user_may(look->user, right, wanted, &partly, &allowed))
+    if (look->result != 0 || kv_user_may(look->user, right, wanted, &partly, &allowed) ||
+        may_use_modes(look->user, right, wanted))
         return;
     show_span(wanted, all);
     if (partly)
