@@ -108,7 +108,7 @@
         @results: roles, users (aa{sv}): in the format of SetRole and SetUser; each user also includes has_password (b),
             certificates (aa{sv}) and revoked_until (t), as in UpdateCertificates;
             disabled (b): roles exist, but are not enforced; enforced (b): roles exist, and are enforced;
-            revision (t): the revision of the last change
+            revision (t): the revision of the last change; revocations (aa{sv}): those of nodes and removed users
 
         Returns the users and roles. The options user and role require only_named.
     -->
@@ -161,7 +161,9 @@
         @user: the name of the user
         @options: either revoke_until (t): revoke all certificates that were first issued until now, or until this Unix
             time if it is later; or certificate (a{sv}): one certificate, with invitation (t), serial (ay), host (s),
-            address (s), and the Unix times issued (t) and revoked (t)
+            address (s), and the Unix times issued (t) and revoked (t); or revocations (aa{sv}), with an empty user:
+            entries for the cluster's CRL, each with serial (ay) and revoked (t). With a new certificate, roles (as)
+            replaces the user's roles
         @results: revision (t): the revision of this change
 
         Records or revokes certificates of a user, for all members. To revoke one, set its invitation and revoked.

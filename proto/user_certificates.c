@@ -59,3 +59,34 @@ bool user_has_revocations(const Raftkv__V1__User *user) {
             return true;
     return user->revoked_until > 0;
 }
+
+void certificates_collect_revoked(Certificate *const *certificates, size_t count,
+                                  struct buffer *set) {
+    for (size_t i = 0; i < count; i++)
+        if (certificates[i]->revoked > 0 && certificates[i]->serial.len == CERTIFICATE_SERIAL_SIZE)
+            revoked_set_add(set, certificates[i]->serial.data, certificates[i]->revoked);
+}
+
+void user_collect_revoked(const Raftkv__V1__User *user, user_serial_function *serial_of_user,
+                          struct buffer *set) {
+    uint8_t serial[CERTIFICATE_SERIAL_SIZE];
+
+    certificates_collect_revoked(user->certificates, user->n_certificates, set);
+    if (user->revoked_until == 0)
+        return;
+    serial_of_user(user->name, serial);
+    revoked_set_add(set, serial, user->revoked_until);
+}
+
+Certificate **certificates_of_revoked_set(const struct buffer *set) {
+    size_t count = revoked_set_count(set);
+    Certificate **list = xcalloc(count, sizeof(Certificate *) + sizeof(Certificate));
+    Certificate *certificates = (void *)(list + count);
+
+    for (size_t i = 0; i < count; i++) {
+        raftkv__v1__user_certificate__init(list[i] = &certificates[i]);
+        list[i]->serial = bytes_field(revoked_set_at(set, i)->serial, CERTIFICATE_SERIAL_SIZE);
+        list[i]->revoked = revoked_set_at(set, i)->date;
+    }
+    return list;
+}

@@ -1,7 +1,7 @@
 /* Looks up the certificates in a user's record. */
 #pragma once
 
-#include "base/cluster/certificate_id.h"
+#include "base/cluster/revoked_set.h"
 #include "proto/unpack.h"
 
 enum { CERTIFICATE_ORIGIN_MAX = 64 }; /* bytes of UserCertificate.host and .address */
@@ -22,3 +22,17 @@ Raftkv__V1__UserCertificate *user_certificate_find(const Raftkv__V1__User *user,
 bool user_certificate_is_revoked(const Raftkv__V1__User *user,
                                  const Raftkv__V1__UserCertificate *certificate);
 bool user_has_revocations(const Raftkv__V1__User *user);
+
+/* The revocations that belong to no current user are the certificates of a user with this name.
+ * No real user can have it, and it sorts after all others. Release 0.12.0 carries that record like
+ * any other, and its "certificate update-crl" turns it into the right CRL. */
+#define REVOCATION_LIST "~revoked"
+
+/* Both add to a set, and leave it unsorted. A certificate without a serial number is skipped. */
+void certificates_collect_revoked(Raftkv__V1__UserCertificate *const *certificates, size_t count,
+                                  struct buffer *set);
+void user_collect_revoked(const Raftkv__V1__User *user, user_serial_function *serial_of_user,
+                          struct buffer *set);
+/* Returns the entries of a set as a list of certificates, which points into the set. It is one
+ * allocation, for free(). */
+Raftkv__V1__UserCertificate **certificates_of_revoked_set(const struct buffer *set);

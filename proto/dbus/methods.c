@@ -127,7 +127,7 @@ const struct mapped_method mapped_methods[] = {
     {ACCESS, "GetAccess", BODY(ACCESS), MANAGE, OPTIONS("only_named", "user", "role")},
     {ACCESS, "WhoAmI", BODY(WHO_AM_I), ANYONE, EMPTY_OPTIONS},
     {ACCESS, "UpdateCertificates", BODY(UPDATE_CERTIFICATES), MANAGE, ARGUMENTS("user"),
-     OPTIONS("certificate", "revoke_until")},
+     OPTIONS("certificate", "revoke_until", "revocations", "roles")},
     {ACCESS, "RenewCertificate", BODY(RENEW_CERTIFICATE), MANAGE, ARGUMENTS("certificate"),
      EMPTY_OPTIONS},
 

@@ -27,6 +27,7 @@ const struct data_file data_files[] = {
      .contents = "@(current|making-the-first|state-[1-9])*"},
     {"addresses", .flags = 0},
     {"ballast", .flags = DISTINCTIVE},
+    {"ca.crl", .flags = 0},
     {"configured", .flags = EARLY},
     {"damaged", .flags = 0},
     {"diverged", .flags = 0},

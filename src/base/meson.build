@@ -21,6 +21,7 @@ lib_base = static_library(
     'cluster/initial_cluster.c',
     'cluster/invitation_token.c',
     'cluster/mark.c',
+    'cluster/revoked_set.c',
     'cluster/settings_text.c',
     'command_line.c',
     'complaints.c',

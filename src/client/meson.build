@@ -122,6 +122,7 @@ lib_client = static_library(
     'rollout/show.c',
     'rollout/turn.c',
     'rollout/version.c',
+    'settings/former_member.c',
     'settings/local_admin.c',
     'settings/local_route.c',
     'settings/own_target.c',

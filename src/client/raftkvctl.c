@@ -23,7 +23,6 @@
 #include "base/memory.h"
 #include "base/version.h"
 #include "client/backup/backup.h"
-#include "client/certificates/cluster_crl.h"
 #include "client/certificates/new_authority.h"
 #include "client/certificates/renewal.h"
 #include "client/commands/commands.h"
@@ -34,6 +33,7 @@
 #include "client/output/safe_stream.h"
 #include "client/output/secrets.h"
 #include "client/pull/unit_settings.h"
+#include "client/settings/former_member.h"
 #include "client/settings/settings.h"
 #include "tls/usable.h"
 #include "tls/user.h"
@@ -89,8 +89,10 @@ static const char *probe_leader(void *transport) {
 static int run_connected(struct invocation *invocation, struct arguments *arguments) {
     const struct route *route = invocation->route;
     struct transport *probe = NULL;
-    int status;
+    int status = former_member_check(invocation);
 
+    if (status != 0)
+        return status;
     if ((arguments->flags & COMMAND_KEEPS_RUNNING) && route->login.certify)
         save_members_early(route);
     invocation->output.over_bus = route->bus != NULL;
@@ -182,12 +184,6 @@ static int dispatch_quietly(struct invocation *invocation, struct arguments *arg
     return status;
 }
 
-static void rescue_root(const struct route *route) {
-    _cleanup_free_ char *directory = tls_directory_of_user(&route->login.tls);
-
-    cluster_crl_rescue_root(directory);
-}
-
 static void restore_stderr(void) {
     fclose(stderr);
     stderr = raw_stderr;
@@ -199,7 +195,7 @@ int main(int argc, char **argv) {
     struct invocation invocation = {.arguments = &arguments, .route = &route};
     struct failure failure;
     int status = EXIT_STATUS_USAGE;
-    bool was_refused, has_route_failed;
+    bool has_route_failed;
 
     progress_init();
     secrets_init(argv);
@@ -214,8 +210,8 @@ int main(int argc, char **argv) {
                      : dispatch(&invocation, &arguments, &route);
     if (status == 0 && (fflush(stdout) != 0 || ferror(stdout)))
         status = fail_local(&invocation, "standard output: %s", strerror(errno));
-    was_refused = invocation.failure.code == ERROR_UNAUTHENTICATED;
-    has_route_failed = was_refused || invocation.failure.unreachable;
+    has_route_failed =
+        invocation.failure.code == ERROR_UNAUTHENTICATED || invocation.failure.unreachable;
     invocation.failure.tls = &route.login.tls;
     if (invocation.failure.unreachable && route.unused_file && !invocation.failure.advice)
         invocation.failure.advice = xasprintf(
@@ -224,8 +220,6 @@ int main(int argc, char **argv) {
     command_failure_print(&invocation.failure, stderr);
     if (has_route_failed && route.doubt)
         notice("hint: %s", route.doubt);
-    if (was_refused)
-        rescue_root(&route);
     arguments_deinit(&arguments);
     return status;
 }

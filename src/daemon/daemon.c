@@ -18,6 +18,7 @@
 #include "base/memory.h"
 #include "daemon/exit_status.h"
 #include "daemon/host/host_uv.h"
+#include "daemon/ports/cluster_crl.h"
 #include "daemon/ports/ports.h"
 #include "daemon/ports/refresh.h"
 #include "daemon/ports/renewal.h"
@@ -56,6 +57,7 @@ struct daemon {
     struct renewal renewal;
     struct rotating rotating;
     struct refresh refresh;
+    struct cluster_crl crl;
     uv_prepare_t prepare;
     uv_check_t check;
     uv_signal_t terminate, interrupt, hang_up;
@@ -154,6 +156,7 @@ static void close_doors(struct daemon *daemon) {
     host_uv_set_links(&daemon->host, NULL);
     renewal_stop(&daemon->renewal);
     refresh_stop(&daemon->refresh);
+    cluster_crl_stop(&daemon->crl);
     ports_close(&daemon->ports);
 }
 
@@ -165,6 +168,7 @@ static void close_rest(struct daemon *daemon) {
     notify_close(&daemon->notify);
     renewal_close(&daemon->renewal);
     refresh_close(&daemon->refresh);
+    cluster_crl_deinit(&daemon->crl);
     certificates_release(&daemon->certificates);
     uv_close((uv_handle_t *)&daemon->prepare, NULL);
     uv_close((uv_handle_t *)&daemon->check, NULL);
@@ -439,7 +443,10 @@ static int open_ports(struct daemon *daemon, struct descriptor_shares descriptor
     int r = ports_open(&daemon->ports, daemon->node, descriptors, &failure);
 
     host_uv_set_links(&daemon->host, daemon->ports.links); /* also to stop after a failure */
-    return r != 0 ? refuse(r, &failure) : 0;
+    if (r != 0)
+        return refuse(r, &failure);
+    cluster_crl_start(&daemon->crl, &daemon->ports, &daemon->certificates, &daemon->host.host);
+    return 0;
 }
 
 static int open_bus(struct daemon *daemon) {

@@ -22,6 +22,7 @@ lib_whole = static_library(
     'node_settings.c',
     'ports/bus_loop.c',
     'ports/certificates.c',
+    'ports/cluster_crl.c',
     'ports/descriptors.c',
     'ports/etcd_port.c',
     'ports/metrics_port.c',

@@ -120,9 +120,8 @@ static int make_room(const struct change *change, const Raftkv__V1__Invitation *
     return oldest_closed ? forget(change, oldest_closed) : ERROR_BUSY;
 }
 
-/* Creates the invited user. If the user exists and the invitation names roles, replaces the user's
- * roles instead. The user then keeps the password and the account, but not the certificates; see
- * service/auth/user_record.h. */
+/* Creates the invited user. Only commands of releases before 0.13.0 name roles here. These replace
+ * the roles of an existing user, who keeps the password and the account. */
 static int prepare_user(const struct change *change, const Raftkv__V1__Invitation *invitation,
                         uint64_t *ret_id, struct kv_result *result) {
     const struct kv_user *old = kv_find_user(change->access, invitation->name);

@@ -9,6 +9,7 @@ lib_service = static_library(
     'auth/execute_listing.c',
     'auth/execute_renewal.c',
     'auth/passwords.c',
+    'auth/revocations.c',
     'auth/rights.c',
     'auth/ticket.c',
     'auth/user_record.c',

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "tls/certificates/crl.h"
+#include "tls/certificates/serial.h"
 #include "tls/private.h"
 
 struct revocation {
@@ -30,6 +31,11 @@ static bool is_of_replaced_authority(const struct trust *trust, X509_CRL *crl, c
            !crl_has_issuer(crl, trust->authorities, crl_names_issuer);
 }
 
+static bool is_listed(const struct trust *trust, const ASN1_INTEGER *serial, int64_t date) {
+    return serial_is_ours(serial) &&
+           (uint64_t)date <= revoked_set_date(&trust->listed, ASN1_STRING_get0_data(serial));
+}
+
 static void collect(const struct trust *trust, X509_CRL *crl, bool only_local, struct buffer *all) {
     const struct certificate_text issuer = certificate_label(X509_CRL_get_issuer(crl));
     STACK_OF(X509_REVOKED) *entries = X509_CRL_get_REVOKED(crl);
@@ -45,7 +51,7 @@ static void collect(const struct trust *trust, X509_CRL *crl, bool only_local, s
             only_local ? crl_entry_local_date(entry)
                        : certificate_seconds(X509_REVOKED_get0_revocationDate(entry))};
 
-        if (!only_local || revocation.date != 0)
+        if (!only_local || (revocation.date != 0 && !is_listed(trust, serial, revocation.date)))
             buffer_append(all, &revocation, sizeof revocation);
     }
 }
@@ -92,4 +98,16 @@ struct crl_summary tls_summarize_revocations(struct tls_credentials *const *side
     summarize(sides, count, false, summary.all);
     summarize(sides, count, true, summary.local);
     return summary;
+}
+
+bool tls_has_renewable_certificate(const struct tls_credentials *credentials) {
+    return credentials->chain &&
+           certificate_terms(sk_X509_value(credentials->chain, 0), 0).renewable;
+}
+
+bool tls_set_listed_revocations(struct tls_credentials *credentials, const struct buffer *set) {
+    bool differs = bytes_compare(buffer_bytes(&credentials->trust.listed), buffer_bytes(set)) != 0;
+
+    buffer_set(&credentials->trust.listed, buffer_bytes(set));
+    return differs;
 }

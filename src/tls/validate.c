@@ -271,8 +271,9 @@ static void warn_about(const X509_CRL *crl, const char *problem,
     warn(message);
 }
 
-void tls_review_crls(const struct tls_credentials *credentials,
-                     const struct tls_credentials *previous, void (*warn)(const char *message)) {
+int tls_review_crls(const struct tls_credentials *credentials,
+                    const struct tls_credentials *previous, void (*warn)(const char *message),
+                    struct failure *failure) {
     for (int i = 0; i < sk_X509_CRL_num(credentials->trust.crls); i++) {
         X509_CRL *crl = sk_X509_CRL_value(credentials->trust.crls, i);
 
@@ -287,9 +288,11 @@ void tls_review_crls(const struct tls_credentials *credentials,
         bool issuer_removed = knows_issuer(previous, crl) && !knows_issuer(credentials, crl);
 
         if (!issuer_removed && !crls_supersede(credentials->trust.crls, crl))
-            warn_about(crl,
-                       "was removed or replaced by an older one. Revoked certificates may be "
-                       "accepted again.",
-                       warn);
+            return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                               "The CRL of '%s' was removed or replaced by an older one, so revoked "
+                               "certificates would be accepted again. Put it back, or restart the "
+                               "node if you want that.",
+                               certificate_label(X509_CRL_get_issuer(crl)).text);
     }
+    return 0;
 }

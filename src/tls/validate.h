@@ -31,7 +31,8 @@ enum tls_verdict tls_validate_server(const struct tls_credentials *credentials,
 int tls_validate_host(const struct tls_credentials *credentials, const char *host,
                       struct failure *failure);
 
-/* Calls warn() for each CRL whose issuer is unknown. Also calls it for each CRL of `previous` (may
- * be NULL) that `credentials` lack, or have only in an older version. */
-void tls_review_crls(const struct tls_credentials *credentials,
-                     const struct tls_credentials *previous, void (*warn)(const char *message));
+/* Calls warn() for each CRL whose issuer is unknown. Fails with ERROR_INVALID_ARGUMENT if
+ * `credentials` lack a CRL of `previous` (may be NULL), or have only an older version. */
+int tls_review_crls(const struct tls_credentials *credentials,
+                    const struct tls_credentials *previous, void (*warn)(const char *message),
+                    struct failure *failure);

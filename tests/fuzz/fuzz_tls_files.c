@@ -137,7 +137,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         check_message(failure.message);
     fuzz_trace("%s\n", failure.message);
     if (credentials) {
-        tls_review_crls(credentials, credentials, check_message);
+        check(tls_review_crls(credentials, credentials, check_message, NULL) == 0);
         tls_visit_expiries(credentials, check_expiry, NULL);
     }
     return 0;

@@ -15,11 +15,6 @@ static int64_t revoked_at(const struct signer *signer, bool of_node, const char 
     return 0;
 }
 
-static bool lists(const struct signer *signer, const uint8_t serial[CERTIFICATE_SERIAL_SIZE]) {
-    (void)signer, (void)serial;
-    return false;
-}
-
 static struct certificate_id identify(struct bytes certificate) {
     (void)certificate;
     return (struct certificate_id){0};
@@ -52,7 +47,6 @@ const struct signer fake_signer = {
     .trusted = {(const uint8_t *)"CA", 2},
     .inspect = inspect,
     .revoked_at = revoked_at,
-    .lists = lists,
     .identify = identify,
     .sign = sign,
     .renew = renew,

@@ -40,8 +40,6 @@ struct signer {
                    uint8_t ret_key_hash[SIGNER_HASH_SIZE], struct failure *failure);
     /* When the certificates of this name were last revoked, in seconds since 1970; 0: never. */
     int64_t (*revoked_at)(const struct signer *signer, bool of_node, const char *name);
-    /* Whether a CRL of this CA has an entry with this serial number. */
-    bool (*lists)(const struct signer *signer, const uint8_t serial[CERTIFICATE_SERIAL_SIZE]);
     /* Identifies a certificate that sign() has returned, or renew() has accepted. */
     struct certificate_id (*identify)(struct bytes certificate);
     /* Issues a renewable certificate. */

@@ -50,6 +50,7 @@ struct certificate_task {
     char **words;
     int count;
     struct failure failure;
+    bool is_incomplete; /* the action has succeeded, but a person has to finish the job */
 };
 
 /* Sets *ret to the directory for the TLS files of a node, user or CA. Unlike

@@ -69,9 +69,14 @@ static bool has_root(STACK_OF(X509) * certificates) {
     return false;
 }
 
-/* Decides which of the delivered CAs become trusted. If only an intermediate CA is trusted so far,
- * none is added: its root would also admit the certificates of all the root's other
- * intermediates. */
+static void clear(STACK_OF(X509) * certificates) {
+    while (sk_X509_num(certificates) > 0)
+        X509_free(sk_X509_pop(certificates));
+}
+
+/* Decides which of the delivered CAs become trusted. A root above the issuing CA would also admit
+ * the certificates of all its other intermediates. So a first installation trusts only the issuing
+ * CA, and a later one adds no root unless a root is trusted already. */
 static void choose_anchors(struct delivery *delivery, const struct trust *installed) {
     _cleanup_(certificates_free) STACK_OF(X509) *path = NULL;
     STACK_OF(X509) *added = delivery->trust.authorities;
@@ -79,13 +84,16 @@ static void choose_anchors(struct delivery *delivery, const struct trust *instal
                                 &path) == X509_V_OK;
 
     if (sk_X509_num(installed->authorities) == 0) {
-        if (sk_X509_num(added) == 0 && sk_X509_num(path) > 1)
-            check(sk_X509_push(added, sk_X509_pop(path)) > 0);
+        X509 *issuer = certificates_find_issuer(delivery->intermediates, delivery->certificate);
+
+        if (issuer) {
+            clear(added);
+            check(X509_add_cert(added, issuer, X509_ADD_FLAG_UP_REF));
+        }
         return;
     }
     if (!has_root(trusted ? path : installed->authorities))
-        while (sk_X509_num(added) > 0)
-            X509_free(sk_X509_pop(added));
+        clear(added);
 }
 
 static void add_delivery(struct tls_contents *contents, const struct delivery *delivery) {

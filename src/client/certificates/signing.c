@@ -40,7 +40,7 @@ int sign_after_revocations(struct issuer *issuer, const char *authority,
     int r;
 
     /* The cluster may take long, so it is asked before the CA is locked. */
-    if (is_new_user) {
+    if (terms.first_issued == 0) {
         local_cluster_open_to_sign(&cluster, authority);
         terms.last_revocation = local_cluster_look_up(&cluster, identity).revoked_until;
     }

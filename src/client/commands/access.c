@@ -212,42 +212,14 @@ int run_user_token(struct invocation *invocation, const struct arguments *argume
     return send_password(invocation, password_generate(), true);
 }
 
-/* Whether removing the user would make revoked certificates work again, because revocations are
- * stored with their user. A certificate from an invitation stays invalid after the removal, as long
- * as access control is on. */
-static bool removal_undoes_revocations(struct invocation *invocation, const char *name) {
-    _cleanup_(response_free) Response *response = look_quietly(invocation, name);
-    const Raftkv__V1__User *user = response ? user_find(response->access, name) : NULL;
-
-    for (size_t i = 0; user && i < user->n_certificates; i++)
-        if (user->certificates[i]->revoked > 0 &&
-            (user->certificates[i]->invitation == 0 || !roles_are_enforced(response->access)))
-            return true;
-    return user && user->revoked_until > 0;
-}
-
 int run_user_remove(struct invocation *invocation, const struct arguments *arguments) {
-    uint64_t deadline = transport_now() + arguments->timeout_ms;
     Raftkv__V1__RemoveUserRequest body;
-    bool undoes_revocations;
-    int status;
 
     if (check_user_name(invocation, arguments->positional[0]) != 0)
         return EXIT_STATUS_USAGE;
     raftkv__v1__remove_user_request__init(&body);
     body.name = arguments->positional[0];
-    /* Give this check only half of the timeout. If there is no leader, the removal itself needs the
-     * rest to report that. */
-    transport_set_deadline(invocation->transport, deadline - arguments->timeout_ms / 2);
-    undoes_revocations = removal_undoes_revocations(invocation, body.name);
-    transport_set_deadline(invocation->transport, deadline);
-    status = change(invocation, REQUEST_OF(REMOVE_USER, remove_user, &body));
-    if (status == 0 && undoes_revocations)
-        warning("The revocations of %s were removed too. Those certificates can work again if you "
-                "reuse the name or turn access control off. To prevent that, run \"raftkvctl "
-                "certificate revoke user %s\" on a member, and copy the CRL to the others.",
-                body.name, body.name);
-    return status;
+    return change(invocation, REQUEST_OF(REMOVE_USER, remove_user, &body));
 }
 
 int run_user_list(struct invocation *invocation, const struct arguments *arguments) {

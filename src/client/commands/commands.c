@@ -62,8 +62,9 @@ const struct command commands[] = {
                  "raftkvctl invite db-3 --ttl=10min | ssh db-3 raftkvctl join -\n"
                  "raftkvctl invite --user=shop --role=app"},
     {"join", "[TOKEN]", "Join a cluster with a token",
-     "Uses a token from \"raftkvctl invite\". If TOKEN is \"-\", it is read from standard input, "
-     "where other users cannot see it. The command can be repeated after an interruption.\n\n"
+     "Asks for a token from \"raftkvctl invite\", or reads it from standard input. A TOKEN as an "
+     "argument may stay in the shell's history. The command can be repeated after an "
+     "interruption.\n\n"
      "For a node, run it as root. It gets a certificate and a copy of the CA, writes "
      "/etc/raftkv/NAME.conf, enables and starts the unit, and waits until the node is a voter. "
      "Data from before a removal, recovery or restore is set aside. That needs --force if the "
@@ -433,15 +434,16 @@ const struct command commands[] = {
      .flags = COMMAND_ANY_MEMBER},
     {"certificate revoke", "[FILE | node|user NAME | invitation ID]", "Revoke certificates",
      "Revokes all certificates of a node or user, the one from an invitation, or the one in FILE. "
-     "For a user of a cluster from init, run it as root on any member; it takes effect on all. "
-     "Otherwise, copy the CA's revocation list, ca.crl, to every node, and reload them.",
-     OPTIONS(OPTION_AUTHORITY), 0, 2, run_certificate_revoke, GROUP_ACCESS,
+     "In a cluster from init, run it as root on any member; it takes effect on all. Otherwise, the "
+     "exit status is 7: copy the CA's revocation list, ca.crl, to every node, and reload them. "
+     "--force revokes an unknown name, or a node that the majority needs.",
+     OPTIONS(OPTION_AUTHORITY, OPTION_FORCE), 0, 2, run_certificate_revoke, GROUP_ACCESS,
      .examples = "raftkvctl certificate revoke user alice\n"
                  "raftkvctl certificate revoke invitation 42",
      ON_TLS_FILES, .ignored = OPTIONS(OPTIONS_ROUTE, OPTIONS_LOGIN)},
     {"certificate update-crl", "", "Add the cluster's revocations to ca.crl",
-     "Run it as root on a member, so that the revocations still hold after the restore of an older "
-     "backup. Then copy the file to every member, and reload the nodes.",
+     "Run it as root on a member before you save the CA, or before a downgrade. Members do not need "
+     "it.",
      NULL, 0, 0, run_certificate_update_crl, GROUP_ACCESS,
      .examples = "raftkvctl certificate update-crl", ON_TLS_FILES},
     {"certificate rotate", "[KEY...]", "Replace the CA of a cluster from init",

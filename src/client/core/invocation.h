@@ -17,7 +17,7 @@ enum {
     EXIT_STATUS_USAGE = 2,
     EXIT_STATUS_OTHERWISE = 3,  /* txn: the "otherwise" branch ran */
     EXIT_STATUS_DIFFERS = 6,    /* diff and verify */
-    EXIT_STATUS_INCOMPLETE = 7, /* revert has skipped a key, or verify could not check a member */
+    EXIT_STATUS_INCOMPLETE = 7, /* a part of the job is left out, or left to the user */
 };
 
 /* Why a command has failed. The code that meets the error records it here, and main() prints it. */

@@ -17,8 +17,17 @@ enum { MATCH_MIN = 16 };
 
 static char *const *command_words;
 
-void secrets_init(char *const *argv) {
+void secrets_init(char **argv) {
     command_words = argv;
+    /* The kernel shows the strings themselves, not what the array points to. */
+    for (; *argv; argv++) {
+        char *shown = *argv;
+
+        if (!strcasestr(shown, INVITATION_TOKEN_PREFIX))
+            continue;
+        *argv = xstrdup(shown);
+        explicit_bzero(shown, strlen(shown));
+    }
 }
 
 static bool is_secret(const char *text) {

@@ -5,8 +5,9 @@
  */
 #pragma once
 
-/* Sets the command line in which secrets_conceal() looks for secrets. `argv` must stay valid. */
-void secrets_init(char *const *argv);
+/* Sets the command line in which secrets_conceal() looks for secrets. `argv` must stay valid.
+ * Erases each invitation token from the process list, and puts a copy into `argv`. */
+void secrets_init(char **argv);
 
 /* Returns a malloc'd copy of the message in which each secret is replaced, even if it was shortened
  * or escaped. */

@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/user_name.h"
 #include "base/without_const.h"
+#include "config/local_nodes.h"
 #include "config/parser.h"
 #include "library/internal.h"
 #include "tls/certificates/crl.h"
@@ -104,6 +105,28 @@ static bool is_of_current_authority(X509 *certificate) {
            certificate_is_signed_by(certificate, authority.certificate);
 }
 
+bool local_admin_is_from_set_up(const char *directory) {
+    _cleanup_(certificate_free) X509 *own = NULL;
+    struct certificate_id id;
+    struct failure ignored;
+
+    if (!directory || certificate_load(directory, &own, &ignored) != 0)
+        return false;
+    id = certificate_identify(own);
+    return strcmp(id.holder, ADMINISTRATOR) == 0 && id.invitation == 0 && is_in_home(directory) &&
+           certificate_terms(own, 0).renewable && is_of_current_authority(own);
+}
+
+void local_admin_load_crls_of_nodes(STACK_OF(X509_CRL) * *crls) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    size_t count = local_nodes_list(&nodes);
+    struct failure ignored;
+
+    for (size_t i = 0; i < count; i++)
+        if (!nodes[i].is_rehearsal)
+            (void)crls_load(nodes[i].data_directory, crls, &ignored);
+}
+
 const char *local_admin_find_defect(const char *directory) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
     _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
@@ -121,6 +144,7 @@ const char *local_admin_find_defect(const char *directory) {
         crls_load(CONFIG_AUTHORITY_DIRECTORY, &crls, &ignored) != 0 ||
         replaced_load(CONFIG_AUTHORITY_DIRECTORY, &replaced, &ignored) != 0)
         return NULL;
+    local_admin_load_crls_of_nodes(&crls);
     is_replaced = certificates_find_issuer(replaced.authorities, own);
     if (crls_list(crls, own) || (is_replaced && crls_list(replaced.crls, own)))
         defect = "has been revoked";

@@ -16,7 +16,9 @@ static char *with_port(const char *host, unsigned port) {
 /* ---- hosts ---- */
 
 static int find_default_host(struct task *task, const char *member, char **ret) {
-    *ret = member ? machine_address_towards(member) : NULL;
+    *ret = task->defaults_to_loopback ? xstrdup("127.0.0.1")
+           : member                   ? machine_address_towards(member)
+                                      : NULL;
     return *ret ? 0 : machine_default_address(ret, &task->failure);
 }
 

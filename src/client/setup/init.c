@@ -66,8 +66,12 @@ static char *await_caller(const struct new_node *node) {
 }
 
 static int choose_addresses(struct new_node *node) {
-    if (plan_make(node->task->command, &node->survey).steps & STEP_AVOID_PORTS)
+    const unsigned steps = plan_make(node->task->command, &node->survey).steps;
+
+    if (steps & STEP_AVOID_PORTS)
         node->task->default_port = REHEARSAL_PORT;
+    /* A rehearsal has the real data, but not the later revocations. */
+    node->task->defaults_to_loopback = steps & STEP_REHEARSE;
     return new_node_choose_addresses(node, NULL);
 }
 
@@ -120,15 +124,16 @@ static int create_authority(struct task *task) {
     return authority_share(directory, &task->failure);
 }
 
-static int write_files(struct new_node *node, const char *own_directory,
+static int write_files(const struct restore *restore, const char *own_directory,
                        const struct inheritance *inheritance) {
+    struct new_node *node = restore->node;
     struct task *task = node->task;
     int64_t lifetime = (int64_t)((inheritance->lifetime_ms ?: node->options.lifetime_ms) / 1000);
     bool rehearses = node->plan.steps & STEP_REHEARSE;
     int r = marker_create(task, &node->marker, CERTIFICATE_NODE);
 
     if (r == 0 && task->arguments->restore)
-        r = restore_prepare_files(node);
+        r = restore_prepare_files(restore);
     if (r == 0)
         r = create_authority(task);
     if (r == 0 && credentials_are_leftover(task, own_directory))
@@ -225,6 +230,25 @@ static int set_up_cluster(struct new_node *node, const char *own_directory) {
     return r;
 }
 
+/* Turns access control on if the restored data has no roles. If it has roles that are not enforced,
+ * someone has asked for that with "auth disable". */
+static int close_restored_cluster(struct new_node *node, const char *own_directory) {
+    Raftkv__V1__AccessRequest body = access_request_for_all();
+    _cleanup_(response_free) Response *response = NULL;
+    struct transport *transport;
+    int r;
+
+    if (node->survey.has_roles)
+        return 0;
+    transport = new_node_connect(node, own_directory);
+    r = transport_call_checked(transport, REQUEST_OF(ACCESS, access, &body), &response,
+                               &node->task->failure);
+    if (r == 0 && response->access->n_roles == 0)
+        r = create_administrator(node->task, transport);
+    transport_free(transport);
+    return r;
+}
+
 /* ---- warning if init ends before access control is on ---- */
 
 static volatile sig_atomic_t may_be_open;
@@ -304,7 +328,7 @@ static int set_up(struct new_node *node, const char *own_directory) {
         r = rehearsal_end(node);
     }
     if (r == 0)
-        r = write_files(node, own_directory, &inheritance);
+        r = write_files(&restore, own_directory, &inheritance);
     if (r == 0 && (node->plan.steps & STEP_WRITE_DATA))
         r = restore_data(&restore);
     if (r != 0)
@@ -314,7 +338,8 @@ static int set_up(struct new_node *node, const char *own_directory) {
     if (r != 0 || task->awaits)
         return r;
     expect_open_cluster();
-    r = restores ? restore_report(node, own_directory) : set_up_cluster(node, own_directory);
+    r = restores ? close_restored_cluster(node, own_directory) ?: restore_report(node, own_directory)
+                 : set_up_cluster(node, own_directory);
     may_be_open = r != 0;
     return r != 0 ? r : finish(node, own_directory);
 }

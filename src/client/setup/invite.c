@@ -37,7 +37,7 @@ static void warn_of_open_access(struct invocation *invocation) {
 /* Explains on standard error how to use the token. Standard output gets only the token itself, so
  * that it can be piped into join. */
 static void explain_token(const Raftkv__V1__Invitation *invitation) {
-    fprintf(stderr, "Run \"raftkvctl join TOKEN\" %s %s. The token works once, until %s.\n",
+    fprintf(stderr, "Run \"raftkvctl join\" %s %s, and enter the token. It works once, until %s.\n",
             invitation->kind == RAFTKV__V1__INVITATION_KIND__INVITATION_KIND_NODE
                 ? "as root on"
                 : "on the machine of",

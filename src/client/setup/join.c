@@ -29,7 +29,7 @@ static int read_token(struct task *task, struct invitation_token *ret) {
 
     if (word && strcmp(word, "-") != 0)
         return invitation_token_parse(word, ret, &task->failure);
-    r = read_text(task, word ? word : task->arguments->file, &text);
+    r = read_text(task, task->arguments->file ?: "-", &text);
     if (r != 0)
         return r;
     buffer_append(&text, "", 1);
@@ -54,9 +54,8 @@ int run_join(struct invocation *invocation, const struct arguments *arguments) {
     struct task task;
     int r;
 
-    if (!arguments->positional[0] == !arguments->file)
-        return fail_usage(invocation,
-                          "join takes either a TOKEN, \"-\" for standard input, or --file=PATH.");
+    if (arguments->positional[0] && arguments->file)
+        return fail_usage(invocation, "join takes either a TOKEN or --file=PATH, not both.");
     task_init(&task, invocation, SETUP_JOIN);
     r = read_token(&task, &token);
     if (r != 0)

@@ -473,8 +473,8 @@ void leave_advise(struct invocation *invocation, const char *member) {
         (!directory || certificate_load(directory, &own, &ignored) != 0 ||
          !certificate_terms(own, 0).renewable))
         return;
-    notice("hint: The machine of %s still has the data, and with the CA's key or the "
-           "certificate of " ADMINISTRATOR " it can administer the cluster.\n"
-           "raftkvctl: hint: Run \"raftkvctl leave\" there. If it was stolen, replace the CA.",
+    notice("hint: The machine of %s still has the data and the CA's key.\n"
+           "raftkvctl: hint: Run \"raftkvctl leave\" there. If you cannot, take that key's power "
+           "away with \"raftkvctl certificate rotate\".",
            member);
 }

@@ -11,11 +11,14 @@
 #include "base/store_text.h"
 #include "base/text_join.h"
 #include "base/user_name.h"
+#include "base/without_const.h"
+#include "client/certificates/issuer.h"
 #include "client/setup/credentials.h"
 #include "client/setup/former.h"
 #include "client/setup/program.h"
 #include "client/transport/machine.h"
 #include "proto/access_list.h"
+#include "tls/certificates/serial.h"
 #include "tls/rotation/replaced.h"
 #include "tls/rotation/stages.h"
 
@@ -26,6 +29,7 @@
  * because it might not read the backup again. */
 #define HAS_ROLES "roles=enforced\n"
 #define ADMIN_REVOKED "admin_revoked" /* a key in the marker, for the same reason */
+#define NODE_REVOKED "node_revoked"   /* likewise */
 #define TAKEN "taken"                 /* likewise */
 #define NO_ORIGINAL "cluster=0\n"     /* in the marker, for data from etcd */
 /* The users need new TLS directories for a copy of the cluster. Their usual directories hold their
@@ -162,20 +166,32 @@ static struct cluster_ids find_displaced(const struct new_node *node) {
     return clusters;
 }
 
-static int note_source(struct restore *restore, bool creates_authority) {
+static uint64_t revoked_until(const struct restore *restore, enum certificate_kind kind,
+                              const char *name) {
+    uint8_t serial[CERTIFICATE_SERIAL_SIZE];
+
+    serial_bytes_of_name(&(struct subject){kind, .name = without_const(name)}, serial);
+    return revoked_set_date(&restore->access.revoked, serial);
+}
+
+/* `authority` is NULL if there is no CA yet. */
+static int note_source(struct restore *restore, X509 *authority) {
     struct new_node *node = restore->node;
     _cleanup_free_ char *request = format_request(node->task->arguments), *contents = NULL;
     const struct cluster_ids displaced = find_displaced(node);
+    bool creates_authority = !authority || has_note(node, CREATES_AUTHORITY);
     int r = check_source(restore, &contents);
 
     if (r != 0)
         return r;
     cluster_ids_add_all(&restore->replaces, displaced.ids, displaced.count);
+    restored_access_add_later(&restore->access, node->task->arguments->restore, authority);
     free(node->marker.notes);
     node->marker.notes =
-        xasprintf("replaces=%s\n" ADMIN_REVOKED "=%" PRIu64 "\n" TAKEN "=%" PRIu64 "\n%s%s%s%s",
+        xasprintf("replaces=%s\n" ADMIN_REVOKED "=%" PRIu64 "\n" NODE_REVOKED "=%" PRIu64 "\n" TAKEN "=%" PRIu64 "\n%s%s%s%s",
                   cluster_ids_format(&displaced).text,
-                  restored_access_revoked_until(&restore->access, ADMINISTRATOR),
+                  revoked_until(restore, CERTIFICATE_USER, ADMINISTRATOR),
+                  revoked_until(restore, CERTIFICATE_NODE, node->task->name),
                   (uint64_t)restore->summary.header.taken,
                   restored_access_is_enforced(&restore->access) ? HAS_ROLES : "",
                   creates_authority ? CREATES_AUTHORITY : "", contents, request);
@@ -329,7 +345,7 @@ int restore_examine_source(struct restore *restore) {
     restore->is_stream = is_stream(arguments->restore);
     restore->label = strcmp(arguments->restore, "-") == 0 ? "standard input" : arguments->restore;
     if (plan_make(SETUP_RESTORE, &node->survey).steps & STEP_WRITE_DATA)
-        r = note_source(restore, !authority.certificate || has_note(node, CREATES_AUTHORITY));
+        r = note_source(restore, authority.certificate);
     else
         r = compare_source(restore);
     node->survey.has_roles = has_note(node, HAS_ROLES);
@@ -417,7 +433,7 @@ void restore_begin(const struct restore *restore) {
         return;
     if (warns) {
         warning(STAY_OFF);
-        restored_access_warn(&restore->access, task->arguments->restore);
+        restored_access_warn(&restore->access);
     }
     task_report(task, "Checked %s: %" PRIu64 " keys at revision %" PRIu64 ".", restore->label,
                 restore->summary.records, restore->summary.header.snapshot.index);
@@ -483,7 +499,21 @@ static int install_authority(struct task *task, const struct authority *authorit
     return r;
 }
 
-int restore_prepare_files(struct new_node *node) {
+/* Writes the revocations into the CA's CRL. The restored node enforces that from its start, and
+ * passes it on to its cluster. A rehearsal must leave the machine's CA alone. */
+static int keep_revocations(const struct restore *restore) {
+    const struct crl_change change = {.entries = &restore->access.revoked, .is_replicated = true};
+    _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
+    struct task *task = restore->node->task;
+
+    if (restore->access.revoked.size == 0 || (restore->node->plan.steps & STEP_REHEARSE))
+        return 0;
+    return issuer_open(&issuer, authority_directory(task->arguments), &task->failure)
+               ?: issuer_revoke(&issuer, &change, &task->failure);
+}
+
+int restore_prepare_files(const struct restore *restore) {
+    struct new_node *node = restore->node;
     _cleanup_(authority_deinit) struct authority authority = {0};
     struct task *task = node->task;
     uint64_t revoked = 0, taken = 0;
@@ -491,21 +521,24 @@ int restore_prepare_files(struct new_node *node) {
 
     (void)store_text_get_number(node->marker.notes ?: "", ADMIN_REVOKED, &revoked);
     task->admin_revoked = (int64_t)revoked;
-    /* Only a CRL records that a node was revoked, and a saved one may be older than the backup. The
-     * backup's date is in the past unless the clocks of both machines are ahead. */
+    /* Before 0.13.0, only a CRL recorded that a node was revoked, and a saved one may be older than
+     * the backup. The backup's date is in the past unless the clocks of both machines are ahead. */
     (void)store_text_get_number(node->marker.notes ?: "", TAKEN, &taken);
     if (taken > 0 && !has_note(node, CREATES_AUTHORITY))
         task->node_revoked = MIN((int64_t)taken, time(NULL) - 1);
+    if (store_text_get_number(node->marker.notes ?: "", NODE_REVOKED, &revoked) == 0)
+        task->node_revoked = MAX(task->node_revoked, (int64_t)revoked);
     /* Update the notes in the marker, because the interrupted run may have had another source. */
     if (r == 0 && node->survey.unfinished == SETUP_RESTORE && (node->plan.steps & STEP_WRITE_DATA))
         r = marker_save(task, &node->marker);
-    if (r == 0 && (node->plan.steps & STEP_MOVE_DATA))
-        r = former_move_data(node);
     if (r == 0 && is_of_other_authority(node->marker.directory, authority.certificate))
         r = former_move_credentials(task, node->marker.directory);
-    return r == 0 && (node->plan.steps & STEP_INSTALL_AUTHORITY)
-               ? install_authority(task, &authority)
-               : r;
+    if (r == 0 && (node->plan.steps & STEP_INSTALL_AUTHORITY))
+        r = install_authority(task, &authority);
+    /* The old data directory has revocations, so it is moved only once they are saved. */
+    if (r == 0 && authority.certificate)
+        r = keep_revocations(restore);
+    return r == 0 && (node->plan.steps & STEP_MOVE_DATA) ? former_move_data(node) : r;
 }
 
 int restore_data(const struct restore *restore) {
@@ -576,7 +609,8 @@ int restore_report(struct new_node *node, const char *own_directory) {
         else
             text_join(&names, ", ", response->access->users[i]->name);
     if (response && !roles_are_enforced(response->access))
-        warning("Access control is off in the restored data. See \"raftkvctl help role\".");
+        warning("Access control was disabled in the restored data. To turn it on, run "
+                "\"raftkvctl auth enable\".");
     else if (!has_administrator)
         warning("The restored data has no administrator named " ADMINISTRATOR ". Add one with "
                 "\"raftkvctl --bus=system --node=%s user set " ADMINISTRATOR " ROLE\", or log in "

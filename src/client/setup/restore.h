@@ -39,7 +39,7 @@ void restore_inherit_settings(const struct restore *restore, struct inheritance 
 /* Prepares the machine for a restore. It moves the node's old data away (former.h), and also its
  * TLS files if they belong to another CA. Then it installs the CA from --authority=, if the plan
  * says so. It also sets task->admin_revoked and task->node_revoked. */
-int restore_prepare_files(struct new_node *node);
+int restore_prepare_files(const struct restore *restore);
 /* Runs "raftkvd --restore=" to write the node's data. */
 int restore_data(const struct restore *restore);
 /* Reports whether the users keep their certificates or need new invitations. Call it once the node

@@ -1,11 +1,12 @@
 #include "client/setup/restored_access.h"
 
-#include <inttypes.h>
-
 #include "backup/format/shared_name.h"
 #include "base/text_join.h"
 #include "client/core/invocation.h"
+#include "client/settings/local_admin.h"
 #include "proto/user_certificates.h"
+#include "tls/certificates/crl.h"
+#include "tls/certificates/serial.h"
 
 enum { NAMES_SHOWN_MAX = 50 };
 
@@ -38,13 +39,26 @@ static int add_record(struct access_records *records, const ProtobufCMessageDesc
     return 0;
 }
 
+static int add_user(struct restored_access *access, struct bytes data, struct failure *failure) {
+    struct access_records *users = &access->users;
+    int r = add_record(users, &raftkv__v1__stored_user__descriptor, data, failure);
+    ProtobufCMessage *added;
+
+    if (r != 0)
+        return r;
+    added = users->items[users->count - 1];
+    user_collect_revoked(((const StoredUser *)added)->user, serial_bytes_of_user, &access->revoked);
+    if (strcmp(name_of(added), REVOCATION_LIST) == 0)
+        protobuf_c_message_free_unpacked(users->items[--users->count], NULL);
+    return 0;
+}
+
 static int collect(void *data, const struct snapshot_shared *record, struct failure *failure) {
     struct restored_access *access = data;
 
     switch (record->name.data[0]) {
     case SHARED_USER:
-        return add_record(&access->users, &raftkv__v1__stored_user__descriptor, record->data,
-                          failure);
+        return add_user(access, record->data, failure);
     case SHARED_ROLE:
         return add_record(&access->roles, &raftkv__v1__access_role__descriptor, record->data,
                           failure);
@@ -58,10 +72,14 @@ static int collect(void *data, const struct snapshot_shared *record, struct fail
 
 int restored_access_read(struct restored_access *access, struct backup_source *source,
                          struct failure *failure) {
+    int r;
+
     access->has_later_changes = source->point.newest.revision > source->point.position.revision;
     source->keys.shared = collect;
     source->keys.data = access;
-    return backup_keys_verify(&source->keys, failure);
+    r = backup_keys_verify(&source->keys, failure);
+    revoked_set_sort(&access->revoked);
+    return r;
 }
 
 static void free_records(struct access_records *records) {
@@ -73,17 +91,45 @@ static void free_records(struct access_records *records) {
 void restored_access_deinit(struct restored_access *access) {
     free_records(&access->users);
     free_records(&access->roles);
+    buffer_deinit(&access->revoked);
+    if (access->end)
+        restored_access_deinit(access->end);
+    free(access->end);
 }
 
 bool restored_access_is_enforced(const struct restored_access *access) {
     return access->roles.count > 0 && !access->is_disabled;
 }
 
-uint64_t restored_access_revoked_until(const struct restored_access *access, const char *user) {
-    for (size_t i = 0; i < access->users.count; i++)
-        if (strcmp(name_of(access->users.items[i]), user) == 0)
-            return ((const StoredUser *)access->users.items[i])->user->revoked_until;
-    return 0;
+/* ---- later revocations ---- */
+
+/* Returns NULL if the end cannot be read. Such damage may be the reason why the user restores an
+ * earlier point. */
+static struct restored_access *read_end(const char *path) {
+    _cleanup_(backup_source_close) struct backup_source source = {0};
+    struct restored_access *end = xcalloc(1, sizeof *end);
+    struct failure ignored;
+
+    if (backup_source_open(&source, path, &(struct backup_source_options){0}, &ignored) == 0 &&
+        restored_access_read(end, &source, &ignored) == 0)
+        return end;
+    restored_access_deinit(end);
+    free(end);
+    return NULL;
+}
+
+void restored_access_add_later(struct restored_access *access, const char *path,
+                               X509 *authority) {
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
+
+    access->end = access->has_later_changes ? read_end(path) : NULL;
+    if (access->end)
+        buffer_append(&access->revoked, access->end->revoked.data, access->end->revoked.size);
+    local_admin_load_crls_of_nodes(&crls);
+    for (int i = 0; authority && i < sk_X509_CRL_num(crls); i++)
+        if (crl_is_signed_by(sk_X509_CRL_value(crls, i), authority))
+            crl_collect(sk_X509_CRL_value(crls, i), &access->revoked);
+    revoked_set_sort(&access->revoked);
 }
 
 /* ---- comparing with the end of the archive ---- */
@@ -110,28 +156,6 @@ static bool has_role(const Raftkv__V1__User *user, const char *role) {
     return false;
 }
 
-static void compare_certificates(const Raftkv__V1__User *user, const Raftkv__V1__User *later) {
-    bool needs_all = later->revoked_until > user->revoked_until;
-
-    for (size_t i = 0; !needs_all && i < later->n_certificates; i++) {
-        const Raftkv__V1__UserCertificate *certificate = later->certificates[i];
-
-        if (certificate->revoked == 0 || user_certificate_is_revoked(user, certificate))
-            continue;
-        /* If the restored cluster has no record of the certificate, it can only revoke all of the
-         * user's certificates. */
-        needs_all = certificate->invitation == 0 || !user_certificate_find(user, certificate);
-        if (!needs_all)
-            warning("The restore undoes the revocation of a certificate of %s. Afterwards, run "
-                    "\"raftkvctl certificate revoke invitation %" PRIu64 "\".",
-                    user->name, certificate->invitation);
-    }
-    if (needs_all)
-        warning("The restore undoes the revocation of certificates of %s. Afterwards, run "
-                "\"raftkvctl certificate revoke user %s\".",
-                user->name, user->name);
-}
-
 static void compare_user(const StoredUser *stored, const StoredUser *later) {
     const Raftkv__V1__User *user = stored->user;
 
@@ -142,7 +166,6 @@ static void compare_user(const StoredUser *stored, const StoredUser *later) {
                 later ? " That also locks out the later user of that name: invite it again." : "");
         return;
     }
-    compare_certificates(user, later->user);
     if (stored->password && later->password_revision != stored->password_revision)
         warning("The restore makes an earlier password of %s valid again.", user->name);
     if (user->account > 0 && later->user->account != user->account)
@@ -159,43 +182,34 @@ static bool are_equal(const ProtobufCMessage *a, const ProtobufCMessage *b) {
     return a_size == b_size && memcmp(a_data, b_data, a_size) == 0;
 }
 
-/* Compares the restored users and roles with those at the end of the archive. Returns false if that
- * end cannot be read. Such damage may be the reason why the user restores an earlier point. */
-static bool compare_with_end(const struct restored_access *access, const char *path) {
-    _cleanup_(restored_access_deinit) struct restored_access end = {0};
-    _cleanup_(backup_source_close) struct backup_source source = {0};
-    struct failure ignored;
-
-    if (backup_source_open(&source, path, &(struct backup_source_options){0}, &ignored) != 0 ||
-        restored_access_read(&end, &source, &ignored) != 0)
-        return false;
+static void compare_with_end(const struct restored_access *access) {
     for (size_t i = 0; i < access->users.count; i++)
         compare_user((const StoredUser *)access->users.items[i],
-                     find_namesake(&end.users, access->users.items[i]));
+                     find_namesake(&access->end->users, access->users.items[i]));
     for (size_t i = 0; i < access->roles.count; i++) {
         const ProtobufCMessage *role = access->roles.items[i],
-                               *later = find_namesake(&end.roles, role);
+                               *later = find_namesake(&access->end->roles, role);
 
         if (!later || !are_equal(role, later))
             warning("The restore undoes %s of the role %s.", later ? "a change" : "the removal",
                     name_of(role));
     }
-    return true;
 }
 
-void restored_access_warn(const struct restored_access *access, const char *path) {
+void restored_access_warn(const struct restored_access *access) {
     _cleanup_free_ char *names = NULL;
 
     if (access->users.count == 0)
         return;
-    if (access->has_later_changes && compare_with_end(access, path)) {
+    if (access->end) {
+        compare_with_end(access);
         notice("Any removals of users, revocations and password changes after the end of the "
                "archive are undone too.");
         return;
     }
     for (size_t i = 0; i < access->users.count && i < NAMES_SHOWN_MAX; i++)
         text_join(&names, ", ", name_of(access->users.items[i]));
-    warning("Later removals of users, revocations, and changes of passwords and roles are undone; "
-            "repeat them afterwards. The restored users are: %s%s.",
+    warning("Later removals of users, changes of passwords and roles, and revocations that this "
+            "machine does not know are undone; repeat them afterwards. The restored users are: %s%s.",
             names, access->users.count > NAMES_SHOWN_MAX ? ", and others" : "");
 }

@@ -1,8 +1,9 @@
-/* restored_access: reads the users and roles in a backup. They are needed to warn that a restore
- * brings back access that was revoked after the backup. */
+/* restored_access: reads the users and roles in a backup, to keep the revocations that are later
+ * than the restored point, and to warn of other access that a restore brings back. */
 #pragma once
 
 #include "backup/backup_source.h"
+#include "tls/certificates/certificates.h"
 
 /* Users or roles, in the order of their names. */
 struct access_records {
@@ -12,8 +13,10 @@ struct access_records {
 
 struct restored_access {
     struct access_records users, roles;
+    struct buffer revoked; /* all revocations, as a sorted set of base/cluster/revoked_set.h */
     bool is_disabled;
     bool has_later_changes; /* the archive continues after the restored point */
+    struct restored_access *end; /* that of the archive; NULL if it is not read */
 };
 
 /* Runs backup_keys_verify() on the source, and keeps its users and roles. */
@@ -22,8 +25,9 @@ int restored_access_read(struct restored_access *access, struct backup_source *s
 void restored_access_deinit(struct restored_access *access);
 
 bool restored_access_is_enforced(const struct restored_access *access);
-/* Returns the time up to which the user's certificates are revoked, or 0. */
-uint64_t restored_access_revoked_until(const struct restored_access *access, const char *user);
-/* Warns that the restore undoes later changes of users and roles. If `path` is an archive with
- * later changes, it reads the archive to its end, and names each such change. */
-void restored_access_warn(const struct restored_access *access, const char *path);
+/* If `path` is an archive with later changes, reads it to its end. Then adds the revocations from
+ * there to `revoked`, and those that this machine's nodes know of the CA, which may be NULL. */
+void restored_access_add_later(struct restored_access *access, const char *path, X509 *authority);
+/* Warns that the restore undoes later changes of users and roles. It names each such change if
+ * restored_access_add_later() has found them. */
+void restored_access_warn(const struct restored_access *access);

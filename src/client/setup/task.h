@@ -26,6 +26,7 @@ struct task {
      * finish; NULL if there is none. */
     char *awaits;
     enum setup_command command;
+    bool defaults_to_loopback; /* without --address= */
     unsigned default_port; /* the client port if --port= is not given; 0: ENDPOINT_DEFAULT_PORT */
     char *subjects[HAZARD_COUNT];
     hazard_set announced;

@@ -146,8 +146,7 @@ static int validate(const struct tls_credentials *credentials,
         return ERROR_INVALID_ARGUMENT;
     if (verdict != TLS_VALID)
         log_warning(failure->message);
-    tls_review_crls(credentials, current, log_warning);
-    return 0;
+    return tls_review_crls(credentials, current, log_warning, failure);
 }
 
 /* Validates the loaded credentials of one side. A reload can neither enable nor disable TLS. */
@@ -455,4 +454,6 @@ void certificates_replace(struct certificates *certificates, struct certificates
     newer->renewed = BUFFER_NULL;
     certificates->reloads++;
     certificates_watch(certificates, certificates->service);
+    if (certificates->replaced)
+        certificates->replaced(certificates->replaced_data);
 }

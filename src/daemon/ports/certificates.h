@@ -24,6 +24,8 @@ struct certificates {
     struct crl_summary revocations; /* a summary of the CRLs in use */
     uint64_t reloads;               /* counts the calls of certificates_replace() */
     struct service *service;
+    void (*replaced)(void *data); /* called by certificates_replace(); may be NULL */
+    void *replaced_data;
     struct wall_span checked; /* the dates for which the last check for expiry holds */
     /* The earliest expiry of each kind of certificate or CRL, as Unix time; 0 if there is none. */
     int64_t expiries[TLS_CRL + 1];

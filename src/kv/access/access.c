@@ -451,6 +451,11 @@ bool kv_certificate_is_revoked(const struct kv_access *access, const struct cert
     return user_certificate_is_revoked(holder->stored->user, &certificate);
 }
 
+bool kv_is_last_administrator(const struct kv_access *access, const char *name) {
+    return !kv_access_is_open(access) && count_of(access, ADMINISTRATORS) == 1 &&
+           persistent_tree_find(tree_of(access, ADMINISTRATORS), name, compare_user);
+}
+
 const char *kv_role_name(const struct kv_role *role) {
     return role->stored->name;
 }

@@ -33,7 +33,8 @@ bool kv_access_is_open(const struct kv_access *access);
 /* Whether roles exist, but are not enforced. */
 bool kv_access_is_disabled(const struct kv_access *access);
 
-/* These return the role or user at `index`, in the order of their names, or NULL after the last. */
+/* These return the role or user at `index`, in the order of their names, or NULL after the last.
+ * The last user may be REVOCATION_LIST. */
 const Raftkv__V1__AccessRole *kv_role_at(const struct kv_access *access, size_t index);
 const Raftkv__V1__StoredUser *kv_user_at(const struct kv_access *access, size_t index);
 /* Like kv_user_at(), among the users with this role. The role need not exist. */
@@ -56,6 +57,8 @@ const Raftkv__V1__AccessRole *kv_find_role(const struct kv_access *access, const
 const struct kv_user *kv_find_account(const struct kv_access *access, uint32_t account);
 /* Finds a user by StoredUser.id. */
 const struct kv_user *kv_find_user_id(const struct kv_access *access, uint64_t id);
+/* Whether access control is on, and no other administrator can log in. */
+bool kv_is_last_administrator(const struct kv_access *access, const char *name);
 const char *kv_role_name(const struct kv_role *role);
 /* Whether the certificate is revoked. A revocation also holds while access control is off. */
 bool kv_certificate_is_revoked(const struct kv_access *access, const struct certificate_id *id);

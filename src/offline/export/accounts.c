@@ -9,6 +9,7 @@
 #include "kv/access/access_write.h"
 #include "kv/access/etcd_role.h"
 #include "proto/bytes.h"
+#include "proto/user_certificates.h"
 
 #define ROOT "root"
 #define RENAMED_ROOT "root:limited" /* no role of raftkv has a colon */
@@ -64,7 +65,8 @@ static int read_user(struct exported_accounts *accounts, const struct snapshot_s
     if (!user || !is_stored_under(record, user->name) || user->n_roles > ROLES_OF_USER_MAX ||
         kv_exceeds_user_count(accounts->access, user->name))
         return export_refuse_record("user", failure);
-    access_add_user(accounts->access, TAKE(stored));
+    if (strcmp(user->name, REVOCATION_LIST) != 0)
+        access_add_user(accounts->access, TAKE(stored));
     return 0;
 }
 

@@ -25,11 +25,13 @@ static void init(struct service *service, const struct service_options *options)
     (void)options;
     service->auth = xcalloc(1, sizeof *service->auth);
     password_queue_init(&service->auth->passwords);
+    service->auth->revocations.publish_at = UINT64_MAX;
     service->authorizer = &authorizer;
 }
 
 static void deinit(struct service *service) {
     password_queue_deinit(&service->auth->passwords);
+    revocations_deinit(&service->auth->revocations);
     free(service->auth->ticket_uses);
     free(TAKE(service->auth));
 }
@@ -47,6 +49,15 @@ static void disconnect_revoked_clients(struct service *service) {
     }
 }
 
+static void access_changed(struct service *service) {
+    disconnect_revoked_clients(service);
+    revocations_access_changed(service);
+}
+
+static uint64_t deadline(const struct service *service) {
+    return service->auth->revocations.publish_at;
+}
+
 static const struct request_handler *const handlers[] = {
     access_handlers, access_listing_handlers, certificate_handlers, renewal_handlers, NULL};
 
@@ -54,5 +65,7 @@ const struct feature auth_feature = {
     .handlers = handlers,
     .init = init,
     .deinit = deinit,
-    .access_changed = disconnect_revoked_clients,
+    .deadline = deadline,
+    .tick = revocations_publish,
+    .access_changed = access_changed,
 };

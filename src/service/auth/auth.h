@@ -7,6 +7,7 @@
 #include "base/user_name.h"
 #include "base/complaints.h"
 #include "service/auth/passwords.h"
+#include "service/auth/revocations.h"
 #include "service/core/feature.h"
 
 extern const struct feature auth_feature;
@@ -55,6 +56,7 @@ struct auth {
     struct complaints complaints;
     struct password_queue passwords;
     struct renewals renewals;
+    struct revocations revocations;
     uint64_t ticket_lifetime_ms; /* 0: unlimited */
     bool renews_tickets;
     struct ticket_use (*ticket_uses)[TICKET_USES_IN_SET]; /* the sets; NULL until the first use */

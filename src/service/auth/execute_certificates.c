@@ -4,7 +4,6 @@
 
 #include "base/address.h"
 #include "base/check.h"
-#include "base/cluster/signer.h"
 #include "proto/user_certificates.h"
 #include "service/auth/audit.h"
 #include "service/auth/auth.h"
@@ -40,10 +39,45 @@ static int validate_certificate(const Certificate *certificate, struct failure *
     return validate_time(MAX(certificate->issued, certificate->revoked), failure);
 }
 
+static int validate_revocations(const Raftkv__V1__UpdateCertificatesRequest *body,
+                                struct failure *failure) {
+    int r = 0;
+
+    if (body->user[0] || body->certificate || body->revoke_until > 0 || body->n_roles > 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "With revocations, leave the user and all other fields empty.");
+    for (size_t i = 0; r == 0 && i < body->n_revocations; i++) {
+        const Certificate *entry = body->revocations[i];
+
+        if (entry->serial.len != CERTIFICATE_SERIAL_SIZE || entry->revoked == 0)
+            return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                               "Revocation %zu needs a serial of %d bytes, and a time in revoked.",
+                               i + 1, CERTIFICATE_SERIAL_SIZE);
+        r = validate_time(entry->revoked, failure);
+    }
+    return r;
+}
+
+static int validate_roles(const Raftkv__V1__UpdateCertificatesRequest *body,
+                          struct failure *failure) {
+    int r = 0;
+
+    if (body->n_roles > (body->certificate && !body->certificate->revoked ? ROLES_OF_USER_MAX : 0))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "Give at most %d roles, and only with a new certificate.",
+                           ROLES_OF_USER_MAX);
+    for (size_t i = 0; r == 0 && i < body->n_roles; i++)
+        r = validate_access_name("role", body->roles[i], failure);
+    return r;
+}
+
 static int validate_update(const Raftkv__V1__Request *request, struct failure *failure) {
     const Raftkv__V1__UpdateCertificatesRequest *body = request->update_certificates;
-    int r = validate_access_name("user", body->user, failure);
+    int r;
 
+    if (body->n_revocations > 0)
+        return validate_revocations(body, failure);
+    r = validate_access_name("user", body->user, failure) ?: validate_roles(body, failure);
     if (r != 0)
         return r;
     if (!body->certificate == (body->revoke_until == 0))
@@ -55,19 +89,15 @@ static int validate_update(const Raftkv__V1__Request *request, struct failure *f
 
 /* ---- changes to a copy of the user, whose list has room for one more certificate ---- */
 
-/* Revokes all of the user's certificates by advancing revoked_until. The new time covers even
- * certificates that are dated in the future, which can happen if they were issued right after a
- * revocation. Certificates from invitations are dropped from the list. The others stay, because
- * their keys may be certified again by hand. */
+/* Revokes all of the user's certificates by advancing revoked_until. Certificates from invitations
+ * are dropped from the list. The others stay, because their keys may be certified again by hand. */
 static void revoke_all(Raftkv__V1__User *user, uint64_t until) {
     size_t kept = 0;
 
-    user->revoked_until = MAX(user->revoked_until + 1, until);
-    for (size_t i = 0; i < user->n_certificates; i++) {
-        user->revoked_until = MAX(user->revoked_until, user->certificates[i]->issued);
+    user->revoked_until = until;
+    for (size_t i = 0; i < user->n_certificates; i++)
         if (user->certificates[i]->invitation == 0)
             user->certificates[kept++] = user->certificates[i];
-    }
     user->n_certificates = kept;
 }
 
@@ -195,10 +225,12 @@ static Certificate requested_certificate(const struct call *call, uint64_t now) 
     return certificate;
 }
 
-/* The cluster may have lost a revocation that the CRL still has, as in a restore. Certificates that
- * were signed after it count as issued one second later. */
-static uint64_t after_crl(const struct signer *signer, const char *user) {
-    return signer ? (uint64_t)signer->revoked_at(signer, false, user) + 1 : 0;
+static void add_revocations(struct call *call) {
+    const Raftkv__V1__UpdateCertificatesRequest *body = call->request->update_certificates;
+    _cleanup_(buffer_deinit) struct buffer added = BUFFER_NULL;
+
+    certificates_collect_revoked(body->revocations, body->n_revocations, &added);
+    revocations_propose(call, &added);
 }
 
 static void execute_update(struct call *call) {
@@ -212,6 +244,10 @@ static void execute_update(struct call *call) {
 
     if (!require_permission(call))
         return;
+    if (body->n_revocations > 0) {
+        add_revocations(call);
+        return;
+    }
     if (!old) {
         call_fail_with(call, ERROR_NOT_FOUND, "The user %s does not exist.", body->user);
         return;
@@ -219,18 +255,23 @@ static void execute_update(struct call *call) {
     user = *old->stored->user;
     if (!require_same_host(call, &user))
         return;
+    /* An invitation creates a user without the revocation of a removed namesake. */
+    user.revoked_until = MAX(user.revoked_until, revocations_of_name(call->service, user.name));
     capacity = user.n_certificates + 1;
     list = xcalloc(capacity, sizeof(Certificate *));
     for (size_t i = 0; i < user.n_certificates; i++)
         list[i] = user.certificates[i];
     user.certificates = list;
     if (!body->certificate) {
-        revoke_all(&user,
-                   MAX(MAX(body->revoke_until, now), after_crl(call->service->signer, body->user)));
+        revoke_all(&user, MAX(body->revoke_until, user_record_cutoff(call->service, &user)));
         user_record_replace(call, &user);
         return;
     }
     certificate = requested_certificate(call, now);
+    if (body->n_roles > 0 && !user_certificate_find(&user, &certificate)) {
+        user.roles = body->roles;
+        user.n_roles = body->n_roles;
+    }
     if (!put_certificate(&user, capacity, &certificate)) {
         call_fail_with(
             call, ERROR_TOO_LARGE,
@@ -253,13 +294,18 @@ static void updated(struct call *call, const struct kv_result *result) {
             "Users and roles together would exceed their size limit. Remove some first.");
         return;
     }
+    if (result->code == ERROR_COMPARE_FAILED) {
+        call_fail_with(call, ERROR_COMPARE_FAILED,
+                       "The new roles would leave the cluster without an administrator.");
+        return;
+    }
     if (result->code != ERROR_OK) {
         write_fail(call, result);
         return;
     }
-    /* Log only revocations. A new certificate is logged as the use of its invitation. */
-    if (!request->certificate || request->certificate->revoked > 0)
-        audit_access(call, request->user);
+    /* Log only revocations and roles. A new certificate is logged as the use of its invitation. */
+    if (!request->certificate || request->certificate->revoked > 0 || request->n_roles > 0)
+        audit_access(call, request->n_revocations > 0 ? "revocations" : request->user);
     body.revision = result->revision;
     call_answer(call, RESPONSE_OF(UPDATE_CERTIFICATES, update_certificates, &body));
 }

@@ -1,5 +1,6 @@
 /* access: lists users and roles, without passwords. Any member can answer this request. */
 #include "proto/access_list.h"
+#include "proto/user_certificates.h"
 #include "service/auth/auth.h"
 #include "service/core/core.h"
 #include "service/core/read.h"
@@ -8,6 +9,7 @@
 /* Pointers to the elements of a response. The users are shallow copies. */
 struct listing {
     struct buffer roles, users;
+    const Raftkv__V1__User *revocations; /* may be NULL */
 };
 
 static void add_role(struct listing *listing, const Raftkv__V1__AccessRole *role) {
@@ -29,6 +31,8 @@ static Raftkv__V1__AccessResponse response_of(const struct listing *listing) {
     list.n_roles = listing->roles.size / sizeof(Raftkv__V1__AccessRole *);
     list.users = (Raftkv__V1__User **)listing->users.data;
     list.n_users = listing->users.size / sizeof(Raftkv__V1__User *);
+    list.revocations = listing->revocations ? listing->revocations->certificates : NULL;
+    list.n_revocations = listing->revocations ? listing->revocations->n_certificates : 0;
     return list;
 }
 
@@ -39,7 +43,10 @@ static void list_all(struct listing *listing, const struct kv_access *access) {
     for (size_t i = 0; (role = kv_role_at(access, i)); i++)
         add_role(listing, role);
     for (size_t i = 0; (user = kv_user_at(access, i)); i++)
-        add_user(listing, user);
+        if (strcmp(user->user->name, REVOCATION_LIST) == 0)
+            listing->revocations = user->user;
+        else
+            add_user(listing, user);
 }
 
 static void list_role_once(struct listing *listing, const struct kv_access *access,
@@ -56,7 +63,7 @@ static void list_named(struct listing *listing, const struct kv_access *access,
     const struct kv_user *user = kv_find_user(access, request->user);
 
     list_role_once(listing, access, request->role);
-    if (!user)
+    if (!user || !user_name_valid(request->user))
         return;
     add_user(listing, user->stored);
     for (size_t i = 0; i < user->role_count; i++)

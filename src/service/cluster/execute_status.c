@@ -9,7 +9,6 @@
 #include "base/version.h"
 #include "proto/copy.h"
 #include "proto/health.h"
-#include "service/auth/user_record.h"
 #include "service/cluster/cluster.h"
 #include "service/cluster/link_failures.h"
 #include "service/cluster/revocations.h"
@@ -70,7 +69,6 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
     if (service->cluster->revocations.all[0]) {
         status->revocations = xstrdup(service->cluster->revocations.all);
         status->local_revocations = xstrdup(service->cluster->revocations.local);
-        status->unlisted_revocations = user_records_count_unlisted(service);
     }
     status->settings = xstrdup(service->shared_settings);
     if (not_ready)

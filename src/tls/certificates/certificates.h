@@ -144,11 +144,6 @@ int certificate_issue(const struct subject *identity, EVP_PKEY *key,
  * the lifetime is set. */
 struct terms certificate_terms(const X509 *certificate, int64_t lifetime);
 
-struct crl_entry {
-    ASN1_INTEGER *serial;
-    int64_t date;
-};
-
 /* What to add to a CRL; see serial.h. All of it is optional. */
 struct crl_change {
     STACK_OF(X509) * certificates; /* revokes these, and their renewals if they are renewable */
@@ -156,8 +151,7 @@ struct crl_change {
      * is the current time or `issued_until`, whichever is later. */
     const struct subject *holder;
     int64_t issued_until;
-    struct crl_entry *entries;
-    size_t entry_count;
+    const struct buffer *entries; /* a set of base/cluster/revoked_set.h */
     /* The cluster enforces these revocations even without a CRL; see crl_entry_local_date(). */
     bool is_replicated;
 };

@@ -31,8 +31,17 @@ int64_t crls_name_revoked_at(STACK_OF(X509_CRL) * crls, const struct subject *id
     return latest;
 }
 
-bool crl_has_serial(X509_CRL *crl, const uint8_t serial[static CERTIFICATE_SERIAL_SIZE]) {
-    return date_of_entry(crl, serial_from_bytes(serial)) > 0;
+void crl_collect(X509_CRL *crl, struct buffer *set) {
+    STACK_OF(X509_REVOKED) *entries = X509_CRL_get_REVOKED(crl);
+
+    for (int i = 0; i < sk_X509_REVOKED_num(entries); i++) {
+        const X509_REVOKED *entry = sk_X509_REVOKED_value(entries, i);
+        const ASN1_INTEGER *serial = X509_REVOKED_get0_serialNumber(entry);
+        int64_t date = certificate_seconds(X509_REVOKED_get0_revocationDate(entry));
+
+        if (serial_is_ours(serial) && date > 0)
+            revoked_set_add(set, ASN1_STRING_get0_data(serial), (uint64_t)date);
+    }
 }
 
 int64_t crl_entry_local_date(const X509_REVOKED *entry) {

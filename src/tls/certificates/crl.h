@@ -24,7 +24,8 @@ bool crls_supersede(STACK_OF(X509_CRL) * list, X509_CRL *other);
  * keeps only the newest. */
 void crls_merge(STACK_OF(X509_CRL) * *list, X509_CRL *crl);
 
-bool crl_has_serial(X509_CRL *crl, const uint8_t serial[static CERTIFICATE_SERIAL_SIZE]);
+/* Adds the entries with raftkv's own serial numbers to a set, and leaves it unsorted. */
+void crl_collect(X509_CRL *crl, struct buffer *set);
 
 /*
  * Returns an entry's local date. Some entries repeat a revocation that the cluster already

@@ -335,10 +335,13 @@ static bool set_entries(X509_CRL *crl, X509_CRL *previous, const struct crl_chan
     for (int i = 0; i < sk_X509_REVOKED_num(entries); i++)
         if (!add_entry(crl, X509_REVOKED_dup(sk_X509_REVOKED_value(entries, i))))
             return false;
-    for (size_t i = 0; i < change->entry_count; i++)
-        if (!set_entry(crl, ASN1_INTEGER_dup(change->entries[i].serial), change->entries[i].date,
+    for (size_t i = 0; change->entries && i < revoked_set_count(change->entries); i++) {
+        const struct revoked_entry *entry = revoked_set_at(change->entries, i);
+
+        if (!set_entry(crl, serial_from_bytes(entry->serial), (int64_t)entry->date,
                        change->is_replicated))
             return false;
+    }
     for (int i = 0; i < sk_X509_num(change->certificates); i++) {
         X509 *certificate = sk_X509_value(change->certificates, i);
         X509_REVOKED *listed;
@@ -359,11 +362,17 @@ static bool set_entries(X509_CRL *crl, X509_CRL *previous, const struct crl_chan
     return X509_CRL_sort(crl);
 }
 
+/* Members number their CRLs each on their own. So the number grows at least with the entries, and a
+ * client prefers the longer of two members' lists. */
 static bool set_crl_number(X509_CRL *crl, const X509_CRL *previous) {
+    int entries = MAX(sk_X509_REVOKED_num(X509_CRL_get_REVOKED(crl)), 1);
     ASN1_INTEGER *last =
         previous ? X509_CRL_get_ext_d2i(previous, NID_crl_number, NULL, NULL) : NULL;
     BIGNUM *number = last ? ASN1_INTEGER_to_BN(last, NULL) : BN_new();
-    ASN1_INTEGER *next = number && BN_add_word(number, 1) ? BN_to_ASN1_INTEGER(number, NULL) : NULL;
+    bool is_raised = number && BN_add_word(number, 1) &&
+                     (BN_get_word(number) >= (BN_ULONG)entries ||
+                      BN_set_word(number, (BN_ULONG)entries));
+    ASN1_INTEGER *next = is_raised ? BN_to_ASN1_INTEGER(number, NULL) : NULL;
     bool set = next && X509_CRL_add1_ext_i2d(crl, NID_crl_number, next, 0, 0) == 1;
 
     ASN1_INTEGER_free(last);
@@ -387,10 +396,10 @@ int crl_new(const struct authority *authority, X509_CRL *previous, const struct 
     _cleanup_(crl_free) X509_CRL *crl = X509_CRL_new();
     ASN1_TIME *now = X509_gmtime_adj(NULL, 0);
     bool made = crl && now && X509_CRL_set_version(crl, X509_CRL_VERSION_2) &&
-                set_crl_issuer(crl, authority->certificate) && set_crl_number(crl, previous) &&
+                set_crl_issuer(crl, authority->certificate) &&
                 X509_CRL_set1_lastUpdate(crl, now) &&
                 X509_CRL_set1_nextUpdate(crl, X509_get0_notAfter(authority->certificate)) &&
-                set_entries(crl, previous, change) &&
+                set_entries(crl, previous, change) && set_crl_number(crl, previous) &&
                 X509_CRL_sign(crl, authority->key, hash_for(authority->key));
 
     ASN1_TIME_free(now);

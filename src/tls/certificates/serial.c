@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/without_const.h"
 
 /* Two bytes of magic, the kind, and the payload. A certificate's payload starts with the time. */
 enum { SERIAL_SIZE = CERTIFICATE_SERIAL_SIZE, KIND_AT = 2, PAYLOAD_AT = 3, TIME_SIZE = 5 };
@@ -125,4 +126,52 @@ struct certificate_id certificate_identify(X509 *certificate) {
            SERIAL_SIZE);
     ASN1_INTEGER_free(of_key);
     return id;
+}
+
+/* ---- sets of revocations ---- */
+
+/* Frees `serial`. */
+static void take_bytes(ASN1_INTEGER *serial, uint8_t ret[static SERIAL_SIZE]) {
+    memcpy(ret, ASN1_STRING_get0_data(serial), SERIAL_SIZE);
+    ASN1_INTEGER_free(serial);
+}
+
+void serial_bytes_of_name(const struct subject *identity,
+                          uint8_t ret[static CERTIFICATE_SERIAL_SIZE]) {
+    take_bytes(serial_of_name(identity), ret);
+}
+
+void serial_bytes_of_user(const char *name, uint8_t ret[static CERTIFICATE_SERIAL_SIZE]) {
+    serial_bytes_of_name(&(struct subject){CERTIFICATE_USER, .name = without_const(name)}, ret);
+}
+
+void certificate_collect_serials(X509 *certificate, uint64_t date, struct buffer *set) {
+    const struct terms terms = certificate_terms(certificate, 0);
+    uint8_t of_key[SERIAL_SIZE];
+
+    if (terms.first_issued == 0)
+        return;
+    revoked_set_add(set, ASN1_STRING_get0_data(X509_get0_serialNumber(certificate)), date);
+    if (!terms.renewable)
+        return;
+    take_bytes(serial_of_key(certificate), of_key);
+    revoked_set_add(set, of_key, date);
+}
+
+bool certificate_is_in_set(X509 *certificate, const struct buffer *set) {
+    _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
+    _cleanup_(buffer_deinit) struct buffer own = BUFFER_NULL;
+    uint8_t of_name[SERIAL_SIZE];
+
+    if (set->size > 0)
+        certificate_collect_serials(certificate, 1, &own);
+    if (own.size == 0)
+        return false;
+    for (size_t i = 0; i < revoked_set_count(&own); i++)
+        if (revoked_set_date(set, revoked_set_at(&own, i)->serial) > 0)
+            return true;
+    certificate_summarize(certificate, &summary);
+    serial_bytes_of_name(&summary.identity, of_name);
+    return (uint64_t)certificate_terms(certificate, 0).first_issued <=
+           revoked_set_date(set, of_name);
 }

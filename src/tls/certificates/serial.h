@@ -17,7 +17,7 @@
  */
 #pragma once
 
-#include "base/cluster/certificate_id.h"
+#include "base/cluster/revoked_set.h"
 #include "tls/certificates/certificates.h"
 
 /* A time of first issue that is later than any revocation of a name. */
@@ -32,3 +32,13 @@ bool serial_is_ours(const ASN1_INTEGER *serial);
 
 /* The result is zeroed unless the certificate is a user's, and serial_is_ours(). */
 struct certificate_id certificate_identify(X509 *certificate);
+
+/* The serial numbers as bytes, for sets of revocations. */
+void serial_bytes_of_name(const struct subject *identity,
+                          uint8_t ret[static CERTIFICATE_SERIAL_SIZE]);
+user_serial_function serial_bytes_of_user;
+/* Adds the entries that revoke a certificate and its renewals, if serial_is_ours(). */
+void certificate_collect_serials(X509 *certificate, uint64_t date, struct buffer *set);
+/* Whether a sorted set revokes the certificate, as crl_lists() would. The issuer does not matter,
+ * because certificates keep their terms when the CA is replaced. */
+bool certificate_is_in_set(X509 *certificate, const struct buffer *set);

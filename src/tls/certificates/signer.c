@@ -84,15 +84,6 @@ static int64_t revoked_at(const struct signer *signer, bool of_node, const char 
     return crls_name_revoked_at(loaded_of(signer)->crls, &identity);
 }
 
-static bool lists(const struct signer *signer, const uint8_t serial[CERTIFICATE_SERIAL_SIZE]) {
-    const struct loaded *loaded = loaded_of(signer);
-
-    for (int i = 0; i < sk_X509_CRL_num(loaded->crls); i++)
-        if (crl_has_serial(sk_X509_CRL_value(loaded->crls, i), serial))
-            return true;
-    return false;
-}
-
 static struct certificate_id identify(struct bytes text) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
     struct failure ignored;
@@ -281,7 +272,6 @@ int signer_open(struct signer **ret, const char *directory, const struct trust *
     *loaded = (struct loaded){
         .signer = {.inspect = inspect,
                    .revoked_at = revoked_at,
-                   .lists = lists,
                    .identify = identify,
                    .sign = sign,
                    .renew = renew,
@@ -311,6 +301,39 @@ void signer_set_successor(struct signer *signer, const struct authority *new, X5
     add_crls(successor, trust, old);
     add_crls(successor, trust, new->certificate);
     ((struct loaded *)signer)->successor = successor;
+}
+
+void signer_collect_revoked(const struct signer *signer, struct buffer *set) {
+    for (int i = 0; i < sk_X509_CRL_num(loaded_of(signer)->crls); i++)
+        crl_collect(sk_X509_CRL_value(loaded_of(signer)->crls, i), set);
+    revoked_set_sort(set);
+}
+
+int signer_revoke(struct signer *signer, const struct buffer *set, struct failure *failure) {
+    _cleanup_(buffer_deinit) struct buffer all = BUFFER_NULL;
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *latest = NULL;
+    const struct crl_change change = {.entries = &all, .is_replicated = true};
+    struct loaded *loaded = (struct loaded *)signer;
+    bool is_news = false;
+    X509_CRL *crl;
+    int r;
+
+    signer_collect_revoked(signer, &all);
+    for (size_t i = 0; i < revoked_set_count(set); i++)
+        is_news |= revoked_set_at(set, i)->date >
+                   revoked_set_date(&all, revoked_set_at(set, i)->serial);
+    if (!is_news)
+        return 0;
+    buffer_append(&all, set->data, set->size);
+    revoked_set_sort(&all);
+    for (int i = 0; i < sk_X509_CRL_num(loaded->crls); i++)
+        crls_merge(&latest, sk_X509_CRL_value(loaded->crls, i));
+    r = crl_new(&loaded->authority, sk_X509_CRL_value(latest, 0), &change, &crl, failure);
+    if (r != 0)
+        return r;
+    crls_merge(&loaded->crls, crl);
+    X509_CRL_free(crl);
+    return 0;
 }
 
 const X509 *signer_authority(const struct signer *signer) {

@@ -38,3 +38,8 @@ int signer_reissue(const struct signer *signer, X509 *certificate, const char *h
 /* Whether `renewed` has the key, name and addresses of `own`, and lasts longer or has more
  * addresses. */
 bool certificate_is_renewal_of(X509 *renewed, X509 *own);
+
+/* Adds what the signer's CRLs revoke to a set (base/cluster/revoked_set.h), and sorts that. */
+void signer_collect_revoked(const struct signer *signer, struct buffer *set);
+/* Replaces the signer's CRL with one that also has these revocations, unless it has them. */
+int signer_revoke(struct signer *signer, const struct buffer *set, struct failure *failure);

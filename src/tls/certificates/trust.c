@@ -4,19 +4,23 @@
 
 #include "base/check.h"
 #include "tls/certificates/crl.h"
+#include "tls/certificates/serial.h"
 
 struct trust trust_copy(const struct trust *trust) {
-    struct trust copy = {X509_chain_up_ref(trust->authorities), sk_X509_CRL_dup(trust->crls)};
+    struct trust copy = {.authorities = X509_chain_up_ref(trust->authorities),
+                         .crls = sk_X509_CRL_dup(trust->crls)};
 
     check(copy.authorities && copy.crls);
     for (int i = 0; i < sk_X509_CRL_num(copy.crls); i++)
         X509_CRL_up_ref(sk_X509_CRL_value(copy.crls, i));
+    buffer_set(&copy.listed, buffer_bytes(&trust->listed));
     return copy;
 }
 
 void trust_deinit(struct trust *trust) {
     certificates_free(&trust->authorities);
     crls_free(&trust->crls);
+    buffer_deinit(&trust->listed);
     *trust = (struct trust){0};
 }
 
@@ -69,7 +73,7 @@ static bool is_revoked(const struct trust *trust, X509 *certificate, X509 *issue
         if (crl_lists(crl, certificate) && (!issuer || crl_is_signed_by(crl, issuer)))
             return true;
     }
-    return false;
+    return certificate_is_in_set(certificate, &trust->listed);
 }
 
 bool trust_revokes(const struct trust *trust, STACK_OF(X509) * path) {

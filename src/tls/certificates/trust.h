@@ -6,6 +6,7 @@
 struct trust {
     STACK_OF(X509) * authorities;
     STACK_OF(X509_CRL) * crls; /* may be NULL */
+    struct buffer listed;      /* on a node: the revocations from its cluster, as a sorted set */
 };
 
 /* The copy shares the certificates and CRLs, which are reference counted. */
