@@ -56,7 +56,7 @@ to a node named _client_, and *raftkvctl* does not read it as its own.
 *PasswordFile*=
 	The absolute path of a file whose first line is the password or token. If _User_= is set in the same or an earlier
 	configuration file, the password is used only for that user. The password file must be private: its mode must be 0600 or less,
-	or 0640 if root owns it. Overridden by _$RAFTKV\_PASSWORD\_FILE_ and *--password-file*=. Default: prompt on the
+	or 0640 if root owns it; on a read-only tmpfs, any mode will do. Overridden by _$RAFTKV\_PASSWORD\_FILE_ and *--password-file*=. Default: prompt on the
 	terminal.
 
 *TLS*=

@@ -191,13 +191,13 @@ drop-in with an empty value.
 	enable this only on a private network. Default: _no_.
 
 *EtcdTokenLifetimeSec*=
-	How long the etcd port accepts a token after the login that returned it. Clients then log in again; streams that are
+	How long the etcd port accepts a token after the login, or after its last use on this member. Clients then log in again; streams that are
 	already open continue. The members' clocks must differ by much less than this. 0 sets no limit.
-	Takes a time span from 0s to 365d. Default: _0_.
+	Takes a time span from 0s to 365d. Default: _5min_.
 	Changes take effect on reload.
 
 *EtcdTokenRenewal*=
-	Whether, with _EtcdAccessRules_=yes, each use of a token restarts its lifetime on that member. Default: _yes_.
+	Whether each use of a token restarts its lifetime on that member. Default: _yes_.
 
 *EtcdStatusRequiresUser*=
 	If _yes_, and access control is on, the etcd port answers Status, MemberList and Alarm only for a user. The health checks
@@ -380,7 +380,8 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 	4096 bytes. Default: _/etc/raftkv/NAME/tls.crt_.
 
 *Key*=
-	The node's private key in PEM format, without a passphrase. The file must not be world-readable. Default:
+	The node's private key in PEM format, without a passphrase. The file must not be world-readable, unless it is on
+	a read-only tmpfs, as the secrets of a container are. Default:
 	_/etc/raftkv/NAME/tls.key_.
 
 *Authority*=

@@ -191,8 +191,9 @@ refusals, and what *--force* overrides.
 		How long the token is valid, from 1 second to 30 days. Units such as _10min_ are accepted. Default: 1d.
 
 *join* [_TOKEN_]
-	Sets up this machine as the node or user that a token from *invite* names. If _TOKEN_ is "-", the token is read from standard
-	input, where other users cannot see it. The private key is created on this machine, and the token's secret is sent only to a
+	Sets up this machine as the node or user that a token from *invite* names. It asks for the token, or reads it from standard
+	input. A _TOKEN_ on the command line is erased from the process list, but may stay in the shell's history.
+	The private key is created on this machine, and the token's secret is sent only to a
 	node of the cluster that issued the token.
 
 	With a node's token, run *join* as root. It saves the node's certificate and a copy of the CA with its key, writes
@@ -1296,16 +1297,16 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	Copies a running etcd (3.4 or later) into a backup for *raftkvd --restore*: all keys at one revision, with their revisions,
 	versions and leases. _URL_ is the client URL of one member. Needs no node, and does not change etcd.
 
-	Before the new backup replaces _FILE_, it is read back and compared with a second reading of etcd. The command warns if etcd was
-	written to meanwhile. It also prints the commands that create etcd's users and roles in raftkv. Some of those commands use
-	etcdctl, and need the URL of raftkv's etcd port in the shell variable RAFTKV\_URL.
+	Before the new backup replaces _FILE_, it is read back and compared with a second reading of etcd. The exit status is 7 if etcd
+	was written to meanwhile, or has users or roles, which are not copied. An etcd with authentication is refused with _Unsupported_;
+	restore its snapshot instead.
 
 	Keys, values and leases above raftkv's limits are listed, and the command fails with _TooLarge_. If etcd compacts the
-	revision, the copy starts again, for five attempts in all. The timeout applies to each request. The options *--user*=
-	and *--password-file*= log in to etcd, and *--cacert*=, *--cert*= and *--key*= are for its TLS; their environment variables are ignored.
+	revision, the copy starts again, for five attempts in all. The timeout applies to each request. The options
+	*--cacert*=, *--cert*= and *--key*= are for etcd's TLS; their environment variables are ignored.
 
-	The JSON output has _cluster\_id_, _revision_, _keys_, _bytes_, _size_, _leases_, _expired\_leases_, _latest\_revision_,
-	_written\_meanwhile_ and, if they could be read, _users_, _roles_ and _commands_.
+	The JSON output has _cluster\_id_, _revision_, _keys_, _bytes_, _size_, _leases_, _expired\_leases_, _latest\_revision_ and
+	_written\_meanwhile_.
 
 *check* _PATH_
 	Verifies the backup in _PATH_, or on standard input for "-". Shows what it holds, when it was taken (in UTC) and whether it
@@ -1481,7 +1482,8 @@ is an error. An option that would have no effect causes a warning, or an error i
 	Present this client certificate. Default: $RAFTKV_CERT.
 
 *--key*=_PATH_
-	The private key of that certificate. Default: $RAFTKV_KEY_FILE.
+	The private key of that certificate. Like every key file, it must not be world-readable, unless it is on a read-only tmpfs, as
+	the secrets of a container are. Default: $RAFTKV_KEY_FILE.
 
 *--config*=_FILE_
 	Read this file instead of the default ones of *raftkv-client.conf*(5), or no file for _none_. Default: $RAFTKV_CONFIG.

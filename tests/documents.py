@@ -36,6 +36,11 @@ def commands(block):
     return found
 
 
+def entering(text, token):
+    """Returns the commands in `text`, with the token as the input of each "raftkvctl join" that asks for it."""
+    return re.sub(r"(?m)(^|# )(raftkvctl join\b)", lambda found: f"{found[1]}echo {token} | {found[2]}", text)
+
+
 def examples(page):
     """Each command in the examples of a manual page or of a page of docs, with the output that it shows."""
     if page.startswith("docs/"):

@@ -3,11 +3,14 @@
 #include <errno.h>
 #include <fnmatch.h>
 #include <libgen.h>
+#include <linux/magic.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/param.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
+#include <sys/statvfs.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
@@ -21,6 +24,13 @@ enum { READ_SIZE_MIN = 4096 };
 
 bool path_exists(const char *path) {
     return access(path, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR);
+}
+
+bool file_is_mounted_secret(const char *path) {
+    struct statfs system;
+
+    return statfs(path, &system) == 0 && (system.f_flags & ST_RDONLY) &&
+           (system.f_type == TMPFS_MAGIC || system.f_type == (__fsword_t)RAMFS_MAGIC);
 }
 
 int fd_read(int fd, struct buffer *buffer, size_t size) {

@@ -14,6 +14,10 @@
  * the error. */
 bool path_exists(const char *path);
 
+/* Whether the file is in read-only memory, as the secrets of a container are. Its mode then cannot
+ * be changed, and says nothing about the accounts of the machine. */
+bool file_is_mounted_secret(const char *path);
+
 /* Appends to the buffer until it has `size` bytes, or the input ends. */
 int fd_read(int fd, struct buffer *buffer, size_t size);
 int fd_write(int fd, struct bytes data);

@@ -51,7 +51,6 @@ lib_client = static_library(
     'dbus/bus_follow.c',
     'dbus/bus_operations.c',
     'dbus/bus_replies.c',
-    'etcd/accounts.c',
     'etcd/keyspace.c',
     'etcd/remote.c',
     'grpc/channel.c',

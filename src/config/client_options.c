@@ -9,6 +9,7 @@
 
 #include "base/address.h"
 #include "base/environment.h"
+#include "base/file.h"
 #include "base/error.h"
 #include "base/memory.h"
 #include "base/starts_with.h"
@@ -229,7 +230,8 @@ int client_options_password_file(const struct client_options *options, const cha
     /* Refuse a password file to which others have access. If root owns the file, its group may read
      * it. A missing file is reported later, when it is read. */
     if (path && stat(path, &status) == 0 && S_ISREG(status.st_mode) &&
-        (status.st_mode & (status.st_uid == 0 ? S_IWGRP | S_IRWXO : S_IRWXG | S_IRWXO)))
+        (status.st_mode & (status.st_uid == 0 ? S_IWGRP | S_IRWXO : S_IRWXG | S_IRWXO)) &&
+        !file_is_mounted_secret(path))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The password file %s is accessible to other users (mode %04o). Use "
                            "\"chmod 600\", or 640 if root owns it.",

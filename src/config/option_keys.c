@@ -121,13 +121,13 @@ const struct option_key option_keys[KEY_COUNT] = {
                              0, "Accept unencrypted passwords from other machines.",
                              .reloads = false},
     [KEY_ETCD_TOKEN_LIFETIME] =
-        {"Node", "EtcdTokenLifetimeSec", OPTION_SPAN, AT(etcd_token_lifetime), "0",
+        {"Node", "EtcdTokenLifetimeSec", OPTION_SPAN, AT(etcd_token_lifetime), "5min",
          0, UINT64_C(365) * 24 * 3600 * 1000,
-         "How long the etcd port accepts a token after the login. 0: no limit.", .reloads = true,
+         "How long the etcd port accepts a token after its last use. 0: no limit.", .reloads = true,
          .shared = true},
     [KEY_ETCD_TOKEN_RENEWAL] = {"Node", "EtcdTokenRenewal", OPTION_BOOLEAN, AT(etcd_token_renewal),
                                 "yes", 0, 0,
-                                "With EtcdAccessRules=, each use of a token restarts its lifetime.",
+                                "Each use of a token restarts its lifetime.",
                                 .reloads = false, .shared = true},
     [KEY_ETCD_STATUS_REQUIRES_USER] =
         {"Node", "EtcdStatusRequiresUser", OPTION_BOOLEAN, AT(etcd_status_requires_user), "no", 0,

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/environment.h"
+#include "base/file.h"
 #include "base/shortage.h"
 #include "tls/private.h"
 #include "tls/usable.h"
@@ -20,7 +21,8 @@ int tls_read_file(const char *path, bool secret, struct buffer *text, struct fai
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
     int r = fd < 0 ? -errno : certificate_text_read(fd, text);
     struct stat status;
-    bool exposed = r == 0 && secret && fstat(fd, &status) == 0 && (status.st_mode & S_IROTH);
+    bool exposed = r == 0 && secret && fstat(fd, &status) == 0 && (status.st_mode & S_IROTH) &&
+                   !file_is_mounted_secret(path);
 
     if (fd >= 0)
         close(fd);
@@ -174,7 +176,10 @@ int tls_contents_read(struct tls_contents *contents, const struct tls_files *fil
     if (r != 0 || !files->certificate)
         return r;
     r = read_certificates(files->certificate, files->policy, &contents->chain, NULL, failure);
-    return r != 0 ? r : read_key(files->key, !files->policy, &contents->key, failure);
+    if (r != 0)
+        return r;
+    return read_key(files->key, !files->policy || files->policy->needs_private_key, &contents->key,
+                    failure);
 }
 
 void tls_contents_deinit(struct tls_contents *contents) {

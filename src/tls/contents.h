@@ -11,7 +11,8 @@ struct tls_contents {
     struct trust trust;
 };
 
-/* Appends a file's contents to `text`. If `secret` is set, a world-readable file is refused. */
+/* Appends a file's contents to `text`. If `secret` is set, a world-readable file is refused, unless
+ * it is a mounted secret. */
 int tls_read_file(const char *path, bool secret, struct buffer *text, struct failure *failure);
 
 /* Fills zero-initialized contents, which need tls_contents_deinit() even after a failure.

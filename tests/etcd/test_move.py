@@ -13,9 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from admin_client import ETCDCTL, READ, READWRITE, WRITE, etcdctl, fast_password
+from admin_client import ETCDCTL, etcdctl
 from documents import blocks, commands, form, section
-from etcd_client import error_of
 from lib.cluster import RAFTKVCTL, RAFTKVD, environment, free_port, run
 from lib.documented import raftkvd
 from lib.real_etcd import RealEtcd
@@ -25,9 +24,7 @@ from lib.waiting import LIMIT, wait_until
 GUIDE = "docs/reference/backup-etcd.md"
 ALL = {"key": b"\0", "range_end": b"\0"}
 PASSWORD = "correct-horse"
-# A password that is too long for etcd. It has the form of a raftkv token, because on a busy machine raftkv
-# takes seconds to hash other passwords.
-TOKEN = fast_password(1)
+UNSUPPORTED = 27
 FAST = ("--heartbeat-interval=10", "--election-timeout=100", "--bcrypt-cost=4")
 
 
@@ -153,7 +150,7 @@ def test_writes_and_ended_leases_are_reported(old, connect, make_node, file):
 
     with interrupted(old, client, write) as url:
         expected = items(client)
-        report, errors = save(url, file)
+        report, errors = save(url, file, status=7)
     assert report["written_meanwhile"] and "was written to" in errors
     assert (report["keys"], report["expired_leases"]) == (41, 1)
     after = connect(restore(make_node(), file))
@@ -171,48 +168,15 @@ def test_a_compaction_restarts_the_copy(old, connect, file):
     assert "starting again" in errors and report["keys"] == 41 and not report["written_meanwhile"]
 
 
-def test_a_login_is_renewed_and_the_commands_create_the_users(old, connect, make_node, directory, file):
+def test_users_are_not_dropped_silently_and_an_etcd_with_logins_is_refused(old, connect, file):
     client = connect(old)
-    roles = {
-        "app": [(READWRITE, b"a '$(x)/", b"a '$(x)0"), (READ, b"b", b"f"), (WRITE, b"x", b"\0")],
-        "all": [(READ, b"\0", b"\0")],
-        "one": [(READ, b"-key", b"")],
-    }
-    for name in ("shop", "not\nvalid"):
-        client.call("UserAdd", name=name, password=PASSWORD)
-    for role, permissions in roles.items():
-        client.call("RoleAdd", name=role)
-        client.call("UserGrantRole", user="shop", role=role)
-        for kind, key, end in permissions:
-            client.call("RoleGrantPermission", name=role, perm=dict(permType=kind, key=key, range_end=end))
-    client.call("RoleAdd", name="bad\nrole")
-    client.call("UserGrantRole", user="shop", role="bad\nrole")
+    client.call("RoleAdd", name="app")
+    assert "lacks etcd's 1 users and roles" in save(old.url, file, status=7)[1]
+    file.unlink()
     enable_auth(client)
-
-    def as_root(server, password=PASSWORD):
-        token = connect(server).call("Authenticate", name="root", password=password).token
-        return connect(server, token=token)
-
-    def invalidate_tokens():
-        as_root(old).call("UserChangePassword", name="root", password=PASSWORD)
-
-    for_raftkv = {"RAFTKV_USER": "root", "RAFTKV_PASSWORD_FILE": "-"}
-    assert "--user=root" in save(old.url, file, status=23, variables=for_raftkv, input=PASSWORD)[1]
-    save(old.url, file, "--user=root", "--password-file=-", input="wrong", status=23)
-    report, errors = save(old.url, file, "--user=shop", "--password-file=-", input=PASSWORD)
-    assert "cannot list users" in errors and "commands" not in report
-    with interrupted(old, as_root(old), invalidate_tokens) as url:
-        report, _ = save(url, file, "--user=root", "--password-file=-", input=PASSWORD)
-
-    node = restore(make_node(), file)
-    script = "\n".join(report["commands"]).replace("user password", f"user password --file=- <<< {TOKEN}")
-    assert "# Invalid name" in script and "is left out for the user shop" in script
-    shell(script, directory, RAFTKV_ENDPOINTS=node.client_address, RAFTKV_URL=f"http://{node.etcd_address}")
-    assert "user name is empty" in error_of(items, connect(node))[1]
-    ours, theirs = as_root(node, TOKEN), as_root(old)
-    assert sorted(ours.call("UserGet", name="shop").roles) == sorted(roles)
-    for role in roles:
-        assert ours.call("RoleGet", role=role).perm == theirs.call("RoleGet", role=role).perm
+    for login in ([], ["--user=root", "--password-file=-"]):
+        assert "snapshot" in save(old.url, file, *login, input=PASSWORD, status=UNSUPPORTED)[1]
+    assert not list(file.parent.iterdir())
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
@@ -228,11 +192,11 @@ def test_tls_verifies_both_sides(host, directory, authority, file):
         assert "not trusted" in save(server.url, file, *options[1:], status=22)[1]
         assert "--cert" in save(server.url, file, options[0], status=22)[1]
         assert "https" in save(server.etcd_address, file, status=22)[1]
-        for command in ("put k v", "user add root:secret", "user grant-role root root", "auth enable"):
+        etcdctl(server, *options, "put", "k", "v", scheme="https")
+        assert save(server.url, file, *options)[0]["keys"] == 1
+        for command in ("user add root:secret", "user grant-role root root", "auth enable"):
             etcdctl(server, *options, *command.split(), scheme="https")
-            report, _ = save(server.url, file, *options)
-            assert report["keys"] == 1
-            assert ("raftkvctl auth enable" in report["commands"]) == (command == "auth enable")
+        assert "snapshot" in save(server.url, file, *options, status=UNSUPPORTED)[1]
 
 
 def test_data_above_the_limits_is_named(old, connect, file):

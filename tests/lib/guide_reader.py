@@ -4,7 +4,7 @@ import json
 import re
 
 from advice import check_advice
-from documents import blocks, document
+from documents import blocks, document, entering
 from lib.cluster import run
 
 
@@ -56,14 +56,14 @@ class GuideReader:
     def type(self, name, command):
         """Runs a command, which must succeed, on the machine `name`. Returns its output, unless it starts or
         stops a node."""
-        program, *words = command.removesuffix(" > /dev/null").replace("TOKEN", self.token).split()
+        program, *words = command.removesuffix(" > /dev/null").split()
         if program == "systemctl":
             self.systemctl(name, *words)
             return ""
-        if words[0] == "init" or words == ["join", self.token]:
-            self.set_up(name, words)
+        if words[0] == "init" or words == ["join"]:
+            self.set_up(name, words if words[0] == "init" else [*words, self.token])
             return ""
-        result = self.shell(name, command.replace("TOKEN", self.token).replace(" 2> /dev/null", ""))
+        result = self.shell(name, entering(command, self.token).replace(" 2> /dev/null", ""))
         assert result.returncode == 0, f"{command}: {result.stderr}"
         self.advice |= check_advice(command, result.stdout + result.stderr)
         if words[0] == "invite":

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from advice import check_advice
-from documents import blocks, document, section
+from documents import blocks, document, entering, section
 
 from hosts import NETWORK, wait_until
 
@@ -118,7 +118,7 @@ def follow_text(text, hosts, prompts):
                     lambda: words_of(type_command(host, command)) == words_of(shown),
                 )
             else:
-                assert type_command(host, command.replace("TOKEN", token)) == ""
+                assert type_command(host, entering(command, token)) == ""
 
 
 def overlaps(runs):

@@ -6,7 +6,7 @@ import re
 import shutil
 
 import pytest
-from documents import document, section
+from documents import document, entering, section
 
 from application import AS_SHOP, SHOP
 from hosts import Host, wait_until
@@ -54,7 +54,7 @@ def add_members(first, others):
     text = section("docs/guide/members.md", "## Add a node")
     for host in others:
         [token] = type_all(first, text.replace("invite db-4", f"invite {host.name}"), "db-1")
-        type_all(host, text.replace("TOKEN", token.strip()), "db-4")
+        type_all(host, entering(text, token.strip()), "db-4")
     wait_until("the cluster is healthy", lambda: first.run("raftkvctl", "health", "--strict"))
 
 
@@ -77,7 +77,7 @@ def run_report(hosts, pushes):
 def set_up_application(member, web):
     text = document("docs/guide/applications.md")
     token = type_all(member, text, "db-1")[-1].strip()
-    type_all(web, text.replace("TOKEN", token), "web")
+    type_all(web, entering(text, token), "web")
     rights = "read-write:locks/report.service/ read:report/ read-write:.rollouts/report/"
     text = guide_section("## Machines without a node").replace("read-write:locks/report.service/", rights)
     token = type_all(member, text, "db-1")[-1].strip()

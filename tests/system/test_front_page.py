@@ -4,7 +4,7 @@ certificate. tests/fresh runs the two commands of "Try it", which need the netwo
 import re
 
 import pytest
-from documents import REPOSITORY, blocks, document, section
+from documents import REPOSITORY, blocks, document, entering, section
 
 from hosts import Host, wait_until
 from singletons import each, type_command
@@ -28,7 +28,7 @@ class Reader:
         for line in block.splitlines():
             name, _, command = line.partition("# ")
             if command:
-                said = type_command(self.hosts.get(name, self.nodes[0]), command.replace("TOKEN", self.token))
+                said = type_command(self.hosts.get(name, self.nodes[0]), entering(command, self.token))
                 self.token = said.strip() if " invite " in command else self.token
         return said
 

@@ -9,7 +9,7 @@ from datetime import datetime
 
 import pytest
 from advice import check_advice
-from documents import STATUS_ON_TERMINAL, blocks, document, form, section
+from documents import STATUS_ON_TERMINAL, blocks, document, entering, form, section
 
 from application import AS_SHOP, SHOP, Load
 from hosts import Host, wait_until
@@ -17,7 +17,7 @@ from roots import pristine_root, suites
 
 LIFETIME = 20  # seconds; half of that must be enough for a renewal, even on a busy machine
 ETCD = " --etcd-port=2379"
-OPTIONS = {"raftkvctl init": f"{ETCD} --lifetime={LIFETIME}s", "raftkvctl join TOKEN": ETCD}
+OPTIONS = {"raftkvctl init": f"{ETCD} --lifetime={LIFETIME}s", "raftkvctl join": ETCD}
 # The guides do not show this line, because their cluster has the default lifetime.
 COPIED = f"raftkvctl: Copied the cluster's settings: CertificateLifetimeSec={LIFETIME}s.\n"
 # raftkvctl prints this only if the old certificate is still valid. That of db-1 expires while db-1 is off,
@@ -67,10 +67,10 @@ class Site:
         for name, command, shown in re.findall(r"^([\w-]+)# (.*)\n((?:(?![\w-]+# ).*\n)*)", block, re.M):
             host = self.hosts.get(name, self.web)
             command += OPTIONS.get(command.removesuffix(" > /dev/null"), "")
-            script = f"{{ {command.replace('TOKEN', self.token or '')}; }} 2>&1"
+            script = f"{{ {entering(command, self.token)}; }} 2>&1"
             said = host.run("bash", "-c", script)
             check_advice(command, said)
-            if command.startswith("raftkvctl join TOKEN"):
+            if command.startswith("raftkvctl join") and "--directory" not in command:
                 assert COPIED in said
                 said = said.replace(COPIED, "")
             if found := re.search(r"raftkv_invite_\w+", said):

@@ -9,8 +9,9 @@ const HOUR_MS = 3600 * 1000;
 const VALIDITIES = { "1 hour": HOUR_MS, "1 day": 24 * HOUR_MS, "1 week": 7 * 24 * HOUR_MS };
 const STATE_KINDS = { open: "info", used: "success", joined: "success" };
 const ADVICE = {
-    node: "Run this as root on the new machine. The token gives it the key of the cluster's CA.",
-    user: "Run this on the user's machine, as the account that will use the certificate.",
+    node: 'Run "raftkvctl join" as root on the new machine, and enter this token. ' +
+        "It gives that machine the key of the cluster's CA.",
+    user: 'Run "raftkvctl join" as the account that will use the certificate, and enter this token.',
 };
 
 export const tab = "invitations";
@@ -20,17 +21,17 @@ export async function load({ node, status }) {
 }
 
 function showToken({ token, invitation: { kind, name, expires } }) {
-    const command = h("pre", { tabindex: 0, role: "region", "aria-label": "Command" }, `raftkvctl join ${token}`);
+    const shown = h("pre", { tabindex: 0, role: "region", "aria-label": "Token" }, token);
     // navigator.clipboard is missing if Cockpit is served without TLS.
     const copy = ({ target }) => {
-        window.getSelection().selectAllChildren(command);
+        window.getSelection().selectAllChildren(shown);
         target.textContent = document.execCommand("copy") ? "Copied" : "Press Ctrl+C";
     };
 
     new Dialog({
         title: `Invitation for ${name}`,
         body: [
-            h("p", ADVICE[kind]), command, h("div.actions", button("Copy", copy)),
+            h("p", ADVICE[kind]), shown, h("div.actions", button("Copy", copy)),
             h("p.muted", `It works once, until ${time(expires)}. Keep it secret. It will not be shown again.`),
         ],
     });
@@ -47,7 +48,7 @@ export function invite({ node }, kind) {
             field("Name", h("input", { name: "invited", required: true }),
                 kind === "node" ? "Usually the host name of the new machine." : "The user is created if necessary."),
             kind === "user" && field("Roles", h("input", { name: "roles" }),
-                "Separated by commas. They replace the user's roles; leave this empty to keep them."),
+                "Separated by commas. They replace the user's roles when the token is used; leave this empty to keep them."),
             field("Valid for", h("select", { name: "validity" }, Object.entries(VALIDITIES).map(([label, value]) =>
                 h("option", { value, selected: label === "1 day" }, label)))),
         ],

@@ -49,8 +49,7 @@ struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_serve
 }
 
 void etcd_configure(struct etcd *etcd, const struct etcd_settings *settings) {
-    ticket_set_lifetime(etcd->service, settings->token_lifetime_ms,
-                        settings->access_rules && settings->renews_tokens);
+    ticket_set_lifetime(etcd->service, settings->token_lifetime_ms, settings->renews_tokens);
     etcd->settings = *settings;
 }
 

@@ -15,7 +15,6 @@
 #include "base/starts_with.h"
 #include "client/backup/backup.h"
 #include "client/backup/backup_target.h"
-#include "client/etcd/accounts.h"
 #include "client/etcd/keyspace.h"
 #include "client/output/json.h"
 
@@ -175,8 +174,7 @@ enum { ATTEMPTS_MAX = 5 };
 struct report {
     struct copy_result copy;
     struct keyspace latest;
-    struct accounts accounts;
-    bool accounts_listed;
+    size_t accounts; /* users and roles, which are not copied */
 };
 
 static bool was_written(const struct report *report) {
@@ -195,18 +193,11 @@ static void print_json(const struct output *output, const struct report *report)
     json_add_number(object, "expired_leases", report->copy.totals.ended_leases);
     json_add_number(object, "latest_revision", report->latest.revision);
     json_add_boolean(object, "written_meanwhile", was_written(report));
-    if (report->accounts_listed) {
-        json_object_object_add(object, "users", json_object_get(report->accounts.users));
-        json_object_object_add(object, "roles", json_object_get(report->accounts.roles));
-        json_object_object_add(object, "commands", json_object_get(report->accounts.commands));
-    }
     json_print(output, object);
 }
 
 static void print_text(FILE *file, const struct report *report) {
     const struct copy_result *copy = &report->copy;
-    struct json_object *commands_to_run = report->accounts.commands;
-    size_t count = report->accounts_listed ? json_object_array_length(commands_to_run) : 0;
 
     fprintf(file,
             "Copied and verified revision %" PRIu64 ": %" PRIu64 " keys with %" PRIu64
@@ -220,24 +211,25 @@ static void print_text(FILE *file, const struct report *report) {
             "%" PRIu64
             " of the leases ended during the copy. The restored cluster will delete their keys.\n",
             copy->totals.ended_leases);
-    if (count > 0)
-        fputs("\nUsers and roles are not copied. After the restore, set RAFTKV_URL to the URL of "
-              "raftkv's etcd port, and run:\n",
-              file);
-    for (size_t i = 0; i < count; i++)
-        fprintf(file, "  %s\n",
-                json_object_get_string(json_object_array_get_idx(commands_to_run, i)));
 }
 
-static void print_report(const struct invocation *invocation, const struct report *report) {
+/* Returns an exit status. */
+static int print_report(struct invocation *invocation, const struct report *report) {
     if (invocation->output.json)
         print_json(&invocation->output, report);
     else
         print_text(invocation->output.file, report);
     if (was_written(report))
-        warning("etcd was written to during the copy, and is now at revision "
-                "%" PRIu64 ". The backup lacks those changes. Stop all writers and repeat it.",
-                report->latest.revision);
+        return fail_status(invocation, EXIT_STATUS_INCOMPLETE,
+                           "etcd was written to during the copy, and is now at revision %" PRIu64
+                           ". The backup lacks those changes. Stop all writers and repeat it.",
+                           report->latest.revision);
+    if (report->accounts > 0)
+        return fail_status(invocation, EXIT_STATUS_INCOMPLETE,
+                           "The backup lacks etcd's %zu users and roles, which etcd does not "
+                           "enforce. A snapshot of etcd has them.",
+                           report->accounts);
+    return 0;
 }
 
 static int copy_and_verify(struct remote *remote, struct target *target, struct copy_result *ret) {
@@ -259,58 +251,27 @@ static int copy_and_verify(struct remote *remote, struct target *target, struct 
 }
 
 static int fill(struct remote *remote, struct target *target, struct report *report) {
-    int r = copy_and_verify(remote, target, &report->copy);
+    int r = remote_require_no_logins(remote) ?: copy_and_verify(remote, target, &report->copy);
 
-    if (r != 0)
-        return r;
-    progress_phase("reading users and roles");
-    report->accounts_listed = accounts_read(remote, &report->accounts) == 0;
-    if (!report->accounts_listed)
-        warning("cannot list users and roles: %s", remote->failure.message);
-    r = keyspace_read(remote, &report->latest);
+    if (r == 0)
+        r = remote_count_accounts(remote, &report->accounts);
+    if (r == 0)
+        r = keyspace_read(remote, &report->latest);
     return r != 0 ? r : target_finish(target);
 }
 
 /* Returns an exit status. */
 static int save(struct invocation *invocation, struct remote *remote, const char *path) {
-    struct report report = {
-        .accounts = {json_object_new_array(), json_object_new_array(), json_object_new_array()}};
+    struct report report = {0};
     struct target target;
-    int r = target_open(&target, path);
+    int r = target_open(&target, path) ?: fill(remote, &target, &report);
 
-    if (r == 0)
-        r = fill(remote, &target, &report);
     target_close(&target);
     if (r == 0)
-        print_report(invocation, &report);
-    json_object_put(report.accounts.users);
-    json_object_put(report.accounts.roles);
-    json_object_put(report.accounts.commands);
-    if (r >= 0)
-        return fail_result(invocation, r, &remote->failure);
+        return print_report(invocation, &report);
+    if (r > 0)
+        return fail_with(invocation, &remote->failure);
     return fail_local(invocation, "%s: %s", path, target_strerror(r));
-}
-
-/* Saves the backup, and logs in to etcd only with credentials from the command line. $RAFTKV_USER
- * and $RAFTKV_PASSWORD_FILE are for raftkv, and must not be sent to another server. */
-static int log_in_and_save(struct invocation *invocation, struct remote *remote) {
-    const struct arguments *arguments = invocation->arguments;
-    bool has_file = arguments->given[OPTION_PASSWORD_FILE];
-    char *password = NULL;
-    int status;
-
-    if (arguments->given[OPTION_USER]) {
-        remote->user = arguments->user;
-        status = invocation_read_password(invocation, remote->user,
-                                          has_file ? arguments->password_file : NULL, &password);
-        if (status != 0)
-            return status;
-    }
-    remote->password = password;
-    status = save(invocation, remote, arguments->positional[1]);
-    password_free(remote->token);
-    password_free(password);
-    return status;
 }
 
 /* Parses etcd's URL and checks the other arguments. Returns an error message, or NULL. The message
@@ -341,8 +302,7 @@ int run_backup_etcd(struct invocation *invocation, const struct arguments *argum
     const struct tls_files files = {
         .certificate = arguments->cert, .key = arguments->key, .authority = arguments->cacert};
     struct remote remote = {.url = arguments->positional[0],
-                            .timeout_ms = arguments->timeout_ms,
-                            .has_certificate = arguments->cert != NULL};
+                            .timeout_ms = arguments->timeout_ms};
     _cleanup_free_ char *address = NULL;
     bool secure;
     const char *wrong = parse_arguments(arguments, &address, &secure);
@@ -354,7 +314,7 @@ int run_backup_etcd(struct invocation *invocation, const struct arguments *argum
     if (secure && tls_credentials_load_for_etcd(&credentials, &files, &remote.failure) != 0)
         return fail_with(invocation, &remote.failure);
     remote.channel = channel_new(address, credentials, arguments->timeout_ms);
-    status = log_in_and_save(invocation, &remote);
+    status = save(invocation, &remote, arguments->positional[1]);
     channel_free(remote.channel);
     return status;
 }

@@ -73,7 +73,7 @@ const struct command commands[] = {
      "--directory.",
      OPTIONS(OPTIONS_OF_NEW_NODE, OPTION_FILE, OPTION_DIRECTORY, OPTION_FORCE), 0, 1, run_join,
      GROUP_SETUP,
-     .examples = "raftkvctl join -  # then paste the token\n"
+     .examples = "raftkvctl join  # then paste the token\n"
                  "raftkvctl join --file=db-2.token --address=192.0.2.12 --etcd-port=2379\n"
                  "raftkvctl join --file=shop.token --directory=/etc/shop/raftkv",
      .flags = COMMAND_LOCAL, .refused = OPTIONS(OPTIONS_CONNECTION)},
@@ -607,14 +607,15 @@ const struct command commands[] = {
      .flags = COMMAND_LOCAL, .ignored = OPTIONS(OPTIONS_CONNECTION, OPTION_TIMEOUT)},
     {"backup-etcd", "URL FILE", "Save a running etcd as a backup",
      "Copies all keys of the etcd at URL, with their revisions, versions and leases, into a backup "
-     "for \"raftkvd --restore\". Verifies the copy, reports whether etcd was written to meanwhile, "
-     "and prints the commands that create its users and roles. --user, --password-file, --cacert, "
-     "--cert and --key are for etcd. Needs no node, and does not change etcd.",
+     "for \"raftkvd --restore\". Verifies the copy. The exit status is 7 if etcd was written to "
+     "meanwhile. An etcd with logins is refused; restore its snapshot instead. --cacert, --cert and "
+     "--key are for etcd. Needs no node, and does not change etcd.",
      NULL, 2, 2, run_backup_etcd, GROUP_BACKUP,
      .examples = "raftkvctl backup-etcd http://etcd1.example:2379 etcd.raftkv\n"
                  "raftkvctl backup-etcd https://etcd1.example:2379 etcd.raftkv --cacert=ca.crt",
      .flags = COMMAND_LOCAL | COMMAND_RARE,
-     .ignored = OPTIONS(OPTION_ENDPOINTS, OPTION_BUS, OPTION_NODE, OPTION_CONFIG)},
+     .ignored = OPTIONS(OPTION_ENDPOINTS, OPTION_BUS, OPTION_NODE, OPTION_CONFIG, OPTION_USER,
+ OPTION_PASSWORD_FILE)},
     {"verify", "", "Compare the data of all members",
      "Compares the keys, users and roles of all members at one revision while they serve. A member "
      "that differs gets the alarm data-differs, and one that agrees loses it. The exit status is 6 "

@@ -4,11 +4,9 @@
 #include <unistd.h>
 
 #include "base/limits.h"
-#include "base/without_const.h"
 #include "client/transport/transport.h"
 
-#define AUTHENTICATE "/etcdserverpb.Auth/Authenticate"
-#define AUTH_IS_OFF "authentication is not enabled"
+#define AUTH "/etcdserverpb.Auth/"
 
 enum { RETRY_DELAY_MS = 100 };
 
@@ -44,19 +42,13 @@ static int classify(struct remote *remote, int status) {
         return fail(remote, ERROR_UNAVAILABLE, "");
     if (error_has(remote, "has been compacted"))
         return fail(remote, ERROR_COMPACTED, "");
-    if (status == GRPC_PERMISSION_DENIED || error_has(remote, "permission denied"))
-        return fail(remote, ERROR_PERMISSION_DENIED, " Use a user with the role root.");
-    if (status == GRPC_UNAUTHENTICATED || error_has(remote, "user name is empty") ||
-        error_has(remote, "authentication failed") || error_has(remote, "invalid auth token") ||
-        (error_has(remote, "revision") && error_has(remote, "is old")))
-        return fail(remote, ERROR_UNAUTHENTICATED, remote->user ? "" : " Log in with --user=root.");
     return fail(remote, ERROR_INTERNAL, "");
 }
 
 static int send_once(struct remote *remote, const char *path, const ProtobufCMessage *request,
                      const ProtobufCMessageDescriptor *type, void *ret) {
     struct bytes response = {0};
-    int status = channel_call(remote->channel, path, remote->token, request, &response);
+    int status = channel_call(remote->channel, path, request, &response);
     const char *reason;
 
     remote->reached |= status >= 0 && status != GRPC_NO_STATUS;
@@ -68,53 +60,50 @@ static int send_once(struct remote *remote, const char *path, const ProtobufCMes
     return 0;
 }
 
-static int log_in(struct remote *remote) {
-    _cleanup_(remote_response_free) Etcd__AuthenticateResponse *response = NULL;
-    Etcd__AuthenticateRequest request;
-    int r;
-
-    etcd__authenticate_request__init(&request);
-    request.name = without_const(remote->user);
-    request.password = without_const(remote->password);
-    r = send_once(remote, AUTHENTICATE, &request.base, &etcd__authenticate_response__descriptor,
-                  &response);
-    if (r != 0 && error_has(remote, AUTH_IS_OFF)) {
-        remote->user = NULL;
-        return 0;
-    }
-    if (response)
-        remote->token = xstrdup(response->token);
-    return r;
-}
-
 int remote_call(struct remote *remote, const char *path, const ProtobufCMessage *request,
                 const ProtobufCMessageDescriptor *type, void *ret) {
     uint64_t deadline = transport_now() + remote->timeout_ms;
 
     for (;;) {
-        int r = remote->user && !remote->token ? log_in(remote) : 0;
+        int r = send_once(remote, path, request, type, ret);
 
-        if (r == 0)
-            r = send_once(remote, path, request, type, ret);
-        if (r == ERROR_UNAUTHENTICATED && remote->token)
-            remote->token = password_free(remote->token);
-        else if (r != ERROR_UNAVAILABLE || !remote->reached)
-            return r;
-        if (transport_left(deadline) == 0)
+        if (r != ERROR_UNAVAILABLE || !remote->reached || transport_left(deadline) == 0)
             return r;
         usleep(RETRY_DELAY_MS * 1000);
     }
 }
 
-bool remote_has_auth_enabled(struct remote *remote) {
+/* etcd 3.4 has no AuthStatus. Its error for an empty login shows whether authentication is on. */
+int remote_require_no_logins(struct remote *remote) {
+    _cleanup_(remote_response_free) Etcd__AuthenticateResponse *response = NULL;
     Etcd__AuthenticateRequest anonymous;
-    struct bytes ignored;
+    int r;
 
-    if (remote->user || !remote->has_certificate)
-        return remote->user != NULL;
-    /* etcd 3.4 has no AuthStatus. Its error for an empty login shows whether authentication is
-     * on. */
     etcd__authenticate_request__init(&anonymous);
-    return channel_call(remote->channel, AUTHENTICATE, NULL, &anonymous.base, &ignored) <= 0 ||
-           !error_has(remote, AUTH_IS_OFF);
+    r = remote_call(remote, AUTH "Authenticate", &anonymous.base,
+                    &etcd__authenticate_response__descriptor, &response);
+    if (r != 0 && error_has(remote, "authentication is not enabled"))
+        return 0;
+    if (r != 0 && !error_has(remote, "authentication failed"))
+        return r;
+    return failure_set(&remote->failure, ERROR_UNSUPPORTED,
+                       "etcd at %s requires logins, and does not reveal its passwords, so a copy "
+                       "would be open to everyone. Use \"etcdctl snapshot save\" instead: raftkv "
+                       "restores a snapshot with its users and passwords.",
+                       remote->url);
+}
+
+int remote_count_accounts(struct remote *remote, size_t *ret) {
+    _cleanup_(remote_response_free) Etcd__AuthRoleListResponse *roles = NULL;
+    _cleanup_(remote_response_free) Etcd__AuthUserListResponse *users = NULL;
+    const Etcd__Empty request = ETCD__EMPTY__INIT;
+    int r = remote_call(remote, AUTH "RoleList", &request.base,
+                        &etcd__auth_role_list_response__descriptor, &roles);
+
+    if (r == 0)
+        r = remote_call(remote, AUTH "UserList", &request.base,
+                        &etcd__auth_user_list_response__descriptor, &users);
+    if (r == 0)
+        *ret = roles->n_roles + users->n_users;
+    return r;
 }

@@ -94,7 +94,7 @@ static int exchange(struct channel *channel) {
     return 0;
 }
 
-int channel_call(struct channel *channel, const char *path, const char *token,
+int channel_call(struct channel *channel, const char *path,
                  const ProtobufCMessage *request, struct bytes *ret) {
     int r = channel->grpc ? 0 : open_connection(channel);
 
@@ -102,7 +102,6 @@ int channel_call(struct channel *channel, const char *path, const char *token,
         return r;
     channel->complete = false;
     channel->received = channel->response.size = 0;
-    grpc_set_token(channel->grpc, token);
     if (grpc_call(channel->grpc, path, 0, request) < 0)
         r = fail(channel, -ECONNRESET, NULL);
     while (r == 0 && !channel->complete)

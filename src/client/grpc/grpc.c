@@ -29,7 +29,6 @@ struct call {
 struct grpc_connection {
     nghttp2_session *http;
     char *authority;
-    const char *token;
     grpc_complete complete;
     void *data;
     struct call *calls; /* a list of all calls, whether in flight or finished */
@@ -229,19 +228,14 @@ static int submit(struct grpc_connection *connection, struct call *call, bool st
         header(":authority", connection->authority),
         header("content-type", "application/grpc"),
         header("te", "trailers"),
-        header("token", connection->token ?: ""),
     };
-    const size_t count = sizeof headers / sizeof *headers - (connection->token ? 0 : 1);
+    const size_t count = sizeof headers / sizeof *headers;
     const nghttp2_data_provider provider = {.source.ptr = call, .read_callback = read_request};
     int32_t stream;
 
     call->streams = streams;
     stream = nghttp2_submit_request(connection->http, NULL, headers, count, &provider, call);
     return stream < 0 ? -EPROTO : 0;
-}
-
-void grpc_set_token(struct grpc_connection *connection, const char *token) {
-    connection->token = token;
 }
 
 int grpc_call(struct grpc_connection *connection, const char *path, unsigned client,

@@ -35,10 +35,6 @@ struct grpc_connection *grpc_connection_new(const char *authority, grpc_complete
  * callback. */
 struct grpc_connection *grpc_connection_free(struct grpc_connection *connection);
 
-/* Sets the value of the metadata "token" for later calls, or removes it if `token` is NULL. The
- * string must outlive those calls. */
-void grpc_set_token(struct grpc_connection *connection, const char *token);
-
 /* Starts a unary call. `path` has the form "/service/method", and must outlive the call. `client`
  * is any number, which is passed back to the connection's callback. */
 int grpc_call(struct grpc_connection *connection, const char *path, unsigned client,

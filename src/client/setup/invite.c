@@ -101,20 +101,22 @@ static int fetch_invitations(struct invocation *invocation, Response **ret) {
     return invocation_call(invocation, REQUEST_OF(INVITATIONS, invitations, &body), ret);
 }
 
-static void warn_if_used(const Raftkv__V1__Invitation *invitation) {
+/* Revoking a token does not undo its use. Returns an exit status. */
+static int fail_if_used(struct invocation *invocation, const Raftkv__V1__Invitation *invitation) {
     const struct certificate_text used = certificate_time((int64_t)invitation->used);
 
     if (invitation->used == 0)
-        return;
+        return 0;
     if (invitation->kind == RAFTKV__V1__INVITATION_KIND__INVITATION_KIND_NODE)
-        warning("Invitation %" PRIu64
-                " was used at %s, for the address %s, and has given out the CA's key. If "
-                "that was not you, run \"raftkvctl certificate rotate --stolen\".",
-                invitation->id, used.text, invitation->peer_address);
-    else
-        warning("Invitation %" PRIu64 " was used at %s. To revoke its certificate too, run "
-                "\"raftkvctl certificate revoke invitation %" PRIu64 "\" on a member.",
-                invitation->id, used.text, invitation->id);
+        return fail_status(invocation, EXIT_STATUS_INCOMPLETE,
+                           "Invitation %" PRIu64
+                           " was used at %s, for the address %s, and has given out the CA's key. If "
+                           "that was not you, run \"raftkvctl certificate rotate --stolen\".",
+                           invitation->id, used.text, invitation->peer_address);
+    return fail_status(invocation, EXIT_STATUS_INCOMPLETE,
+                       "Invitation %" PRIu64 " was used at %s. To revoke its certificate too, run "
+                       "\"raftkvctl certificate revoke invitation %" PRIu64 "\" on a member.",
+                       invitation->id, used.text, invitation->id);
 }
 
 static int revoke_id(struct invocation *invocation, uint64_t id) {
@@ -129,8 +131,7 @@ static int revoke_id(struct invocation *invocation, uint64_t id) {
         return status;
     output_invitation_revoked(&invocation->output, response->revoke_invitation->invitation);
     fflush(invocation->output.file);
-    warn_if_used(response->revoke_invitation->invitation);
-    return 0;
+    return fail_if_used(invocation, response->revoke_invitation->invitation);
 }
 
 /* Whether the invitation's token can still be used. A used token still works for the key with which
@@ -143,22 +144,29 @@ static bool is_valid(const Raftkv__V1__Invitation *invitation) {
 static int revoke_name(struct invocation *invocation, const char *name) {
     _cleanup_(response_free) Response *response = NULL;
     int status = fetch_invitations(invocation, &response);
+    const Raftkv__V1__Invitation *last_used = NULL;
     bool found = false;
 
-    for (size_t i = 0; status == 0 && i < response->invitations->n_invitations; i++) {
+    if (status != 0)
+        return status;
+    for (size_t i = 0; i < response->invitations->n_invitations; i++) {
         const Raftkv__V1__Invitation *invitation = response->invitations->invitations[i];
 
         if (strcmp(invitation->name, name) != 0)
             continue;
-        if (!is_valid(invitation)) {
-            warn_if_used(invitation);
+        if (invitation->used > 0)
+            last_used = invitation;
+        if (!is_valid(invitation))
             continue;
-        }
         found = true;
-        status = revoke_id(invocation, invitation->id);
+        status = revoke_id(invocation, invitation->id) ?: status;
+        if (status != 0 && status != EXIT_STATUS_INCOMPLETE)
+            return status;
     }
-    if (status != 0 || found)
+    if (found)
         return status;
+    if (last_used)
+        return fail_if_used(invocation, last_used);
     return fail_code(invocation, ERROR_NOT_FOUND, "There is no open invitation for %.80s.", name);
 }
 

@@ -25,8 +25,7 @@ enum {
 };
 
 /* Makes this node refuse tickets older than `milliseconds`. It then also refuses unbound tickets.
- * With 0, the default, tickets do not expire. If `is_renewed` is set,
- * the age counts from a ticket's last use. */
+ * With 0, tickets do not expire. If `is_renewed` is set, the age counts from the last use. */
 void ticket_set_lifetime(struct service *service, uint64_t milliseconds, bool is_renewed);
 
 /* Replaces the asker's user with the one in the ticket. An invalid ticket is refused later, when a

@@ -31,7 +31,7 @@ def follow(block, **machines):
             run(*machine.enter, RAFTKVD, *confirmed, *words, check=True)
         elif words[0] == "invite":
             token = machine.ok(*words)["token"]
-        elif words == ["join", "TOKEN"]:
+        elif words == ["join"]:
             if machine.nodes:
                 machine.stop(machine.name)
             set_up(machine, "join", token)

@@ -112,7 +112,7 @@ TESTED = {
 
 OTHERS = [
     # Every set-up follows these.
-    'start or restart "raftkvd *"', 'Run "raftkvctl join TOKEN"',
+    'start or restart "raftkvd *"', 'Run "raftkvctl join"',
     # add_by_hand completes this one.
     'start its node, and run "raftkvctl member add"',
     # raftkvd prints this one, for a recovery by hand.

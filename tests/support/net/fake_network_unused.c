@@ -4,12 +4,21 @@
 
 #include "base/connector.h"
 #include "net/connection.h"
+#include "net/listen.h"
 #include "net/origin.h"
 #include "net/recheck.h"
 
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 
 void secure_network_init(struct network *network, size_t handshakes_max) {
+}
+
+enum socket_owner secure_find_owner(const struct connection *connection) {
+    return SOCKET_OWNER_TRUSTED;
+}
+
+bool listen_is_loopback(const struct sockaddr_storage *address) {
+    return false;
 }
 
 void recheck_all(struct network *network) {
