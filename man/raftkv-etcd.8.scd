@@ -472,7 +472,8 @@ These settings are refused unless they have their default value, or make no diff
 # EXIT STATUS
 
 2 for an invalid command line, 78 for invalid or refused settings and for a refused data directory, 0 when the member
-is removed, and otherwise that of *raftkvd*(8). The snapshot commands exit with 1 if they fail.
+is removed, and otherwise that of *raftkvd*(8). The snapshot commands exit with 1 if they fail, and with 7 if the
+result lacks something that a warning names, such as a password.
 
 # SEE ALSO
 

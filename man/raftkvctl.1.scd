@@ -376,8 +376,9 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		End of the key range (exclusive).
 
 *list* [_PREFIX_]
-	Lists all keys, or those that start with _PREFIX_, in byte order. A long list is read in pages, and later pages may include
-	later writes.
+	Lists all keys, or those that start with _PREFIX_, in byte order. A long list is read in pages, all at one revision.
+	If a pipe is read slowly, the rest waits in a temporary file in *$TMPDIR* or /var/tmp, so that the history need not keep that
+	revision meanwhile.
 
 	If *--limit*= truncates the list, the JSON output contains _next_ (or _next\_base64_). To continue, pass that key to *--from*=,
 	or to *--to*= when using *--reverse*. On a terminal, the last line shows the option to use.
@@ -386,7 +387,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		List the keys as they were at this revision, as for *get*.
 
 	*--consistent*
-		Read all pages at the revision of the first one. Fails with Compacted if that revision is compacted meanwhile.
+		This is the default.
 
 	*--min-revision*=_REVISION_
 		Wait until the node has applied this revision.
@@ -470,8 +471,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	changes are new writes. *revert* first shows a summary and asks for confirmation; if the answer is no, the exit status is 1. At
 	the end, it prints a command that undoes the revert. That command also undoes all later writes to the selected keys.
 
-	If the revert would delete the live keys of locks or elections, a warning on standard error names them, and the *--exclude*
-	options that would leave them out. The warning is also printed with *--dry-run* and *--yes*.
+	The keys of locks and elections are left alone, so a revert neither breaks a lock nor revives one.
 
 	In two cases, the command skips a key, names it, and exits with status 7:
 
@@ -519,7 +519,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 
 	*--ttl*=_SECONDS_
 		Also write the keys whose lease has ended, including those that have expired, and delete them again after this time. Those of
-		one transaction share a new lease. This never applies to the keys of locks and elections, to a key that is now on a
+		one transaction share a new lease. This never applies to a key that is now on a
 		program's own lease, or to one that has its old value with a TTL again. So to correct the value or the TTL that such a revert has
 		written, delete the keys, and revert again.
 
@@ -535,7 +535,8 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	archive, a snapshot of etcd, or the output of
 	*raftkvctl list --output=json*, *etcdctl get -w json* or *consul kv export*; the format is detected automatically. Existing
 	keys are overwritten, and keys that are not in the input are unchanged. Keys that have a lease in the input, such as locks,
-	are skipped because they would never expire.
+	are skipped because they would never expire. The exit status is then 7. So it is if the input was cut at a limit, or has no
+	keys that *--prefix*= and *--skip*= select.
 
 	An input is refused if any export in it was made with *--keys-only*. *etcdctl* omits empty values, so
 	an export of etcd must have at least one key with a value.
@@ -761,11 +762,15 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 		Run this shell command in the directory of each new version, before that version is installed. The version is rejected if
 		the command fails or exceeds *--timeout*=. The last 8 KiB of the command's output are shown. The command runs in a private
 		mount namespace, in which the new version also appears at the path of _DIRECTORY_. For that namespace, root needs
-		CAP\_SYS\_ADMIN, and other users need user namespaces. If it is unavailable, *pull* prints a warning at the start.
+		CAP\_SYS\_ADMIN, and other users need user namespaces. If it is unavailable, *pull* exits with status 2.
 
 		The command may create, change and delete files, and create relative symbolic links that stay inside the directory. It may
 		also change owners, groups, ACLs and modes. A mode that allows more than the mode of _DIRECTORY_ is reduced, with a warning.
 		Permissions that the command does not set follow the rules above.
+
+	*--prepare-is-relative*
+		The command of *--prepare*= reads the new files only through its working directory, so it may run without that namespace,
+		as in most containers.
 
 	*--follow*
 		Keep running until SIGINT or SIGTERM, also through outages and a restore of the cluster. Changes are combined until
@@ -1004,8 +1009,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	_UNIT_ is a service, or a timer, path or socket unit. For the last three, the lock also covers the service that the unit
 	activates. *systemctl status* shows "active here" or "standby; active on _HOST_". A drop-in in _/run/systemd/system_ gives the
 	service the environment variables of *lock*, and keeps the service from being started on a standby. For an enabled singleton,
-	_raftkv-singleton-generator_ blocks the unit from early boot on. If part of the unit's work escapes the lock, a warning in the
-	status and in the journal names the cause.
+	_raftkv-singleton-generator_ blocks the unit from early boot on. A unit whose work is found to escape the lock is
+	not suitable; the status and the journal name the cause.
 
 	If the lock's lease cannot be renewed, the unit is stopped and killed like the command of *lock*. If the unit fails or ends, the
 	next machine takes over. *singleton* waits through outages of any length. It exits with status 2 if the unit does not exist or
@@ -1042,16 +1047,16 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	*status* also warns about members that other machines can reach without TLS; in JSON they have _"unprotected": true_.
 
 *health*
-	Exits with 0 if a majority of the voters confirms the leader. Otherwise exits with 15 (NoLeader) or 17 (Timeout), or with 1 if
-	no node can be reached. The default timeout is 5 s. The JSON output has _healthy_, which is true exactly if the exit status
+	Exits with 0 if a majority of the voters confirms the leader, and the cluster takes writes. Otherwise exits with 15 (NoLeader),
+	17 (Timeout) or 22 (Unavailable), or with 1 if no node can be reached. The default timeout is 5 s. The JSON output has _healthy_, which is true exactly if the exit status
 	is 0, and either _leader_ and _term_ or _error_ and _message_.
 
 	To wait for the cluster in a script, as at boot, use: timeout 300 sh -c 'until raftkvctl health; do sleep 1; done'
 
-	Status 0 and _healthy_ do not mean that writes succeed: they may still fail because disks are full or hang. A
-	monitor should read _state_ from the JSON output, and a load balancer should use the page _/readyz_ of each node.
+	A restart frees no disk space, so a check that restarts containers should use *verify-leader* or the page _/livez_. A load
+	balancer should use the page _/readyz_ of each node.
 
-	_state_, _tolerated\_failures_ and _problems_ give the cluster's health as in *status*, and do not change the exit status.
+	_state_, _tolerated\_failures_ and _problems_ give the cluster's health as in *status*. The command fails if it is _unavailable_.
 	The state is also _unavailable_ if no node can be reached. If no leader is confirmed, the JSON output takes up to half a second
 	longer, to tell _unavailable_ from _unknown_. If the status request fails or times
 	out, _state_ is _unknown_, and the other two fields are omitted.
@@ -1542,8 +1547,8 @@ the transaction fails with CompareFailed and changes nothing.
 Words are separated by spaces. Use double quotes around a word that contains spaces, is empty, or starts with "--". The escapes are
 \\\\, \\n, \\r, \\t, \\x followed by two hexadecimal digits, and \\" inside quotes. Lines that start with "#" are comments.
 
-Single quotes are ordinary characters, and blank lines are ignored. *txn* prints a warning if a word is enclosed in single quotes, or
-if a blank line seems to stand for *otherwise*, as it does in etcdctl.
+Blank lines are ignored, but *txn* refuses one that would start the failure branch in etcdctl, unless there is a line *otherwise*.
+It also refuses a word in single quotes.
 
 The JSON format is an object with the arrays _compares_, _operations_ and _otherwise_:
 
@@ -1626,7 +1631,7 @@ _RAFTKV_TLS_
 |  6
 :  *verify*: the data of a member differs; *diff*: there are differences; *rollout*, *push --wait*: a machine is not current
 |  7
-:  *verify*: a member could not be checked; *revert*, *push*: keys were skipped
+:  a part of the job was left out, as the output says: keys were skipped, a member was not checked, or a step is left to you
 |  11
 :  InvalidArgument: the request or input is invalid
 |  12

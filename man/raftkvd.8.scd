@@ -112,8 +112,8 @@ terminal and as a service.
 	For this option and *--verify*, an argument that contains a slash is taken as _DATA-DIR_, not as a name. _DATA-DIR_ is
 	the data directory of a node or of *raftkv-etcd*(8). No configuration is read then.
 
-	_reference/manual-recovery.md_ explains the lines that start with _Missing_. The exit status is 0 whenever a
-	backup was written. With the alarm _data-differs_, a warning says that the saved data may be wrong.
+	_reference/manual-recovery.md_ explains the lines that start with _Missing_. The exit status is 7 if
+	anything is missing, or if the node has the alarm _data-differs_.
 
 *--min-revision*=_N_
 	With *--restore*= or *--recover*, make all new revisions and fencing tokens higher than _N_ (at most 2^52).
@@ -157,6 +157,8 @@ terminal and as a service.
 :  the node was removed from the cluster; *raftkv@.service* does not restart it
 |  4
 :  the node runs on an outdated copy or a second cluster; *raftkv@.service* does not restart it
+|  7
+:  *--salvage*= or *--restore*= has finished, but has left out what its output names
 |  78
 :  invalid configuration
 

@@ -210,6 +210,8 @@ int main(int argc, char **argv) {
                      : dispatch(&invocation, &arguments, &route);
     if (status == 0 && (fflush(stdout) != 0 || ferror(stdout)))
         status = fail_local(&invocation, "standard output: %s", strerror(errno));
+    if (status == 0 && notice_has_shortfall)
+        status = EXIT_STATUS_INCOMPLETE;
     has_route_failed =
         invocation.failure.code == ERROR_UNAUTHENTICATED || invocation.failure.unreachable;
     invocation.failure.tls = &route.login.tls;

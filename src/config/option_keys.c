@@ -126,8 +126,7 @@ const struct option_key option_keys[KEY_COUNT] = {
          "How long the etcd port accepts a token after its last use. 0: no limit.", .reloads = true,
          .shared = true},
     [KEY_ETCD_TOKEN_RENEWAL] = {"Node", "EtcdTokenRenewal", OPTION_BOOLEAN, AT(etcd_token_renewal),
-                                "yes", 0, 0,
-                                "Each use of a token restarts its lifetime.",
+                                "yes", 0, 0, "Each use of a token restarts its lifetime.",
                                 .reloads = false, .shared = true},
     [KEY_ETCD_STATUS_REQUIRES_USER] =
         {"Node", "EtcdStatusRequiresUser", OPTION_BOOLEAN, AT(etcd_status_requires_user), "no", 0,
@@ -255,9 +254,9 @@ const struct option_key option_keys[KEY_COUNT] = {
                                      AT(client_certificates), "require", 0, 0,
                                      "Whether clients need a certificate: no, allow or require.",
                                      .reloads = true, .shared = true, .choices = demands},
-    [KEY_TLS_ALLOW_PLAIN] =
-        {"TLS", "AllowPlain", OPTION_BOOLEAN, AT(allow_plain), "no", 0, 0,
-         "Serve every machine and account that connects without TLS.", .reloads = false},
+    [KEY_TLS_ALLOW_PLAIN] = {"TLS", "AllowPlain", OPTION_BOOLEAN, AT(allow_plain), "no", 0, 0,
+                             "Serve every machine and account that connects without TLS.",
+                             .reloads = false},
     [KEY_TLS_REQUIRED] = {"TLS", "Required", OPTION_BOOLEAN, AT(tls_required), "no", 0, 0,
                           "Refuse to start without a certificate.", .reloads = false},
     [KEY_TLS_SIGNING_DIRECTORY] = {"TLS", "SigningDirectory", OPTION_PATH, AT(signing_directory),

@@ -5,6 +5,7 @@
 
 #include "base/command_line.h"
 #include "base/escape.h"
+#include "base/exit_status.h"
 #include "base/starts_with.h"
 #include "daemon/arguments.h"
 #include "etcd_command/substitute.h"
@@ -210,7 +211,8 @@ static void warn(void *data, const char *sentence) {
     print_line("warning: ", sentence);
 }
 
-static const struct backup_context context = {.warn = warn};
+static bool has_left_out;
+static const struct backup_context context = {.warn = warn, .has_left_out = &has_left_out};
 
 static int finish(int r, const char *file, const struct failure *failure) {
     _cleanup_free_ char *prefix = xasprintf("%s: ", file);
@@ -220,7 +222,7 @@ static int finish(int r, const char *file, const struct failure *failure) {
     else if (fflush(stdout) != 0 || ferror(stdout))
         print_line("Cannot write the output: ", strerror(errno));
     else
-        return EXIT_SUCCESS;
+        return has_left_out ? EXIT_STATUS_INCOMPLETE : EXIT_SUCCESS;
     return EXIT_FAILURE;
 }
 
@@ -234,7 +236,8 @@ static int run_status(const struct snapshot_line *parsed) {
             return wrong("The only option of snapshot status is --write-out.");
     if (!parse_format(parsed->values[WRITE_OUT], &format))
         return wrong("--write-out must be simple, table, json or fields.");
-    return finish(snapshot_status(file, format, &context, &failure), file, &failure);
+    return finish(snapshot_status(file, format, &(struct backup_context){.warn = warn}, &failure),
+                  file, &failure);
 }
 
 static int run_restore(const struct snapshot_line *parsed) {

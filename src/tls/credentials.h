@@ -20,17 +20,18 @@ enum tls_version { TLS_VERSION_1_2, TLS_VERSION_1_3 };
  * The lists are separated by commas. NULL or empty: no restriction.
  */
 struct tls_policy {
-    bool verifies;     /* verifies the other side; without a CA file, the system's CAs apply */
-    bool self_signed;  /* generates its certificate, and does not verify dialled hosts */
+    bool verifies;          /* verifies the other side; without a CA file, the system's CAs apply */
+    bool self_signed;       /* generates its certificate, and does not verify dialled hosts */
     bool needs_private_key; /* refuses a world-readable key file, which etcd accepts */
-    const char *names; /* the other side must have one of these common names */
-    const char *hosts; /* the other side must be valid for one of these hosts */
+    const char *names;      /* the other side must have one of these common names */
+    const char *hosts;      /* the other side must be valid for one of these hosts */
     const char *cipher_suites; /* for TLS 1.2, by their IANA names */
     enum tls_version min_version, max_version;
 };
 
 #define TLS_CLIENT_POLICY \
-    ((struct tls_policy){.verifies = true, .needs_private_key = true, .max_version = TLS_VERSION_1_3})
+    ((struct tls_policy){ \
+        .verifies = true, .needs_private_key = true, .max_version = TLS_VERSION_1_3})
 
 struct tls_credentials;
 

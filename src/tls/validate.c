@@ -288,11 +288,12 @@ int tls_review_crls(const struct tls_credentials *credentials,
         bool issuer_removed = knows_issuer(previous, crl) && !knows_issuer(credentials, crl);
 
         if (!issuer_removed && !crls_supersede(credentials->trust.crls, crl))
-            return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                               "The CRL of '%s' was removed or replaced by an older one, so revoked "
-                               "certificates would be accepted again. Put it back, or restart the "
-                               "node if you want that.",
-                               certificate_label(X509_CRL_get_issuer(crl)).text);
+            return failure_set(
+                failure, ERROR_INVALID_ARGUMENT,
+                "The CRL of '%s' was removed or replaced by an older one, so revoked "
+                "certificates would be accepted again. Put it back, or restart the "
+                "node if you want that.",
+                certificate_label(X509_CRL_get_issuer(crl)).text);
     }
     return 0;
 }

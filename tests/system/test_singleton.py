@@ -417,10 +417,18 @@ def test_what_the_lock_does_not_cover_is_named_with_a_remedy_that_works(machines
         "bus": (f"Type=simple\nBusName=org.example.Bus\n{sleep}", "SystemdService=bus.service"),
     }
     for name, (settings, word) in sorted(gaps.items(), key=lambda gap: gap[0] != "login"):
-        start_services(host, {name: settings})
-        wait_for_status(host, name, f"active here; warning: .*{word}.*")
-        assert word in host.journal(f"--unit=raftkv-singleton@{name}.service", "--priority=warning")
-    wait_until("both have left their units", lambda: host.run("pgrep", "-c", "escaped") == "2\n")
+        singleton = f"raftkv-singleton@{name}.service"
+        if name in ("su", "login", "listener"):
+            start_services(host, {name: settings})
+            wait_for_status(host, name, f"active here; warning: .*{word}.*")
+            assert word in host.journal(f"--unit={singleton}", "--priority=warning")
+        else:
+            host.write(f"{UNITS}/{name}.service", f"[Service]\n{settings}\n")
+            host.fails("systemctl", "start", singleton)
+            wait_for_status(host, name, f".* is not started. .*{word}.*")
+            assert host.show(singleton, "ExecMainStatus") == "2"
+            assert host.show(f"{name}.service", "ExecMainPID") == "0"
+    wait_until("it has left its unit", lambda: host.run("pgrep", "-c", "escaped") == "1\n")
     host.run("systemctl", "stop", *(f"raftkv-singleton@{name}" for name in gaps))
     host.run("systemctl", "stop", "srv.mount", "listener.socket")
     host.fails("pgrep", "--runstates=R,S,D", "escaped")

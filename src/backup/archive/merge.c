@@ -318,8 +318,9 @@ int merge_write(struct merge *merge, struct backup_keys *base, const struct back
     if (r == 0)
         r = backup_builder_finish(builder, &totals, failure);
     if (r == 0 && totals.ended_leases > 0)
-        backup_warn(merge->context,
-                    "The archive lacks %" PRIu64 " leases that keys have. Those keys will expire.",
-                    totals.ended_leases);
+        backup_warn_of_loss(merge->context,
+                            "The archive lacks %" PRIu64
+                            " leases that keys have. Those keys will expire.",
+                            totals.ended_leases);
     return r;
 }

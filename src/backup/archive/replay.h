@@ -23,8 +23,8 @@ struct archive_point {
 
 /*
  * Writes the state at the point to `fd` as a backup, in bounded memory. Without a point, it writes
- * the end of the last timeline, and warns if there are other timelines. That end is ambiguous if its
- * cluster does not replace the cluster before it.
+ * the end of the last timeline, and warns if there are other timelines. That end is ambiguous if
+ * its cluster does not replace the cluster before it.
  *
  * ERROR_NOT_FOUND: the point cannot be restored, and the failure names the nearest points that can.
  * ERROR_INVALID_ARGUMENT: the point is ambiguous, or it is a time that cannot be trusted, because

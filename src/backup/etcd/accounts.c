@@ -48,7 +48,7 @@ static bool take_name(const struct accounts *accounts, const char *what, struct 
     if (parse_name(name, ret))
         return true;
     excerpt = escape_excerpt(name);
-    backup_warn(accounts->context, "The %s %s is left out: " NAME_RULE, what, excerpt);
+    backup_warn_of_loss(accounts->context, "The %s %s is left out: " NAME_RULE, what, excerpt);
     return false;
 }
 
@@ -131,8 +131,8 @@ static int add_role(struct accounts *accounts, const char *name, const Etcd__Sto
         _cleanup_free_ char *key = escape_excerpt(bytes_in(stored->permissions[i]->key));
 
         if (reason)
-            backup_warn(accounts->context, "The role %s loses its permission for %s: %s.", name,
-                        key, reason);
+            backup_warn_of_loss(accounts->context, "The role %s loses its permission for %s: %s.",
+                                name, key, reason);
     }
     return add_message(accounts, SHARED_ROLE, name, &role->message.base, failure);
 }
@@ -163,7 +163,7 @@ static void add_user_role(const struct accounts *accounts, struct user *user, st
     _cleanup_free_ char *excerpt = escape_excerpt(role);
 
     if (i == ROLES_OF_USER_MAX || !parse_name(role, &user->roles[i])) {
-        backup_warn(
+        backup_warn_of_loss(
             accounts->context, "The user %s loses the role %s: %s.", user->name.text, excerpt,
             i == ROLES_OF_USER_MAX ? "the user has more than 32 roles" : "its name is not valid");
         return;
@@ -190,10 +190,11 @@ static bool take_password(const struct accounts *accounts, struct user *user,
     if (stored->password.len == 0 || (stored->options && stored->options->no_password))
         return false;
     if (!bcrypt_parse(bytes_in(stored->password), &hash)) {
-        backup_warn(accounts->context,
-                    "The user %s loses its password, which is not a bcrypt hash with a cost of at "
-                    "most %d.",
-                    user->name.text, BCRYPT_COST_MAX);
+        backup_warn_of_loss(
+            accounts->context,
+            "The user %s loses its password, which is not a bcrypt hash with a cost of at "
+            "most %d.",
+            user->name.text, BCRYPT_COST_MAX);
         return false;
     }
     bcrypt_store(&hash, &user->password);

@@ -16,6 +16,11 @@ void backup_warn(const struct backup_context *context, const char *format, ...) 
     context->warn(context->data, sentence);
 }
 
+void backup_note_loss(const struct backup_context *context) {
+    if (context->has_left_out)
+        *context->has_left_out = true;
+}
+
 void backup_show_progress(const struct backup_context *context, const char *phase, uint64_t done,
                           uint64_t total) {
     if (context->progress)

@@ -11,6 +11,7 @@ struct backup_context {
     bool keys_only;        /* users, roles and the leases' lists of keys are not wanted */
     /* Gets a sentence about data that is left out, exceeds a limit, or may be missing. */
     void (*warn)(void *data, const char *sentence);
+    bool *has_left_out; /* set if something that the input holds is not in the result */
     /* Reports progress in bytes. `total` is 0 if it is unknown. */
     void (*progress)(void *data, const char *phase, uint64_t done, uint64_t total);
     /* Asked after about each MiB that an export reads or writes. A result other than 0 ends it. */
@@ -20,6 +21,10 @@ struct backup_context {
 
 void backup_warn(const struct backup_context *context, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* A warning about something that the result lacks. */
+#define backup_warn_of_loss(context, ...) \
+    (backup_note_loss(context), backup_warn(context, __VA_ARGS__))
+void backup_note_loss(const struct backup_context *context);
 void backup_show_progress(const struct backup_context *context, const char *phase, uint64_t done,
                           uint64_t total);
 int backup_may_continue(const struct backup_context *context, struct failure *failure);

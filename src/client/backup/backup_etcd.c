@@ -213,23 +213,19 @@ static void print_text(FILE *file, const struct report *report) {
             copy->totals.ended_leases);
 }
 
-/* Returns an exit status. */
-static int print_report(struct invocation *invocation, const struct report *report) {
+static void print_report(const struct invocation *invocation, const struct report *report) {
     if (invocation->output.json)
         print_json(&invocation->output, report);
     else
         print_text(invocation->output.file, report);
     if (was_written(report))
-        return fail_status(invocation, EXIT_STATUS_INCOMPLETE,
-                           "etcd was written to during the copy, and is now at revision %" PRIu64
-                           ". The backup lacks those changes. Stop all writers and repeat it.",
-                           report->latest.revision);
+        shortfall("etcd was written to during the copy, and is now at revision "
+                  "%" PRIu64 ". The backup lacks those changes. Stop all writers and repeat it.",
+                  report->latest.revision);
     if (report->accounts > 0)
-        return fail_status(invocation, EXIT_STATUS_INCOMPLETE,
-                           "The backup lacks etcd's %zu users and roles, which etcd does not "
-                           "enforce. A snapshot of etcd has them.",
-                           report->accounts);
-    return 0;
+        shortfall("The backup lacks etcd's %zu users and roles, which etcd does not enforce. A "
+                  "snapshot of etcd has them.",
+                  report->accounts);
 }
 
 static int copy_and_verify(struct remote *remote, struct target *target, struct copy_result *ret) {
@@ -268,9 +264,9 @@ static int save(struct invocation *invocation, struct remote *remote, const char
 
     target_close(&target);
     if (r == 0)
-        return print_report(invocation, &report);
-    if (r > 0)
-        return fail_with(invocation, &remote->failure);
+        print_report(invocation, &report);
+    if (r >= 0)
+        return fail_result(invocation, r, &remote->failure);
     return fail_local(invocation, "%s: %s", path, target_strerror(r));
 }
 
@@ -301,8 +297,7 @@ static const char *parse_arguments(const struct arguments *arguments, char **ret
 int run_backup_etcd(struct invocation *invocation, const struct arguments *arguments) {
     const struct tls_files files = {
         .certificate = arguments->cert, .key = arguments->key, .authority = arguments->cacert};
-    struct remote remote = {.url = arguments->positional[0],
-                            .timeout_ms = arguments->timeout_ms};
+    struct remote remote = {.url = arguments->positional[0], .timeout_ms = arguments->timeout_ms};
     _cleanup_free_ char *address = NULL;
     bool secure;
     const char *wrong = parse_arguments(arguments, &address, &secure);

@@ -305,7 +305,8 @@ static int run_task(struct invocation *invocation, const struct arguments *argum
     if (arguments->days > CERTIFICATE_DAYS_MAX)
         return fail_usage(invocation, "--days takes a number from 1 to %d.", CERTIFICATE_DAYS_MAX);
     return fail_result(invocation, action(&task), &task.failure)
-               ?: task.is_incomplete ? EXIT_STATUS_INCOMPLETE : 0;
+               ?: task.is_incomplete ? EXIT_STATUS_INCOMPLETE
+                                     : 0;
 }
 
 int run_certificate_authority(struct invocation *invocation, const struct arguments *arguments) {

@@ -208,7 +208,7 @@ const struct command commands[] = {
      "With --one-at-a-time, a failure puts the previous files back, and a failure of an untried "
      "version stops the rollout. "
      "raftkv-pull@.service runs pull as a service.",
-     OPTIONS(OPTION_FOLLOW, OPTION_PREPARE, OPTION_SETTINGS, OPTION_ONE_AT_A_TIME, OPTION_COMMAND_TIMEOUT), 2, INT_MAX, run_pull, GROUP_KEYS,
+     OPTIONS(OPTION_FOLLOW, OPTION_PREPARE, OPTION_PREPARE_IS_RELATIVE, OPTION_SETTINGS, OPTION_ONE_AT_A_TIME, OPTION_COMMAND_TIMEOUT), 2, INT_MAX, run_pull, GROUP_KEYS,
      .examples = "raftkvctl pull nginx/ ./copy\n"
                  "raftkvctl pull nginx/ /etc/nginx/shared --prepare='nginx -t' -- nginx -s reload",
      .flags = COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP | COMMAND_DEPLOYS | COMMAND_HASHES,
@@ -535,11 +535,11 @@ const struct command commands[] = {
      NULL, 0, 0, run_exchange, GROUP_MONITORING,
      .examples = "raftkvctl status\n"
                  "raftkvctl --endpoints=db1.example:4711 status --output=json"},
-    {"health", "", "Check whether a majority follows a leader",
+    {"health", "", "Check whether the cluster takes writes",
      "Exits with 0, and prints \"healthy\": true in JSON, if a majority of the voters follows a "
-     "leader. Otherwise exits with the status of the error. Status 0 does not mean that writes "
-     "succeed: disks may be full or hang. A monitor should read \"state\" from --output=json "
-     "(healthy, degraded, unavailable or unknown), and a load balancer should use /readyz. "
+     "leader, and writes are not refused for lack of space. Otherwise exits with the status of the "
+     "error. A monitor should read \"state\" from --output=json (healthy, degraded, unavailable or "
+     "unknown). To restart a hanging node, use verify-leader or /livez. "
      "The default timeout is 5 seconds. With --strict, also fails with "
      "Unavailable unless it is safe to stop a member: the cluster must be healthy, and tolerate "
      "the failure of a voter.",

@@ -33,8 +33,8 @@ static void compare_clocks(const Raftkv__V1__MemberStatus *node) {
                 moment_format_utc(own).text, name, moment_format_utc(other).text);
 }
 
-/* Requests the cluster's health. Returns NULL if there is no answer in time, which is no error,
- * because the exit status does not depend on this answer. */
+/* Requests the cluster's health. Returns NULL if there is no answer in time, which is no error:
+ * a silent member can delay that answer while the others serve. */
 static Raftkv__V1__Health *ask(struct transport *transport) {
     _cleanup_(response_free) Response *response = NULL;
     struct failure failure;
@@ -142,10 +142,7 @@ static void output_led(const struct output *output,
         return;
     }
     fprintf(output->file, "%s: a majority follows %s\n",
-            health && (output->terminal || health->state == UNAVAILABLE)
-                ? health_state_name(health->state)
-                : "healthy",
-            leader);
+            health && output->terminal ? health_state_name(health->state) : "healthy", leader);
     if (health && output->terminal)
         output_health(output, health);
 }
@@ -245,6 +242,8 @@ int run_health(struct invocation *invocation, const struct arguments *arguments)
         return report_unanswered(invocation, r, response != NULL, &failure);
     if (arguments->strict && health &&
         (health->state != HEALTHY || health->tolerated_failures == 0))
+        return report_unsafe(invocation, health);
+    if (health && health->state == UNAVAILABLE)
         return report_unsafe(invocation, health);
     output_led(&invocation->output, response->verify_leader, health);
     fflush(invocation->output.file);

@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "base/exit_status.h"
 #include "base/memory.h"
 #include "client/core/options.h"
 #include "client/output/notice.h"
@@ -15,9 +16,8 @@
 enum {
     EXIT_STATUS_LOCAL = 1,
     EXIT_STATUS_USAGE = 2,
-    EXIT_STATUS_OTHERWISE = 3,  /* txn: the "otherwise" branch ran */
-    EXIT_STATUS_DIFFERS = 6,    /* diff and verify */
-    EXIT_STATUS_INCOMPLETE = 7, /* a part of the job is left out, or left to the user */
+    EXIT_STATUS_OTHERWISE = 3, /* txn: the "otherwise" branch ran */
+    EXIT_STATUS_DIFFERS = 6,   /* diff and verify */
 };
 
 /* Why a command has failed. The code that meets the error records it here, and main() prints it. */

@@ -105,7 +105,7 @@ OPTION(OPTION_REVISION, struct point, read_at, parse_point, "revision", "REVISIO
        "Read the data as it was at this revision or time", .exact = true,
        .repeat = REPEAT_OVERRIDES)
 OPTION(OPTION_CONSISTENT, bool, consistent, parse_flag, "consistent", NULL,
-       "Read all pages at the same revision", .exact = true)
+       "Read all pages at one revision (the default)", .exact = true)
 OPTION(OPTION_SHOW_TIME, bool, show_time, parse_flag, "show-time", NULL,
        "Show the times, also in a pipe", .exact = true)
 
@@ -149,6 +149,8 @@ OPTION(OPTION_BATCH, uint64_t, batch_ms, parse_ttl, "batch", "SECONDS",
        .repeat = REPEAT_OVERRIDES)
 OPTION(OPTION_PREPARE, const char *, prepare, parse_text, "prepare", "COMMAND",
        "Check and complete each new version with this shell command", .exact = true)
+OPTION(OPTION_PREPARE_IS_RELATIVE, bool, prepare_is_relative, parse_flag, "prepare-is-relative",
+       NULL, "That command reads the new files only in its working directory", .exact = true)
 OPTION(OPTION_SETTINGS, const char *, settings, parse_path, "unit-settings", "FILE",
        "For raftkv-pull@.service: check its settings, and apply them", .exact = true)
 OPTION(OPTION_DIFF, bool, diff, parse_flag, "diff", NULL, "Show the changed lines", .exact = true)

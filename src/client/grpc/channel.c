@@ -94,8 +94,8 @@ static int exchange(struct channel *channel) {
     return 0;
 }
 
-int channel_call(struct channel *channel, const char *path,
-                 const ProtobufCMessage *request, struct bytes *ret) {
+int channel_call(struct channel *channel, const char *path, const ProtobufCMessage *request,
+                 struct bytes *ret) {
     int r = channel->grpc ? 0 : open_connection(channel);
 
     if (r < 0)

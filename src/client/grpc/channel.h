@@ -18,7 +18,7 @@ void channel_free(struct channel *channel);
 /* Calls a method, and returns its gRPC status code. *ret receives the encoded response, which is
  * valid until the next call. Returns -EMSGSIZE if the response exceeds CHANNEL_RESPONSE_MAX, and
  * another negative errno if the connection has failed. */
-int channel_call(struct channel *channel, const char *path,
-                 const ProtobufCMessage *request, struct bytes *ret);
+int channel_call(struct channel *channel, const char *path, const ProtobufCMessage *request,
+                 struct bytes *ret);
 /* Describes why the last call failed. */
 const char *channel_error(const struct channel *channel);

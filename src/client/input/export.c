@@ -26,7 +26,7 @@ struct reader {
     struct buffer held; /* of struct export_item */
     size_t held_bytes;  /* including their keys */
     bool warned;        /* a warning about an item was printed; no more will be */
-    bool truncated;     /* the last export is from etcd and has "more" */
+    bool truncated;     /* the last export has "more" */
 };
 
 static void item_deinit(struct export_item *item) {
@@ -224,7 +224,7 @@ static int take_member(void *data, struct place place, const char *member, bool 
 
     if (!member)
         return take_item(reader, FORMAT_CONSUL, place, value, failure);
-    if (strcmp(member, "more") == 0 && reader->format == FORMAT_ETCD)
+    if (strcmp(member, "more") == 0)
         reader->truncated = json_object_get_boolean(value);
     is_etcd = strcmp(member, "kvs") == 0;
     if (!is_etcd && strcmp(member, "items") != 0)
@@ -274,8 +274,9 @@ int export_read(struct source *source, uint64_t skip, export_taker *take, void *
     drop_held(&reader);
     buffer_deinit(&reader.held);
     if (r == 0 && reader.truncated)
-        source_warn(source, source->place, "This export is incomplete: etcd has more keys.");
+        source_warn(source, source->place, "This export is incomplete: it was cut at a limit.");
     if (r == 0 && reader.count < skip)
         source_warn(source, source->place, "--skip exceeds the number of keys in the input.");
+    source->is_incomplete = reader.truncated || reader.count < skip;
     return r;
 }

@@ -31,7 +31,8 @@ struct source {
      * fails with EFBIG. */
     uint64_t limit;
     struct buffer buffer;
-    size_t at; /* the next byte in the buffer */
+    size_t at;          /* the next byte in the buffer */
+    bool is_incomplete; /* the reader has warned that keys are missing from the input */
 };
 
 /* Initializes a source that reads from `fd`. The caller still owns the descriptor. */

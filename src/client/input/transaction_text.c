@@ -96,9 +96,8 @@ static int take_escape(struct line *line) {
     return high << 4 | low;
 }
 
-/* Warns of a word in single or typographic quotes. They are ordinary characters here, but a pair of
- * them is usually meant as quoting. */
-static void warn_of_other_quotes(const struct line *line) {
+/* A pair of single or typographic quotes is usually meant as quoting, which it is not here. */
+static int refuse_other_quotes(const struct line *line, struct failure *failure) {
     static const char *const pairs[][2] = {{"'", "'"}, {"\u2018", "\u2019"}, {"\u201c", "\u201d"}};
     const char *text = (const char *)line->text.data + line->at;
 
@@ -106,18 +105,22 @@ static void warn_of_other_quotes(const struct line *line) {
         size_t length = strlen(pairs[i][0]);
 
         if (strncmp(text, pairs[i][0], length) == 0 && strstr(text + length, pairs[i][1]))
-            source_warn(line->source, place_in(line, line->at),
-                        "These quotes become part of the key or value. Use double quotes (\") to "
-                        "quote a word.");
+            return fail_at(
+                failure, place_in(line, line->at),
+                "Only double quotes (\") quote a word. If these quotes belong to the key "
+                "or value, put double quotes around them.");
     }
+    return 0;
 }
 
 /* Reads a word into `text`. A quoted word ends at its closing quote, any other at white space. */
 static int take_text(struct line *line, struct buffer *text, struct failure *failure) {
     size_t start = line->at;
     bool quoted = byte_at(line, start) == '"';
+    int r = refuse_other_quotes(line, failure);
 
-    warn_of_other_quotes(line);
+    if (r != 0)
+        return r;
     line->at += quoted;
     for (int byte; (byte = byte_at(line, line->at)) >= 0; text->size++) {
         if (quoted ? byte == '"' : is_blank(byte))
@@ -322,12 +325,14 @@ static int take_line(struct line *line, Raftkv__V1__TransactionRequest *transact
 
 /* Warns of a CR inside a line. In a file with CR line endings, the first comment would hide the
  * rest of the file. */
-static void warn_of_carriage_return(const struct line *line) {
+static int refuse_carriage_return(const struct line *line, struct failure *failure) {
     const char *text = (const char *)line->text.data, *found = strchr(text, '\r');
 
     if (found && found[strspn(found, " \t\r")])
-        source_warn(line->source, place_in(line, (size_t)(found - text)),
-                    "A carriage return does not end a line. Use LF or CRLF line endings.");
+        return fail_at(failure, place_in(line, (size_t)(found - text)),
+                       "A carriage return does not end a line. Use LF or CRLF line endings, and "
+                       "\\r in a word.");
+    return 0;
 }
 
 /* In etcdctl, one blank line ends the comparisons and a second one starts the failure branch. */
@@ -356,9 +361,11 @@ int transaction_read_text(struct source *source, Raftkv__V1__TransactionRequest 
     bool starts_blank = source->place.line > 1, otherwise = false;
 
     while (read_line(source, &line)) {
-        int first = byte_at(&line, strspn((const char *)line.text.data, " \t\r")), r;
+        int first = byte_at(&line, strspn((const char *)line.text.data, " \t\r"));
+        int r = refuse_carriage_return(&line, failure);
 
-        warn_of_carriage_return(&line);
+        if (r != 0)
+            return r;
         if (first == '#')
             continue;
         r = transaction_check_parts(transaction, failure)
@@ -369,9 +376,10 @@ int transaction_read_text(struct source *source, Raftkv__V1__TransactionRequest 
     }
     if (layout.failure_branch.line > 0 && !otherwise &&
         (transaction->n_compares > 0 || starts_blank))
-        source_warn(
-            source, layout.failure_branch,
-            "Unlike in etcdctl, a blank line does not start the failure branch: this operation "
-            "runs if the comparisons are true. Use a line \"otherwise\" to start that branch.");
+        return fail_at(
+            failure, layout.failure_branch,
+            "Unlike in etcdctl, a blank line does not start the failure branch. Start it "
+            "with a line \"otherwise\", or remove the blank line above if this operation "
+            "is to run when the comparisons are true.");
     return source_peek(source) == SOURCE_BROKEN ? -source->error : 0;
 }

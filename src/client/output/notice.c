@@ -12,6 +12,7 @@
 #include "client/output/secrets.h"
 
 const char *notice_program = "raftkvctl";
+bool notice_has_shortfall;
 
 void notice(const char *format, ...) {
     _cleanup_free_ char *message = NULL, *shown = NULL;

@@ -72,15 +72,17 @@ static int try_namespace(const char *path, int work) {
     return WIFEXITED(status) ? WEXITSTATUS(status) : EPERM;
 }
 
-void pull_hooks_probe(struct pull_hooks *hooks, int work) {
+int pull_hooks_probe(struct pull_hooks *hooks, int work, struct failure *failure) {
     int error = hooks->prepare ? try_namespace(hooks->directory, work) : 0;
 
     hooks->has_namespace = error == 0;
-    if (error != 0)
-        service_log(LOG_WARNING, NULL,
-                    "warning: No private mount namespace is available (%s), so --prepare sees the "
-                    "old files at %s. It must check those in its working directory instead.",
-                    strerror(error), hooks->directory);
+    if (error == 0 || hooks->invocation->arguments->prepare_is_relative)
+        return 0;
+    return failure_set(failure, ERROR_UNSUPPORTED,
+                       "No private mount namespace is available (%s), so --prepare would check the "
+                       "old files at %.300s. Make it check those in its working directory, and add "
+                       "--prepare-is-relative.",
+                       strerror(error), hooks->directory);
 }
 
 /* ---- running ---- */

@@ -19,9 +19,9 @@ struct pull_hooks {
     uint64_t command_timeout_ms;
 };
 
-/* Finds out whether --prepare= can have a private mount namespace, sets `has_namespace`, and warns
- * if it cannot. `work` is a directory that is mounted as a test. */
-void pull_hooks_probe(struct pull_hooks *hooks, int work);
+/* Finds out whether --prepare= can have a private mount namespace, and sets `has_namespace`. Fails
+ * if the command needs one in vain. `work` is a directory that is mounted as a test. */
+int pull_hooks_probe(struct pull_hooks *hooks, int work, struct failure *failure);
 
 struct prepare_options {
     int candidate;

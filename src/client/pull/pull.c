@@ -218,7 +218,10 @@ static int open_and_pull(struct pull *pull, const struct arguments *arguments) {
         !shared_output_is_log(arguments->follow);
     pull->leaves_command = pull->target.command_due && !pull->hooks.command;
     sigprocmask(SIG_BLOCK, NULL, &pull->hooks.mask);
-    pull_hooks_probe(&pull->hooks, pull->target.work);
+    if (pull_hooks_probe(&pull->hooks, pull->target.work, &failure) != 0) {
+        pull_report_status(&pull->report, failure.message);
+        return fail_usage(invocation, "%s", failure.message);
+    }
     route_export(invocation->route);
     return arguments->follow ? pull_until_signal(pull) : pull_once(pull);
 }

@@ -154,9 +154,9 @@ static void inherit_port(struct node_addresses *addresses, struct port port) {
     if (is_free(addresses, &port))
         add_port(addresses, &port);
     else
-        warning("The cluster has port %u in Listen%s=, but here it is in "
-                "use. Choose another in the node's configuration.",
-                port.number, port.name);
+        shortfall("The cluster has port %u in Listen%s=, but here it is in "
+                  "use. Choose another in the node's configuration.",
+                  port.number, port.name);
 }
 
 void node_addresses_inherit(struct task *task, struct node_addresses *addresses, unsigned etcd_port,

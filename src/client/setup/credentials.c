@@ -238,7 +238,7 @@ int credentials_keep_renewed(struct task *task, const char *directory) {
         return 0;
     }
     if (r != ERROR_NOT_FOUND)
-        warning("%s", failure.message);
+        shortfall("%s", failure.message);
     task_report(task,
                 "To renew the user's certificate while raftkvctl is not used, keep this running: "
                 "raftkvctl certificate renew --follow --directory=%s",

@@ -185,6 +185,6 @@ void dependents_restart(struct task *task) {
             r = sd_bus_call_method(bus, MANAGER, "TryRestartUnit", NULL, NULL, "ss", unit,
                                    "replace");
         if (r < 0)
-            warning("Cannot restart %s: %s. Restart it yourself.", unit, strerror(-r));
+            shortfall("Cannot restart %s: %s. Restart it yourself.", unit, strerror(-r));
     }
 }

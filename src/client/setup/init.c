@@ -338,8 +338,9 @@ static int set_up(struct new_node *node, const char *own_directory) {
     if (r != 0 || task->awaits)
         return r;
     expect_open_cluster();
-    r = restores ? close_restored_cluster(node, own_directory) ?: restore_report(node, own_directory)
-                 : set_up_cluster(node, own_directory);
+    r = restores
+            ? close_restored_cluster(node, own_directory) ?: restore_report(node, own_directory)
+            : set_up_cluster(node, own_directory);
     may_be_open = r != 0;
     return r != 0 ? r : finish(node, own_directory);
 }

@@ -108,11 +108,12 @@ static int fail_if_used(struct invocation *invocation, const Raftkv__V1__Invitat
     if (invitation->used == 0)
         return 0;
     if (invitation->kind == RAFTKV__V1__INVITATION_KIND__INVITATION_KIND_NODE)
-        return fail_status(invocation, EXIT_STATUS_INCOMPLETE,
-                           "Invitation %" PRIu64
-                           " was used at %s, for the address %s, and has given out the CA's key. If "
-                           "that was not you, run \"raftkvctl certificate rotate --stolen\".",
-                           invitation->id, used.text, invitation->peer_address);
+        return fail_status(
+            invocation, EXIT_STATUS_INCOMPLETE,
+            "Invitation %" PRIu64
+            " was used at %s, for the address %s, and has given out the CA's key. If "
+            "that was not you, run \"raftkvctl certificate rotate --stolen\".",
+            invitation->id, used.text, invitation->peer_address);
     return fail_status(invocation, EXIT_STATUS_INCOMPLETE,
                        "Invitation %" PRIu64 " was used at %s. To revoke its certificate too, run "
                        "\"raftkvctl certificate revoke invitation %" PRIu64 "\" on a member.",

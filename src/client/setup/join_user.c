@@ -84,9 +84,9 @@ static int replace_credentials(struct task *task, const struct invitation_token 
         old_certificate_open(&old, marker->directory,
                              credentials_trust(marker->directory, token) ? members : NULL);
     else if (task->arguments->force)
-        warning("The interrupted attempt may not have revoked the old certificate of %s. If the "
-                "cluster still lists it as valid, revoke it on a member.",
-                task->name);
+        shortfall("The interrupted attempt may not have revoked the old certificate of %s. If the "
+                  "cluster still lists it as valid, revoke it on a member.",
+                  task->name);
     r = credentials_install(task, marker, CERTIFICATE_USER, response);
     if (r != 0)
         return r;

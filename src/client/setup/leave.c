@@ -219,7 +219,7 @@ static int leave_cluster(struct leaving *leaving) {
                task->name, task->name);
         return r;
     }
-    warning("%s", task->failure.message);
+    shortfall("%s", task->failure.message);
     leaving->removal_failed = true;
     return 0;
 }

@@ -190,7 +190,8 @@ void old_certificate_revoke(struct old_certificate *old) {
         return;
     subject = old->id.invitation > 0 ? xasprintf("invitation %" PRIu64, old->id.invitation)
                                      : xasprintf("user %s", old->id.holder);
-    warning("The old certificate of %s was not revoked: %s", old->id.holder, old->failure.message);
+    shortfall("The old certificate of %s was not revoked: %s", old->id.holder,
+              old->failure.message);
     notice("If no other machine needs it, run \"raftkvctl certificate revoke %s\" on a member. "
            "That locks out every machine with %s, so skip it on a clone.",
            subject, old->id.invitation > 0 ? "this certificate" : "a certificate of that user");

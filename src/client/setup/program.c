@@ -37,6 +37,12 @@ int program_run(struct task *task, const char *const *words, const struct stat *
         return task_fail_errno(task, words[0]);
     if (status == 0)
         return 0;
+    /* raftkvd has said what it has left out. */
+    if (strcmp(strrchr(words[0], '/') ?: "", "/raftkvd") == 0 &&
+        status == W_EXITCODE(EXIT_STATUS_INCOMPLETE, 0)) {
+        notice_has_shortfall = true;
+        return 0;
+    }
     failure_set(&task->failure, ERROR_INTERNAL, "\"%s %s\" %s.", words[0], words[1],
                 WIFSIGNALED(status) ? "was killed" : "has failed");
     return -EIO;

@@ -204,7 +204,7 @@ static void invite_others(struct recovery *recovery) {
     task->tokens = json_object_new_object();
     for (size_t i = 0; i < members->count; i++)
         if (is_other(recovery, i) && invite(recovery, members->list[i].name) != 0)
-            warning("Cannot invite %s: %s", members->list[i].name, task->failure.message);
+            shortfall("Cannot invite %s: %s", members->list[i].name, task->failure.message);
 }
 
 /* Returns the --replaces= option for raftkvd (malloc'd). Returns NULL if no member is known.

@@ -118,7 +118,8 @@ static int remove_entry(const char *path, const struct stat *status, int type, s
 
     (void)status;
     if (target)
-        warning("%s was a link. The data in %s is still there; delete it yourself.", path, target);
+        shortfall("%s was a link. The data in %s is still there; delete it yourself.", path,
+                  target);
     if (remove(path) == 0 || errno == ENOENT)
         return 0;
     return errno == EBUSY && type == FTW_DP && place->level == 0 ? 0 : -1;

@@ -187,14 +187,14 @@ static int note_source(struct restore *restore, X509 *authority) {
     cluster_ids_add_all(&restore->replaces, displaced.ids, displaced.count);
     restored_access_add_later(&restore->access, node->task->arguments->restore, authority);
     free(node->marker.notes);
-    node->marker.notes =
-        xasprintf("replaces=%s\n" ADMIN_REVOKED "=%" PRIu64 "\n" NODE_REVOKED "=%" PRIu64 "\n" TAKEN "=%" PRIu64 "\n%s%s%s%s",
-                  cluster_ids_format(&displaced).text,
-                  revoked_until(restore, CERTIFICATE_USER, ADMINISTRATOR),
-                  revoked_until(restore, CERTIFICATE_NODE, node->task->name),
-                  (uint64_t)restore->summary.header.taken,
-                  restored_access_is_enforced(&restore->access) ? HAS_ROLES : "",
-                  creates_authority ? CREATES_AUTHORITY : "", contents, request);
+    node->marker.notes = xasprintf("replaces=%s\n" ADMIN_REVOKED "=%" PRIu64 "\n" NODE_REVOKED
+                                   "=%" PRIu64 "\n" TAKEN "=%" PRIu64 "\n%s%s%s%s",
+                                   cluster_ids_format(&displaced).text,
+                                   revoked_until(restore, CERTIFICATE_USER, ADMINISTRATOR),
+                                   revoked_until(restore, CERTIFICATE_NODE, node->task->name),
+                                   (uint64_t)restore->summary.header.taken,
+                                   restored_access_is_enforced(&restore->access) ? HAS_ROLES : "",
+                                   creates_authority ? CREATES_AUTHORITY : "", contents, request);
     return 0;
 }
 

@@ -118,8 +118,7 @@ static struct restored_access *read_end(const char *path) {
     return NULL;
 }
 
-void restored_access_add_later(struct restored_access *access, const char *path,
-                               X509 *authority) {
+void restored_access_add_later(struct restored_access *access, const char *path, X509 *authority) {
     _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
 
     access->end = access->has_later_changes ? read_end(path) : NULL;
@@ -209,7 +208,8 @@ void restored_access_warn(const struct restored_access *access) {
     }
     for (size_t i = 0; i < access->users.count && i < NAMES_SHOWN_MAX; i++)
         text_join(&names, ", ", name_of(access->users.items[i]));
-    warning("Later removals of users, changes of passwords and roles, and revocations that this "
-            "machine does not know are undone; repeat them afterwards. The restored users are: %s%s.",
-            names, access->users.count > NAMES_SHOWN_MAX ? ", and others" : "");
+    warning(
+        "Later removals of users, changes of passwords and roles, and revocations that this "
+        "machine does not know are undone; repeat them afterwards. The restored users are: %s%s.",
+        names, access->users.count > NAMES_SHOWN_MAX ? ", and others" : "");
 }

@@ -15,7 +15,7 @@ struct restored_access {
     struct access_records users, roles;
     struct buffer revoked; /* all revocations, as a sorted set of base/cluster/revoked_set.h */
     bool is_disabled;
-    bool has_later_changes; /* the archive continues after the restored point */
+    bool has_later_changes;      /* the archive continues after the restored point */
     struct restored_access *end; /* that of the archive; NULL if it is not read */
 };
 

@@ -166,22 +166,33 @@ static char *find_new_service(const struct manager *manager) {
         unit->name, unit->state.triggers);
 }
 
-char *coverage_describe_gaps(const struct manager *manager, bool has_session) {
-    const struct unit *service = manager_service(manager);
-    char *gaps[] = {
-        find_wrapped(service),     find_session(service, has_session),
-        find_delegation(service),  find_mount(service),
-        find_trigger(manager),     find_bus_activation(service),
-        find_new_service(manager), find_enabled(manager),
-    };
+/* Frees the messages, which may be NULL. */
+static char *join(char **messages, size_t count) {
     struct buffer text = BUFFER_NULL;
 
-    for (size_t i = 0; i < sizeof gaps / sizeof *gaps; i++) {
-        if (gaps[i] && text.size > 0)
+    for (size_t i = 0; i < count; i++) {
+        if (messages[i] && text.size > 0)
             buffer_append_text(&text, " ");
-        if (gaps[i])
-            buffer_append_text(&text, gaps[i]);
-        free(gaps[i]);
+        if (messages[i])
+            buffer_append_text(&text, messages[i]);
+        free(messages[i]);
     }
     return buffer_finish_text(&text);
+}
+
+char *coverage_describe_escapes(const struct manager *manager, bool has_session) {
+    const struct unit *service = manager_service(manager);
+    char *escapes[] = {
+        find_wrapped(service), find_session(service, has_session), find_delegation(service),
+        find_mount(service),   find_bus_activation(service),       find_new_service(manager),
+    };
+
+    return join(escapes, sizeof escapes / sizeof *escapes);
+}
+
+char *coverage_describe_gaps(const struct manager *manager, bool has_session) {
+    char *gaps[] = {coverage_describe_escapes(manager, has_session), find_trigger(manager),
+                    find_enabled(manager)};
+
+    return join(gaps, sizeof gaps / sizeof *gaps);
 }

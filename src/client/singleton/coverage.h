@@ -4,7 +4,9 @@
 
 #include "client/singleton/manager.h"
 
-/* Describes each way in which the unit can escape its lock, with the remedy. Returns a malloc'd
+/* Describes each way in which the unit's work escapes its lock, with the remedy. Returns a malloc'd
  * string, which is empty if there is none. `has_session` says that the unit was seen to open a
  * login session. */
+char *coverage_describe_escapes(const struct manager *manager, bool has_session);
+/* The same, and also what tries in vain to start the unit on a standby. */
 char *coverage_describe_gaps(const struct manager *manager, bool has_session);

@@ -131,6 +131,16 @@ static void review(struct singleton *s) {
     heartbeat_set_warning(&s->heartbeat, gaps);
 }
 
+/* Keeps a unit whose work would escape the lock from starting. If that is found while the unit
+ * runs, the lock is kept: the next machine would start beside the work that has escaped here. */
+static int refuse_escapes(const struct singleton *s) {
+    _cleanup_free_ char *escapes = coverage_describe_escapes(s->manager, s->has_session);
+
+    if (!*escapes)
+        return 0;
+    return fail_usage(s->contender.invocation, "%s is not started. %s", s->unit, escapes);
+}
+
 /* ---- stopping the unit ---- */
 
 static void reset_failed(struct manager *manager) {
@@ -328,17 +338,18 @@ static int supervise(struct singleton *s) {
         reset_failed(s->manager);
     }
     for (;;) {
-        int status = stand_by(s);
+        int status = refuse_escapes(s) ?: stand_by(s);
 
         s->queue = raftkv_mirror_free(s->queue);
         if (status != 0 || s->is_ending)
             return status;
-        status = start_unit(s);
+        status = refuse_escapes(s) ?: start_unit(s);
         if (status != 0)
             return status;
         hold(s);
-        if (!s->is_ending)
-            contender_leave(&s->contender);
+        if (s->is_ending)
+            return 0;
+        contender_leave(&s->contender);
     }
 }
 

@@ -219,11 +219,11 @@ static int import_keys(struct import *import, struct backup_keys *keys, struct f
     if (r != ERROR_NOT_FOUND)
         return r;
     if (visible == 0 && keys->context->prefix.size > 0)
-        warning("%s", import->archived_revision > 0
-                          ? "The archive has no keys with this prefix at that point."
-                          : "The backup has no keys with this prefix.");
+        shortfall("%s", import->archived_revision > 0
+                            ? "The archive has no keys with this prefix at that point."
+                            : "The backup has no keys with this prefix.");
     else if (visible < import->skip)
-        warning("--skip exceeds the number of keys in the input.");
+        shortfall("--skip exceeds the number of keys in the input.");
     return 0;
 }
 
@@ -266,6 +266,7 @@ static void show_result(struct import *import) {
     else
         output_import(&import->invocation->output, import->written - import->skip - leased - kept,
                       leased, kept, import->batch->revision);
+    notice_has_shortfall |= leased > 0;
 }
 
 static int import_from(struct import *import, const char *path, int fd) {
@@ -298,6 +299,7 @@ static int import_from(struct import *import, const char *path, int fd) {
         r = import_export(import, start, &failure);
     if (r == 0)
         r = finish_batch(import);
+    notice_has_shortfall |= import->source.is_incomplete;
     source_deinit(&import->source);
     if (r != 0)
         return import->status ?: fail_file(import->invocation, path, r, &failure);

@@ -47,7 +47,6 @@ static int show_plan(struct plan_writer *writer) {
     }
     output_dry_run_end(&writer->changes, &writer->plan->counts);
     fflush(writer->invocation->output.file);
-    broken_locks_warn(&writer->plan->locks, writer->invocation->arguments);
     return 0;
 }
 
@@ -66,7 +65,6 @@ static bool is_confirmed(const struct write_plan *plan, const char *heading) {
     fprintf(stderr, "%s: %s, in %s.\n", heading, counts,
             batch_holds(plan->writes, plan->writes_size) ? "one transaction"
                                                          : "several transactions");
-    broken_locks_warn(&plan->locks, plan->invocation->arguments);
     return confirmation_ask(stderr);
 }
 
@@ -270,7 +268,5 @@ int plan_run(struct write_plan *plan, int status, const struct plan_options *opt
         invocation->failure.advice = xstrdup("raftkvctl: No key was written.\n");
         return status ?: EXIT_STATUS_LOCAL;
     }
-    if (arguments->yes)
-        broken_locks_warn(&plan->locks, arguments);
     return carry_out(&writer);
 }

@@ -70,6 +70,8 @@ int run_revert(struct invocation *invocation, const struct arguments *arguments)
                                              .finish = finish,
                                              .write = write_with_new_lease});
     fflush(invocation->output.file);
+    if (plan.keys_of_locks > 0)
+        notice("Keys of locks and elections are left alone: %" PRIu64 ".", plan.keys_of_locks);
     if (plan.keys_needing_ttl > 0)
         warning("To bring back the keys whose lease has ended, give them a new time to live, as in "
                 "--ttl=1h.");

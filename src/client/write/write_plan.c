@@ -10,6 +10,7 @@
 #include "client/compare/unfinished.h"
 #include "client/core/point.h"
 #include "client/output/text.h"
+#include "client/write/lock_keys.h"
 
 /* A plan stores each step as this header, followed by the value to write. */
 struct step_header {
@@ -190,10 +191,10 @@ static bool is_back(const Raftkv__V1__KeyValue *old, const Raftkv__V1__KeyValue 
            bytes_compare(bytes_in(current->value), bytes_in(old->value)) == 0;
 }
 
-/* The key of a lock stays away, because its holder is gone, and it would block all others. A key on
- * a program's own lease, such as a registration, must still disappear with that program. */
+/* A key on a program's own lease, such as a registration, must still disappear with that program.
+ */
 static bool may_get_new_ttl(const Raftkv__V1__KeyValue *old, const Raftkv__V1__KeyValue *current) {
-    return lock_name_of(old).size == 0 && !is_back(old, current) &&
+    return !is_back(old, current) &&
            !(current && current->lease > 0 && !is_key_lease_id(current->lease));
 }
 
@@ -217,6 +218,11 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
         return 0;
     if (is_left_alone && !old)
         return 0;
+    /* Deleting such a key would kill the holder, and restoring it would block all others. */
+    if (!planner->plan->pushes && (is_key_of_lock(old) || is_key_of_lock(current))) {
+        planner->plan->keys_of_locks++;
+        return 0;
+    }
     if (current)
         step.item.expected = current->modify_revision;
     if (old) {
@@ -235,8 +241,6 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
         return 0;
     }
     step.action = usable ? write_plan_action_of(planner->plan, &step.item) : ACTION_SKIP_LEASE;
-    if (usable && current && (current->lease != step.item.lease || step.item.needs_lease))
-        broken_locks_add(&planner->plan->locks, current);
     if (unfinished_folder_size(step.item.key) > 0)
         note_marker(planner->plan, old, current);
     else if (usable && planner->plan->invocation->arguments->diff)
@@ -287,9 +291,9 @@ int write_plan_make_push(struct write_plan *plan, struct invocation *invocation,
 
     files->modes = (struct file_modes){0};
     if (status == 0 && !comparison.compares_modes && comparison.old_modes.rows.size > 0)
-        warning("Private and executable files lose their modes, because this user may not "
-                "use " FILE_MODES_ROOT "%s. Upgrade the nodes, or allow that in the user's role.",
-                files->selection.prefix);
+        shortfall("Private and executable files lose their modes, because this user may not "
+                  "use " FILE_MODES_ROOT "%s. Upgrade the nodes, or allow that in the user's role.",
+                  files->selection.prefix);
     *plan = (struct write_plan){
         .invocation = invocation,
         .pushes = true,
@@ -341,6 +345,5 @@ void write_plan_deinit(struct write_plan *plan) {
     for (size_t i = 0; i < plan->marker_count; i++)
         buffer_deinit(&plan->markers[i].key);
     free(plan->markers);
-    broken_locks_deinit(&plan->locks);
     buffer_deinit(&plan->record);
 }

@@ -9,7 +9,6 @@
 #include "client/output/output_changes.h"
 #include "client/write/batch.h"
 #include "client/write/directory_keys.h"
-#include "client/write/revert_locks.h"
 
 enum { PLAN_EXAMPLES_MAX = 20 };
 
@@ -34,6 +33,7 @@ struct write_plan {
     uint64_t preview_revision;   /* the revision at which the current keys were read */
     uint64_t keys_without_lease; /* how many selected keys had no lease at `preview_revision` */
     uint64_t keys_needing_ttl;   /* how many skipped keys a revert with --ttl= would write */
+    uint64_t keys_of_locks;      /* how many differ, and are left alone by a revert */
     struct action_counts counts;
     uint64_t steps;
     /* The number of writes and their total size, as arguments for batch_holds(). */
@@ -42,7 +42,6 @@ struct write_plan {
         enum key_action action;
         struct buffer key;
     } examples[PLAN_EXAMPLES_MAX]; /* the first steps, shown at the confirmation prompt */
-    struct broken_locks locks;
 
     /* The marker keys to delete after the last write. A marker flags a folder as half written by a
      * push or revert; see compare/unfinished.h. */

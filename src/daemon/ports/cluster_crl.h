@@ -11,7 +11,7 @@
 struct cluster_crl {
     struct ports *ports;
     struct certificates *certificates;
-    struct host *host; /* NULL: stopped */
+    struct host *host;           /* NULL: stopped */
     struct buffer wanted, saved; /* the CRL as text; `saved` belongs to the job while that runs */
     struct job job;
     bool job_runs;

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/exit_status.h"
 #include "base/temporary.h"
 #include "daemon/tools/original.h"
 #include "store/fs/owner.h"
@@ -238,8 +239,9 @@ static void show_phase(void *progress, const char *phase, uint64_t done, uint64_
 /* The source is opened first, because the owner of the directory may not be allowed to read it. */
 int tools_restore(const struct tool_options *options) {
     struct progress progress = progress_begin();
+    bool has_left_out = false;
     const struct backup_source_options source_options = {
-        .context = {.warn = warn, .progress = show_phase, .data = &progress},
+        .context = {.warn = warn, .has_left_out = &has_left_out, .progress = show_phase, .data = &progress},
         .until = options->until,
     };
     _cleanup_(backup_source_close) struct backup_source source = {0};
@@ -252,7 +254,8 @@ int tools_restore(const struct tool_options *options) {
     if (r != 0)
         return refuse_restore(options, r, &failure);
     show_origin(origin_of_source(&source));
-    return become_owner(options) ? restore(options, &source) : EXIT_FAILURE;
+    r = become_owner(options) ? restore(options, &source) : EXIT_FAILURE;
+    return r == EXIT_SUCCESS && has_left_out ? EXIT_STATUS_INCOMPLETE : r;
 }
 
 /* ---- --recover ---- */
@@ -407,7 +410,7 @@ int tools_salvage(const struct tool_options *options) {
     if (r == 0) {
         report_salvaged(&salvaged, file);
         backup_summary_deinit(&salvaged.backup);
-        return EXIT_SUCCESS;
+        return salvaged.complete && !salvaged.differs ? EXIT_SUCCESS : EXIT_STATUS_INCOMPLETE;
     }
     if (r < 0)
         failure_set(&failure, ERROR_INTERNAL, "Cannot write %s: %s.", file, strerror(-r));

@@ -73,12 +73,13 @@ void creation_announce(const struct node *node, const char *content) {
 
 static void note_created(struct node *node, uint64_t cluster_id) {
     const struct initial_node *initial = node->forming->initial;
-    bool is_alone = !was_agreed(node, cluster_id) || (initial && initial->agreement.list.count == 1);
+    bool is_alone =
+        !was_agreed(node, cluster_id) || (initial && initial->agreement.list.count == 1);
 
     node->identity.cluster_id = cluster_id;
     second_cluster_suspect(node);
-    creation_announce(node,
-                      is_alone ? "this node as its first member" : "the members of InitialCluster=");
+    creation_announce(node, is_alone ? "this node as its first member"
+                                     : "the members of InitialCluster=");
 }
 
 static int explain(const struct node *node, int error, struct failure *failure) {

@@ -186,13 +186,15 @@ static int convert_user(const struct exported_accounts *accounts, struct sorter 
     const bool administers = kv_find_user(accounts->access, user->name)->administers;
 
     if (stored->password && !hash)
-        backup_warn(accounts->context,
-                    "The password of the user %s cannot be converted. Set a new one with \"etcdctl "
-                    "user passwd\".",
-                    user->name);
+        backup_warn_of_loss(
+            accounts->context,
+            "The password of the user %s cannot be converted. Set a new one with \"etcdctl "
+            "user passwd\".",
+            user->name);
     if (user->account > 0)
-        backup_warn(accounts->context,
-                    "The user %s loses its Unix account, which etcd cannot hold.", user->name);
+        backup_warn_of_loss(accounts->context,
+                            "The user %s loses its Unix account, which etcd cannot hold.",
+                            user->name);
     return collect_user(sorter, accounts->access, user, administers || hash, hash, failure);
 }
 

@@ -212,12 +212,13 @@ static void warn_of_differences(const struct conversion *conversion) {
     const uint64_t size = conversion->totals.size;
 
     if (conversion->owned_leases > 0)
-        backup_warn(context,
-                    "etcd does not record who owns a lease, so other users can renew or use it. "
-                    "Leases that lose their owner: %" PRIu64 ".",
-                    conversion->owned_leases);
+        backup_warn_of_loss(
+            context,
+            "etcd does not record who owns a lease, so other users can renew or use it. "
+            "Leases that lose their owner: %" PRIu64 ".",
+            conversion->owned_leases);
     if (conversion->invitations > 0)
-        backup_warn(context, "Invitations are left out, because etcd has none.");
+        backup_warn_of_loss(context, "Invitations are left out, because etcd has none.");
     if (conversion->large_keys > 0)
         backup_warn(context,
                     "etcd serves a key with more than 1.5 MiB, but needs a higher "

@@ -46,5 +46,7 @@ struct etcd_stream *etcd_stream_free(struct etcd_stream *stream);
 int etcd_stream_add(struct etcd_stream *stream, struct bytes chunk, struct failure *failure);
 /* Call it after the last chunk. */
 int etcd_stream_finish(struct etcd_stream *stream, struct failure *failure);
+/* The size of the snapshot, once it is finished. */
+uint64_t etcd_stream_size(const struct etcd_stream *stream);
 /* Replaces the buffer's contents with the next part of the snapshot. It is empty at the end. */
 int etcd_stream_read(struct etcd_stream *stream, struct buffer *buffer, struct failure *failure);

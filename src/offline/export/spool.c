@@ -1,6 +1,8 @@
 #include "offline/export/spool.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
+#include <sys/stat.h>
 
 #include "base/temporary.h"
 
@@ -75,9 +77,21 @@ int spool_append(struct spool *spool, struct bytes chunk, struct failure *failur
     return explain(spool, r ?: etcd_stream_add(spool->stream, chunk, failure), failure);
 }
 
+/* The client may save the snapshot on this disk, while the file of the keys shrinks. After the
+ * first byte, a lack of space could only make the download fail. */
+static int check_space_for_copy(struct spool *spool, struct failure *failure) {
+    const uint64_t wanted = spool->spared + etcd_stream_size(spool->stream);
+    struct stat keys = {0};
+
+    (void)fstat(spool->files[0].fd, &keys);
+    spool->needed = MAX(spool->needed, wanted);
+    return check_space(spool, wanted - MIN(wanted, (uint64_t)keys.st_blocks * S_BLKSIZE), failure);
+}
+
 int spool_convert(struct spool *spool, struct failure *failure) {
-    return explain(
-        spool, may_continue(spool, failure) ?: etcd_stream_finish(spool->stream, failure), failure);
+    int r = may_continue(spool, failure) ?: etcd_stream_finish(spool->stream, failure);
+
+    return explain(spool, r ?: check_space_for_copy(spool, failure), failure);
 }
 
 int spool_read(struct spool *spool, struct buffer *buffer, struct failure *failure) {

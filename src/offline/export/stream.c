@@ -112,6 +112,10 @@ int etcd_stream_finish(struct etcd_stream *stream, struct failure *failure) {
     return sorter_rewind(conversion->keys, failure);
 }
 
+uint64_t etcd_stream_size(const struct etcd_stream *stream) {
+    return stream->conversion.totals.size;
+}
+
 static int remake_leaves(struct etcd_stream *stream, struct buffer *buffer,
                          struct failure *failure) {
     struct bolt_writer *writer = &stream->conversion.writer;

@@ -369,9 +369,9 @@ static bool set_crl_number(X509_CRL *crl, const X509_CRL *previous) {
     ASN1_INTEGER *last =
         previous ? X509_CRL_get_ext_d2i(previous, NID_crl_number, NULL, NULL) : NULL;
     BIGNUM *number = last ? ASN1_INTEGER_to_BN(last, NULL) : BN_new();
-    bool is_raised = number && BN_add_word(number, 1) &&
-                     (BN_get_word(number) >= (BN_ULONG)entries ||
-                      BN_set_word(number, (BN_ULONG)entries));
+    bool is_raised =
+        number && BN_add_word(number, 1) &&
+        (BN_get_word(number) >= (BN_ULONG)entries || BN_set_word(number, (BN_ULONG)entries));
     ASN1_INTEGER *next = is_raised ? BN_to_ASN1_INTEGER(number, NULL) : NULL;
     bool set = next && X509_CRL_add1_ext_i2d(crl, NID_crl_number, next, 0, 0) == 1;
 
@@ -396,8 +396,7 @@ int crl_new(const struct authority *authority, X509_CRL *previous, const struct 
     _cleanup_(crl_free) X509_CRL *crl = X509_CRL_new();
     ASN1_TIME *now = X509_gmtime_adj(NULL, 0);
     bool made = crl && now && X509_CRL_set_version(crl, X509_CRL_VERSION_2) &&
-                set_crl_issuer(crl, authority->certificate) &&
-                X509_CRL_set1_lastUpdate(crl, now) &&
+                set_crl_issuer(crl, authority->certificate) && X509_CRL_set1_lastUpdate(crl, now) &&
                 X509_CRL_set1_nextUpdate(crl, X509_get0_notAfter(authority->certificate)) &&
                 set_entries(crl, previous, change) && set_crl_number(crl, previous) &&
                 X509_CRL_sign(crl, authority->key, hash_for(authority->key));

@@ -320,8 +320,8 @@ int signer_revoke(struct signer *signer, const struct buffer *set, struct failur
 
     signer_collect_revoked(signer, &all);
     for (size_t i = 0; i < revoked_set_count(set); i++)
-        is_news |= revoked_set_at(set, i)->date >
-                   revoked_set_date(&all, revoked_set_at(set, i)->serial);
+        is_news |=
+            revoked_set_at(set, i)->date > revoked_set_date(&all, revoked_set_at(set, i)->serial);
     if (!is_news)
         return 0;
     buffer_append(&all, set->data, set->size);
