@@ -31,6 +31,7 @@ case-sensitive. Other unknown keys cause a warning. *raftkvd --check-config* _NA
 
 A size is a number of bytes with an optional suffix B, K, M, G or T (base 1024). A time span is one or more numbers with
 a unit (ms, s, min, h, d), as in _1min 30s_. A number without a unit means seconds.
+A span that people may mean otherwise, such as _1h30_ or _1 000_, is refused.
 
 Changes require a restart, unless the description of the key mentions a reload (*systemctl reload raftkv.target*).
 

@@ -626,7 +626,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	If _COMMAND_ is given, it runs once per change, in order, and the changes are not printed:
 
 	```
-	raftkvctl watch --prefix=hosts/ -- sh -c 'echo "$RAFTKV_KEY is now $RAFTKV_VALUE"'
+	raftkvctl watch --prefix=hosts/ -- sh -c 'printf "%s\\n" "$RAFTKV_KEY is now $RAFTKV_VALUE"'
 	```
 
 	Its environment contains RAFTKV_EVENT (*put* or *delete*), RAFTKV_REVISION, RAFTKV_KEY, RAFTKV_VALUE and RAFTKV_PREVIOUS.

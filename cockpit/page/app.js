@@ -62,7 +62,7 @@ function notices() {
 
     return [
         selected !== status.Name && alert("warning", `${selected} is unavailable`,
-            h("p", `This page uses ${status.Name}, a member of the same cluster, until it returns.`)),
+            h("p", `This page uses ${status.Name}, a member of the same cluster.`)),
         !status.Leader && alert("danger", "No leader",
             h("p", "Nothing can be changed here until this node reaches a majority of the voters. ",
                 `The data shown is from ${status.Name}, and may be out of date.`)),

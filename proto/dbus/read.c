@@ -40,6 +40,23 @@ static int read_dictionary(const struct reader *reader, const char *where, Proto
 
 /* ---- single values ---- */
 
+/* sd_bus_message_read_array() refuses a message in the other byte order, even for bytes. */
+static int read_bytes_singly(sd_bus_message *message, ProtobufCBinaryData *ret) {
+    _cleanup_(buffer_deinit) struct buffer bytes = BUFFER_NULL;
+    int r = sd_bus_message_enter_container(message, SD_BUS_TYPE_ARRAY, "y");
+    uint8_t byte;
+
+    while (r > 0 && (r = sd_bus_message_read_basic(message, SD_BUS_TYPE_BYTE, &byte)) > 0)
+        buffer_append(&bytes, &byte, 1);
+    if (r == 0)
+        r = sd_bus_message_exit_container(message);
+    if (r < 0)
+        return r;
+    if (bytes.size > 0)
+        *ret = (ProtobufCBinaryData){.data = xmemdup(bytes.data, bytes.size), .len = bytes.size};
+    return 0;
+}
+
 static int read_bytes(sd_bus_message *message, ProtobufCBinaryData *ret) {
     const void *data = NULL;
     const char *text;
@@ -57,6 +74,8 @@ static int read_bytes(sd_bus_message *message, ProtobufCBinaryData *ret) {
         size = strlen(text);
     } else {
         r = sd_bus_message_read_array(message, SD_BUS_TYPE_BYTE, &data, &size);
+        if (r == -EOPNOTSUPP)
+            return read_bytes_singly(message, ret);
         if (r < 0)
             return r;
     }

@@ -41,6 +41,7 @@ lib_base = static_library(
     'progress.c',
     'resolver.c',
     'saved_endpoints.c',
+    'shell.c',
     'spelling.c',
     'store_text.c',
     'temporary.c',

@@ -15,8 +15,11 @@
 /* ---- time spans ---- */
 
 double seconds_parse(const char *text) {
+    _cleanup_free_ char *doubt = time_span_doubt(text);
     double seconds = 0;
 
+    if (doubt)
+        return 0;
     do {
         char *end;
         double number, unit;
@@ -116,7 +119,10 @@ bool point_parse(const char *text, int64_t now, struct point *ret) {
 char *point_explain(const char *text, int64_t now) {
     const char *problem = NULL;
     int64_t time = parse_time(text, now, &problem);
+    _cleanup_free_ char *doubt =
+        time <= 0 && (*text == '-' || strcasestr(text, " ago")) ? time_span_doubt(text) : NULL;
 
+    problem = problem ?: doubt;
     if (problem)
         return xasprintf("\"%s\" %s.", text, problem);
     if (time <= now + 1)

@@ -30,7 +30,7 @@ bool point_parse(const char *text, int64_t now, struct point *ret);
 char *point_explain(const char *text, int64_t now);
 
 /* Parses a time span, which is a number of seconds, or numbers with units such as "1min 30s".
- * Returns the seconds, or 0 if the text is invalid. */
+ * Returns the seconds, or 0 if the text is invalid, or time_span_doubt() doubts it. */
 double seconds_parse(const char *text);
 
 struct moment_text {

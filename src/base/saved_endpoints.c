@@ -10,13 +10,13 @@
 #include "base/file.h"
 #include "base/starts_with.h"
 #include "base/text_join.h"
+#include "base/utf8.h"
 
 #define ENDPOINTS_FIRST_LINE "# Created by \"raftkvctl join\".\n"
 #define MEMBERS_FIRST_LINE \
     "# Created by raftkvctl, for the case that this machine's node is down.\n"
 #define SETTING "Endpoints"
 #define COMMENT "# Members"
-#define BYTE_ORDER_MARK "\xEF\xBB\xBF"
 #define BLANKS " \t"
 
 enum { FILE_SIZE_MAX = 64 * 1024 };
@@ -91,8 +91,7 @@ char *endpoint_list_spread(const char *earlier, const char *members) {
 static bool has_first_line(const char *text, const char *line) {
     size_t length = strlen(line) - strlen("\n");
 
-    if (starts_with(text, BYTE_ORDER_MARK))
-        text += strlen(BYTE_ORDER_MARK);
+    text = utf8_skip_bom(text);
     return strncmp(text, line, length) == 0 &&
            text[length + strspn(text + length, BLANKS "\r")] == '\n';
 }

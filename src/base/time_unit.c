@@ -4,6 +4,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/memory.h"
+
+#define DIGITS "0123456789"
 #define SECOND UINT64_C(1000000)
 #define DAY (SECOND * 24 * 3600)
 #define YEAR (DAY * 1461 / 4)
@@ -37,4 +40,39 @@ uint64_t time_unit_take(const char **text) {
                 return units[i].microseconds;
             }
     return 0;
+}
+
+/* Returns the unit that people leave out after a number of `unit`, or NULL if that is the second.
+ */
+static const char *unit_below(uint64_t unit) {
+    if (unit <= SECOND)
+        return "ms";
+    return unit < 3600 * SECOND ? NULL : unit < DAY ? "min" : unit == DAY ? "h" : "d";
+}
+
+char *time_span_doubt(const char *text) {
+    uint64_t previous = 0;
+
+    for (const char *at = text + strcspn(text, DIGITS); *at; at += strcspn(at, DIGITS)) {
+        const char *end = at + strspn(at, DIGITS "."), *letters = end + strspn(end, " \t");
+        const int size = (int)(end - text);
+        const char *next;
+        uint64_t unit;
+
+        at = letters;
+        unit = time_unit_take(&at);
+        next = at + strcspn(at, DIGITS);
+        if (unit == 0)
+            return NULL;
+        if (at == letters + 1 && *letters == 'M')
+            return xasprintf("may mean %.*smin%s or %.*smonths%s", size, text, at, size, text, at);
+        if (at == letters && *next)
+            return xasprintf("may mean %.*s%s or the sum %.*ss %s", size, text, next, size, text,
+                             next);
+        if (at == letters && previous > 0 && unit_below(previous))
+            return xasprintf("may mean %.*s%s or %.*ss", size, text, unit_below(previous), size,
+                             text);
+        previous = unit;
+    }
+    return NULL;
 }

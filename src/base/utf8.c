@@ -40,6 +40,13 @@ bool utf8_is_text(const uint8_t *data, size_t size) {
     return true;
 }
 
+bool utf16_is_likely(const void *start, size_t size) {
+    const uint8_t *bytes = start;
+
+    return size >= 2 && ((bytes[0] == 0xff && bytes[1] == 0xfe) ||
+                         (bytes[0] == 0xfe && bytes[1] == 0xff) || !bytes[0] != !bytes[1]);
+}
+
 const char *utf8_skip_bom(const char *text) {
     return starts_with(text, UTF8_BOM) ? text + strlen(UTF8_BOM) : text;
 }

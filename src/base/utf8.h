@@ -16,5 +16,8 @@ bool utf8_is_text(const uint8_t *data, size_t size);
 
 /* The byte order mark that some editors write at the start of a file. */
 #define UTF8_BOM "\xef\xbb\xbf"
+/* Whether a file that starts with these bytes looks like UTF-16: it has that byte order mark, or
+ * exactly one of its first two bytes is NUL. */
+bool utf16_is_likely(const void *start, size_t size);
 /* Returns the text after a leading byte order mark, or all of it. */
 const char *utf8_skip_bom(const char *text);

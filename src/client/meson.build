@@ -91,6 +91,7 @@ lib_client = static_library(
     'output/safe_stream.c',
     'output/secrets.c',
     'output/spooled_stream.c',
+    'output/suggestion.c',
     'output/table.c',
     'output/text.c',
     'output/unified.c',

@@ -32,6 +32,7 @@
 #include "client/core/point.h"
 #include "client/output/safe_stream.h"
 #include "client/output/secrets.h"
+#include "client/output/suggestion.h"
 #include "client/pull/unit_settings.h"
 #include "client/settings/former_member.h"
 #include "client/settings/settings.h"
@@ -133,6 +134,26 @@ static bool needs_openssl(const struct arguments *arguments) {
            (arguments->flags & COMMAND_HASHES);
 }
 
+static void keep_route_in_suggestions(const struct arguments *arguments) {
+    const struct {
+        enum option_id id;
+        const char *value;
+    } options[] = {
+        {OPTION_CONFIG, arguments->config}, {OPTION_ENDPOINTS, arguments->endpoints},
+        {OPTION_BUS, arguments->bus},       {OPTION_NODE, arguments->node},
+        {OPTION_CACERT, arguments->cacert}, {OPTION_CERT, arguments->cert},
+        {OPTION_KEY, arguments->key},       {OPTION_USER, arguments->user},
+        {OPTION_PASSWORD_FILE, arguments->password_file},
+    };
+
+    for (size_t i = 0; i < sizeof options / sizeof *options; i++)
+        if (arguments->given[options[i].id])
+            suggestion_keep_option(option_name(options[i].id), options[i].value);
+    suggestion_keep_variable("RAFTKV_CONFIG");
+    suggestion_keep_variable("RAFTKV_ENDPOINTS");
+    suggestion_keep_variable("RAFTKV_TLS");
+}
+
 static int dispatch(struct invocation *invocation, struct arguments *arguments,
                     struct route *route) {
     struct failure failure;
@@ -154,6 +175,7 @@ static int dispatch(struct invocation *invocation, struct arguments *arguments,
     if (status != 0)
         return status;
     invocation->output = output_standard(arguments->json);
+    keep_route_in_suggestions(arguments);
     if (!(arguments->flags & COMMAND_LOCAL))
         take_local_authority(arguments);
     status = route_resolve(invocation, arguments, route);

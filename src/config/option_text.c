@@ -5,6 +5,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/utf8.h"
+
 static char *skip_blanks(char *text) {
     while (isspace((unsigned char)*text))
         text++;
@@ -41,8 +43,7 @@ static const char *read_quoted(char *text, char **ret_value) {
 
 /* Returns why the path may include text that was not meant to be part of it, or NULL. */
 static const char *doubt_path(char *path) {
-    static const char *const unseen[] = {"\xC2\xA0", "\xE2\x80\x8B", "\xE2\x80\xAF",
-                                         "\xEF\xBB\xBF"};
+    static const char *const unseen[] = {"\xC2\xA0", "\xE2\x80\x8B", "\xE2\x80\xAF", UTF8_BOM};
     size_t length = strlen(path);
 
     if (*find_comment(path, "#"))

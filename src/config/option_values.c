@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/memory.h"
 #include "base/time_unit.h"
 #include "config/options.h"
 
@@ -112,8 +113,11 @@ static int take_fraction(const char **text, uint64_t *ret_millionths) {
 }
 
 int span_parse(const char *text, uint64_t *ret_ms) {
+    _cleanup_free_ char *doubt = time_span_doubt(text);
     uint64_t total = 0;
 
+    if (doubt)
+        return -EINVAL;
     skip_blanks(&text);
     do {
         uint64_t whole, millionths = 0, unit, part;

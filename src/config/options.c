@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/escape.h"
 #include "base/memory.h"
+#include "base/time_unit.h"
 #include "config/option_values.h"
 #include "config/parser.h"
 #include "tls/tls.h"
@@ -192,12 +193,16 @@ static struct config_key describe_key(size_t index) {
 static bool set_key(void *options, size_t index, const char *value,
                     char ret_allowed[static CONFIG_ALLOWED_SIZE]) {
     const struct option_key *key = &option_keys[index];
+    _cleanup_free_ char *doubt = key->type == OPTION_SPAN ? time_span_doubt(value) : NULL;
 
     if (!*value) {
         preset(options, key);
         return true;
     }
-    option_allowed(key, ret_allowed, CONFIG_ALLOWED_SIZE);
+    if (doubt)
+        snprintf(ret_allowed, CONFIG_ALLOWED_SIZE, "a clear time span, but this %s", doubt);
+    else
+        option_allowed(key, ret_allowed, CONFIG_ALLOWED_SIZE);
     return value_set(options, key, value) == 0;
 }
 

@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "base/shortage.h"
 #include "base/spelling.h"
+#include "base/utf8.h"
 #include "config/option_text.h"
 
 #define NO_KEY SIZE_MAX
@@ -271,13 +272,6 @@ static ssize_t read_line(struct reader *reader) {
     return length || ended ? (ssize_t)length : -1;
 }
 
-/* Whether the text looks like UTF-16: it starts with a byte order mark, or exactly one of its first
- * two bytes is NUL. */
-static bool is_utf16(const char *text, size_t length) {
-    return length >= 2 && (memcmp(text, "\xFF\xFE", 2) == 0 || memcmp(text, "\xFE\xFF", 2) == 0 ||
-                           !text[0] != !text[1]);
-}
-
 static void parse_section(struct reader *reader, char *text) {
     char *end = strchr(text, ']'), *rest;
 
@@ -314,7 +308,6 @@ static void parse_key(struct reader *reader, char *text) {
 
 /* Parses the line in reader->text. Returns false if the rest of the file cannot be parsed. */
 static bool take_line(struct reader *reader, size_t length) {
-    static const char byte_order_mark[] = "\xEF\xBB\xBF";
     char *text = reader->text;
 
     if (reader->size > FILE_SIZE_MAX) {
@@ -322,7 +315,7 @@ static bool take_line(struct reader *reader, size_t length) {
                       "the file is larger than the limit of %d bytes", FILE_SIZE_MAX);
         return false;
     }
-    if (reader->line == 1 && is_utf16(text, length)) {
+    if (reader->line == 1 && utf16_is_likely(text, length)) {
         config_report(reader->parser, LOG_ERR, reader->file, 0,
                       "the file is written in UTF-16; save it as UTF-8");
         return false;
@@ -337,8 +330,8 @@ static bool take_line(struct reader *reader, size_t length) {
                       "the line contains a NUL byte");
         return true;
     }
-    if (reader->line == 1 && strncmp(text, byte_order_mark, 3) == 0)
-        text += 3;
+    if (reader->line == 1)
+        text += utf8_skip_bom(text) - text;
     while (isspace((unsigned char)*text))
         text++;
     if (*text == '[')

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/environment.h"
 #include "base/file.h"
+#include "base/shell.h"
 #include "base/shortage.h"
 #include "tls/private.h"
 #include "tls/usable.h"
@@ -32,10 +33,13 @@ int tls_read_file(const char *path, bool secret, struct buffer *text, struct fai
     if (r < 0)
         return failure_set(failure, is_shortage(r) ? ERROR_UNAVAILABLE : ERROR_INVALID_ARGUMENT,
                            "Cannot read %.300s: %s.", path, strerror(-r));
-    if (exposed)
+    if (exposed) {
+        _cleanup_free_ char *word = shell_word(path);
+
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%.200s holds a key that every user can read. Run: chmod o= %.200s",
-                           path, path);
+                           "%.200s holds a key that every user can read. Run: chmod o= %s", path,
+                           word);
+    }
     return 0;
 }
 

@@ -12,7 +12,7 @@ import cockpit_server
 from cockpit_page import Page, chromium
 from lib import load
 from lib.certificates import client_context
-from lib.cluster import make_directory
+from lib.cluster import RAFTKVCTL, make_directory, run
 from lib.damage import lose_keys
 from lib.faults import FAILING_DISK, damaged_member_behind_proxy
 from lib.rollouts import INCOMPLETE, Fleet
@@ -201,7 +201,7 @@ def test_markup_is_shown_as_text(page, client):
 
 def test_binary_and_large_data_are_not_altered(page, client):
     key, shown, large = b"bin/\0\xff\\x41\xe2\x80\xae", r"\x00\xff\\x41\xe2\x80\xae", b"123 " * 2**20
-    client.put(key, b"a\r\n")
+    client.put(key, b"a\n\r")
     client.put(b"bin/large", large)
     page.go("keys", prefix="bin/")
     page.lists("Keys", "Size", ["3 B", "4 MiB"])
@@ -212,13 +212,50 @@ def test_binary_and_large_data_are_not_altered(page, client):
     page.shows("Invalid hexadecimal value")
     page.find("textarea").send_keys(Keys.END, "e")
     page.confirm("Save")
-    assert client.get(key) == b"a\r\n\xfe"
+    assert client.get(key) == b"a\n\r\xfe"
 
     page.go("key", key="bin/large")
     page.shows("This is the first 64 KiB")
     assert not page.find("button[data-key=Edit]").is_enabled()
     page.click("Download")
     page.wait("the value is saved", lambda: (page.downloads / "large").read_bytes() == large)
+
+
+def test_text_keeps_its_line_ends_and_is_not_discarded_by_escape(page, client):
+    client.put(b"dos", b"one\r\ntwo\r\n")
+    page.go("key", key="dos")
+    page.shows("shown as text")
+    page.click("Edit")
+    page.find("textarea").send_keys(Keys.CONTROL, Keys.END)
+    page.find("textarea").send_keys("three", Keys.ENTER, Keys.ESCAPE)
+    page.shows("Choose Cancel to discard", "dialog")
+    page.confirm("Save")
+    assert client.get(b"dos") == b"one\r\ntwo\r\nthree\r\n"
+
+
+def test_saving_a_key_that_has_expired_warns_that_it_will_not_expire_again(page, client):
+    lease = client.call("grant_lease", ttl_ms=600000).lease
+    client.call("put", key=b"session", value=b"a", lease=lease)
+    page.go("key", key="session")
+    page.click("Edit")
+    client.call("revoke_lease", lease=lease)
+    page.submit("Save")
+    page.shows("so it never expires", "dialog")
+    page.confirm("Cancel")
+
+
+def test_the_command_for_a_large_version_restores_it(page, cluster, client):
+    key, large = b"big/it's \xff", b"x" * 70000
+    client.put(key, large)
+    revision = client.call("get", key=key).item.modify_revision
+    client.delete(key)
+    page.go("key", key=r"big/it's \xff")
+    page.click(f"Restore revision {revision}")
+    page.shows("raftkvctl revert", "dialog")
+    command = page.text("dialog pre").replace("raftkvctl revert", f"{RAFTKVCTL} revert --yes")
+    run("sh", "-c", command, variables={"DBUS_SYSTEM_BUS_ADDRESS": cluster.bus.address}, check=True)
+    page.confirm("Close")
+    assert client.get(key) == large
 
 
 def test_a_long_key_is_shortened_in_lists_and_whole_on_its_page(page, client):

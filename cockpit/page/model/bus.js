@@ -13,6 +13,13 @@ export class BusError extends Error {
     }
 }
 
+// Returns a handler for catch() that turns a lack of permission into `result`.
+export const unlessDenied = result => error => {
+    if (!error.denied)
+        throw error;
+    return result;
+};
+
 // A node sends only unsigned integers, but the bridge of Cockpit 287 prints them as signed.
 function parse(text) {
     const isExact = token => token[0] === "\"" || (token[0] !== "-" && Number.isSafeInteger(Number(token)));

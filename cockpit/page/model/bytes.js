@@ -15,13 +15,14 @@ export function fromText(text) {
     return Array.from(new TextEncoder().encode(text), byte => String.fromCharCode(byte)).join("");
 }
 
-// Decodes UTF-8, or returns null for binary data. A value with a carriage return counts as binary, because a text
-// area would drop that character.
+// Decodes UTF-8, or returns null for binary data. A text area turns carriage returns into line feeds, so they count
+// as text only if all lines end with CRLF.
 export function toText(bytes) {
     try {
         const text = decoder.decode(toArray(bytes));
+        const lines = /(^|[^\r])\n/.test(text) ? text : text.replaceAll("\r\n", "\n");
 
-        return /[^\P{Cc}\n\t]/u.test(text) ? null : text;
+        return /[^\P{Cc}\n\t]/u.test(lines) ? null : text;
     } catch {
         return null;
     }
@@ -43,6 +44,16 @@ export function fromEscaped(text = "") {
     return fromText(text).replace(/\\(?:\\|x([0-9a-fA-F]{2}))/g, (_, digits) => digits ? parseByte(digits) : "\\");
 }
 
+// Returns one word for a POSIX shell.
+export function toShellWord(bytes) {
+    const octal = byte => `\\${byte.charCodeAt(0).toString(8).padStart(3, "0")}`;
+    const [, start, newlines] = bytes.match(/^(.*?)(\n*)$/s); // a substitution drops final newlines
+
+    if (/^[ -~]*$/.test(bytes))
+        return `'${bytes.replaceAll("'", "'\\''")}'`;
+    return `"$(printf '${start.replace(/[^\w/.]/g, octal)}')${newlines}"`;
+}
+
 export function toHex(bytes) {
     return Array.from(bytes, (byte, i) => hexByte(byte) + (i % 16 === 15 ? "\n" : " ")).join("").trimEnd();
 }
@@ -55,11 +66,11 @@ export function fromHex(text) {
     return digits.replace(/../g, parseByte);
 }
 
-// Returns the first `size` bytes or slightly fewer, without splitting a UTF-8 sequence.
+// Returns the first `size` bytes or slightly fewer, without splitting a UTF-8 sequence or a CRLF.
 export function head(bytes, size) {
     let end = size;
 
     while (end > size - 3 && (bytes.charCodeAt(end) & 0xc0) === 0x80)
         end--;
-    return bytes.slice(0, end);
+    return bytes.slice(0, bytes.startsWith("\r\n", end - 1) ? end - 1 : end);
 }

@@ -5,8 +5,12 @@ import { ROWS, addValues } from "./browse.js";
 const LEASES = 20;
 const CONTENDERS = 500;
 const KEYS_MAX_AGE_MS = 10000;
+const OWN_PREFIXES = ["elections/", "locks/"];
 
 const folderOf = key => key.slice(0, key.lastIndexOf("/") + 1);
+const isOwn = key => OWN_PREFIXES.some(prefix => key.startsWith(prefix));
+const endsWithHex = (key, id) => key.endsWith(`/${BigInt.asIntN(64, BigInt(id)).toString(16)}`);
+const isOfLock = ({ key, lease }) => lease && (isOwn(key) || key.endsWith(`/${lease}`) || endsWithHex(key, lease));
 
 export async function readLease(node, id, from = "") {
     const { leases: [lease], next_key: next } = await node.request("KV.ListLeases", { lease: id, keys_from: from });
@@ -43,11 +47,17 @@ export async function listLeases(node, from, known) {
 // Returns the prefixes below which to look for locks. raftkv's clients use two fixed prefixes. etcd's clients use any
 // name, and end the key with the lease ID in hexadecimal.
 export function lockPrefixes(leases) {
-    const etcd = leases.flatMap(({ id, keys }) =>
-        keys.filter(key => key.endsWith(`/${BigInt.asIntN(64, BigInt(id)).toString(16)}`)).map(folderOf));
-    const all = [...new Set(["elections/", "locks/", ...etcd])].slice(0, ROWS);
+    const etcd = leases.flatMap(({ id, keys }) => keys.filter(key => endsWithHex(key, id)).map(folderOf));
+    const all = [...new Set([...OWN_PREFIXES, ...etcd])].slice(0, ROWS);
 
     return all.filter(prefix => !all.some(other => other !== prefix && prefix.startsWith(other)));
+}
+
+// What a person has entered may be a prefix, or the name of a lock or an election.
+export function prefixesOfName(name) {
+    const coversOwn = isOwn(name) || OWN_PREFIXES.some(prefix => prefix.startsWith(name));
+
+    return coversOwn ? [name] : [name, ...OWN_PREFIXES.map(prefix => `${prefix}${name.replace(/\/?$/, "/")}`)];
 }
 
 // Keys are read oldest first, so the holders are correct even if the list is incomplete.
@@ -65,7 +75,7 @@ export async function listLocks(node, prefixes) {
         });
 
         incomplete = incomplete || page.more;
-        for (const item of page.items) {
+        for (const item of page.items.filter(isOfLock)) {
             const name = folderOf(item.key);
 
             if (found.has(name))

@@ -8,6 +8,10 @@ export function failure(error) {
         return alert("danger", "Permission denied", h("p", error.message), h("p", ACCESS_HINT));
     if (["Disconnected", "NoReply"].includes(error.code))
         return alert("warning", "The node did not respond", h("p", "The request may or may not have taken effect."));
+    if (error.code === "ConfigurationConflict") {
+        return alert("warning", "The members have changed since this dialog was opened",
+            h("p", "Nothing was changed. Close the dialog, and check the members again."));
+    }
     return alert("danger", error.message);
 }
 
@@ -31,6 +35,13 @@ export class Dialog {
         this.element = h("dialog", { "aria-label": title },
             h("form", { onsubmit }, h("h2", title), body, this.status, h("div.actions", this.confirm, this.cancel)));
         this.element.addEventListener("close", () => this.element.remove());
+        this.element.addEventListener("input", () => { this.hasInput = true; });
+        this.element.addEventListener("cancel", event => {
+            if (!this.hasInput)
+                return;
+            event.preventDefault();
+            this.show(alert("warning", "Choose Cancel to discard what you have entered"));
+        });
         this.open();
     }
 

@@ -1,6 +1,6 @@
 // Dialogs that write a key. Each write is conditional on the version that the user has seen.
 
-import { fromEscaped, fromHex, fromText, toEscaped, toHex, toText } from "../model/bytes.js";
+import { fromEscaped, fromHex, fromText, toEscaped, toHex, toShellWord, toText } from "../model/bytes.js";
 import { Dialog, failure } from "../ui/dialog.js";
 import { h } from "../ui/dom.js";
 import { code, count, size, valueBlock } from "../ui/format.js";
@@ -17,6 +17,12 @@ function conflict(base, current) {
         h("p", `Nothing was changed. This is its value at revision ${current.modified}:`), valueBlock(current.value));
 }
 
+// Warns if `version` had a lease, and a write on top of `current` keeps none.
+function lostLease(version, current) {
+    return Boolean(version && version.lease) && !(current && current.lease) &&
+        alert("warning", "This version had a lease", h("p", "The written key has none, so it never expires."));
+}
+
 // Resolves to false if the condition of a write did not hold.
 function succeeds(write) {
     return write.then(() => true, error => {
@@ -30,22 +36,29 @@ function valueEditor(value, onError) {
     const text = toText(value);
     const area = h("textarea", { name: "value", rows: 8, spellcheck: "false" }, text === null ? toHex(value) : text);
     const hex = h("input", { type: "checkbox", checked: text === null });
+    const crlf = h("input", { type: "checkbox", name: "crlf", checked: Boolean(text) && text.includes("\r") });
+    const readText = () => fromText(crlf.checked ? area.value.replaceAll("\n", "\r\n") : area.value);
 
+    // The text area drops the carriage returns of pasted text too.
+    area.onpaste = ({ clipboardData }) => {
+        crlf.checked = crlf.checked || clipboardData.getData("text").includes("\r\n");
+    };
     hex.onchange = () => {
         try {
-            const converted = hex.checked ? toHex(fromText(area.value)) : toText(fromHex(area.value));
+            const converted = hex.checked ? toHex(readText()) : toText(fromHex(area.value));
 
             if (converted === null)
                 throw new Error("This value is binary, and can only be edited as hexadecimal.");
             area.value = converted;
+            crlf.checked = converted.includes("\r");
         } catch (error) {
             hex.checked = true;
             onError(error);
         }
     };
     return {
-        fields: [field("Value", area), h("label", hex, " Hexadecimal")],
-        read: () => hex.checked ? fromHex(area.value) : fromText(area.value),
+        fields: [field("Value", area), h("label", hex, " Hexadecimal"), h("label", crlf, " Lines end with CRLF")],
+        read: () => hex.checked ? fromHex(area.value) : readText(),
     };
 }
 
@@ -70,34 +83,46 @@ export function editKey(context, name, item, initial = "") {
             if (await succeeds(context.node.put(key, value, base)))
                 return true;
             seen.set(key, await context.node.get(key, { stale: false }));
-            dialog.show(conflict(base, seen.get(key)));
+            dialog.show(conflict(base, seen.get(key)), lostLease(item, seen.get(key)));
             dialog.confirm.textContent = "Save anyway";
             return false;
         },
     });
 }
 
+function showRestoreCommand({ node }, key, { modified }) {
+    const command = `raftkvctl revert --bus=system --node=${node.name} --to=${modified} -- ${toShellWord(key)}`;
+
+    new Dialog({
+        title: `Restore the value of revision ${modified}`,
+        body: [h("p", `This page cannot write more than ${size(EDIT_MAX)}. Run this on the machine:`), h("pre", command)],
+    });
+}
+
 // Opens a dialog that writes the value of `version` back to the key. `item` is the key's current version. If `item` is
 // null, `modified` is the revision at which the key was deleted.
-export function restoreVersion({ node }, { key, item, modified }, version) {
+export function restoreVersion(context, { key, item, modified }, version) {
     let base = item;
-    let write = item ? () => node.put(key, version.value, base) : () => node.recreate(key, version.value, modified);
+    let write = node => item ? node.put(key, version.value, base) : node.recreate(key, version.value, modified);
 
+    if (version.value.length > EDIT_MAX) {
+        showRestoreCommand(context, key, version);
+        return;
+    }
     new Dialog({
         title: `Restore the value of revision ${version.modified}?`,
         action: "Restore",
         body: [
             h("p", code(key)),
             valueBlock(version.value),
-            Boolean(version.lease) && !(item && item.lease) &&
-                alert("warning", "This version had a lease", h("p", "The restored key has none, so it never expires.")),
+            lostLease(version, item),
         ],
         async submit(_, dialog) {
-            if (await succeeds(write()))
+            if (await succeeds(write(context.node)))
                 return true;
-            base = await node.get(key, { stale: false });
-            write = () => node.put(key, version.value, base);
-            dialog.show(conflict(item, base));
+            base = await context.node.get(key, { stale: false });
+            write = node => node.put(key, version.value, base);
+            dialog.show(conflict(item, base), Boolean(item && item.lease) && lostLease(version, base));
             dialog.confirm.textContent = "Restore anyway";
             return false;
         },

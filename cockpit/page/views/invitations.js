@@ -37,8 +37,8 @@ function showToken({ token, invitation: { kind, name, expires } }) {
     });
 }
 
-export function invite({ node }, kind) {
-    const submit = async ({ invited, roles, validity }) => showToken(await node.createInvitation(
+export function invite(context, kind) {
+    const submit = async ({ invited, roles, validity }) => showToken(await context.node.createInvitation(
         kind, invited.value.trim(), roles ? roles.value.split(/[\s,]+/).filter(Boolean) : [], Number(validity.value)));
 
     new Dialog({
@@ -56,7 +56,7 @@ export function invite({ node }, kind) {
     });
 }
 
-function revoke({ node }, { id, name, kind, state }) {
+function revoke(context, { id, name, kind, state }) {
     const yielded = kind === "node" ? "the CA's key" : "a certificate";
 
     new Dialog({
@@ -66,7 +66,7 @@ function revoke({ node }, { id, name, kind, state }) {
         body: h("p", state === "used"
             ? `Its token has already been used to obtain ${yielded}, which stays valid.`
             : "Its token will no longer work."),
-        submit: () => node.revokeInvitation(id),
+        submit: () => context.node.revokeInvitation(id),
     });
 }
 

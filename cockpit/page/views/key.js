@@ -75,7 +75,7 @@ function historyCard(context, data) {
             Value: version => !version.deleted && preview(version.value),
             Size: version => !version.deleted && size(version.value.length),
             Actions: version => !version.deleted && [
-                !(item && item.modified === version.modified) && version.value.length <= EDIT_MAX &&
+                !(item && item.modified === version.modified) &&
                     action("Restore", version, () => restoreVersion(context, data, version),
                         !context.status.Leader),
                 action("View", version, () => showVersion(version)),

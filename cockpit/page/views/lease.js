@@ -1,5 +1,6 @@
 // One lease and its keys.
 
+import { unlessDenied } from "../model/bus.js";
 import { fromEscaped, toEscaped } from "../model/bytes.js";
 import { readLease } from "../model/leases.js";
 import { Dialog } from "../ui/dialog.js";
@@ -10,10 +11,13 @@ import { button, card, details, emptyState, pager, table } from "../ui/widgets.j
 export const tab = "locks";
 
 export function load({ node }, options) {
-    return readLease(node, BigInt(options.id), fromEscaped(options.from)).catch(error => {
+    return readLease(node, BigInt(options.id), fromEscaped(options.from)).catch(async error => {
         if (error.code !== "NotFound")
             throw error;
-        return { ended: true };
+        // To other users than administrators, the node denies that a lease of someone else exists.
+        const denied = await node.request("KV.ListLeases", { limit: 1 }).then(() => false, unlessDenied(true));
+
+        return { ended: true, denied };
     });
 }
 
@@ -28,6 +32,8 @@ function revoke(context, id) {
 }
 
 export function render(context, lease) {
+    if (lease.denied)
+        return emptyState("lock", "Permission denied", "You may see only your own leases, while they last.");
     if (lease.ended)
         return emptyState("lock", "The lease has ended", link("Show all leases", "locks"));
     return card(`Lease ${lease.id}`,

@@ -1,7 +1,8 @@
 // Singletons, locks and elections with their holders, and the list of leases.
 
+import { unlessDenied } from "../model/bus.js";
 import { fromEscaped, toEscaped } from "../model/bytes.js";
-import { listLeases, listLocks, lockPrefixes } from "../model/leases.js";
+import { listLeases, listLocks, lockPrefixes, prefixesOfName } from "../model/leases.js";
 import { listEnabled, listSingletons } from "../model/singletons.js";
 import { h } from "../ui/dom.js";
 import { NONE, count, duration, keyLink, leaseLink, link, prefixLink, preview } from "../ui/format.js";
@@ -13,14 +14,11 @@ export const takesPrefix = true;
 export async function load({ node, status }, options, previous) {
     const page = status.Leader
         ? await listLeases(node, BigInt(options.from || 0), previous ? previous.leases : [])
+            .catch(unlessDenied({ leases: [], denied: true }))
         : { leases: [] };
-    const prefixes = options.prefix ? [fromEscaped(options.prefix)] : lockPrefixes(page.leases);
+    const prefixes = options.prefix ? prefixesOfName(fromEscaped(options.prefix)) : lockPrefixes(page.leases);
     const enabled = previous ? previous.enabled : await listEnabled();
-    const singletons = await listSingletons(node, enabled).catch(error => {
-        if (!error.denied)
-            throw error;
-        return [];
-    });
+    const singletons = await listSingletons(node, enabled).catch(unlessDenied([]));
 
     return { ...page, enabled, singletons, ...await listLocks(node, prefixes) };
 }
@@ -28,7 +26,7 @@ export async function load({ node, status }, options, previous) {
 // etcd's locks have no value, so only the key identifies their holder.
 const holderLink = ({ key, value }) => value ? link(preview(value), "key", { key: toEscaped(key) }) : keyLink(key);
 
-export function render({ status }, { singletons, locks, incomplete, leases, next }, options) {
+export function render({ status }, { singletons, locks, incomplete, leases, next, denied }, options) {
     const holders = new Map(locks.map(({ holder }) => [holder.lease, holder]));
 
     return [
@@ -57,7 +55,8 @@ export function render({ status }, { singletons, locks, incomplete, leases, next
                 Keys: ({ keys, key_count: total }) => keys.length > 0
                     ? [keyLink(keys[0]), total > 1 && ` and ${count(total - 1)} more`]
                     : count(total),
-            }, status.Leader ? "There are no leases." : "Leases cannot be listed without a leader."),
+            }, denied ? "Only administrators may list the leases."
+                : status.Leader ? "There are no leases." : "Leases cannot be listed without a leader."),
             pager(next)),
     ];
 }

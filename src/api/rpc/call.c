@@ -100,6 +100,11 @@ const char *rpc_metadata(const struct rpc_call *call, const char *name) {
     return http_request_header(call->stream, prefixed);
 }
 
+void rpc_set_expendable(struct rpc_call *call, bool is_expendable) {
+    if (call->stream)
+        http_set_expendable(call->stream, is_expendable);
+}
+
 void rpc_pause(struct rpc_call *call) {
     call->paused = true;
 }

@@ -236,25 +236,24 @@ static int decode_message(struct decoder *decoder, const ProtobufCMessageDescrip
 
 int json_to_message(const ProtobufCMessageDescriptor *type, struct bytes text, struct arena *arena,
                     ProtobufCMessage **ret, struct failure *failure) {
-    struct json_tokener *tokener = json_tokener_new_ex(RPC_JSON_DEPTH_MAX + 1);
+    struct json_pieces pieces = {.tokener = json_tokener_new_ex(RPC_JSON_DEPTH_MAX + 1),
+                                 .flags = JSON_TOKENER_STRICT};
     struct decoder decoder = {.arena = arena, .failure = failure};
-    struct json_object *object;
     size_t end = 0;
     int r;
 
-    check(tokener);
-    do {
-        object = json_parse_piece(tokener, JSON_TOKENER_STRICT, text.data + end, text.size - end);
-        end += json_tokener_get_parse_end(tokener);
-    } while (end < text.size && json_tokener_get_error(tokener) == json_tokener_continue);
+    check(pieces.tokener);
+    for (; end < text.size && !pieces.is_complete && !pieces.error; end += pieces.used)
+        json_parse_piece(&pieces, text.data + end, text.size - end);
     /* json-c treats NUL as the end of the text, and may then return a nested value. */
-    if (json_object_is_type(object, json_type_object) && end == text.size)
-        r = decode_message(&decoder, type, object, ret);
+    if (json_object_is_type(pieces.value, json_type_object) && end == text.size)
+        r = decode_message(&decoder, type, pieces.value, ret);
     else
         r = failure_set(failure, ERROR_INVALID_ARGUMENT, "Invalid JSON at byte %zu: %s.", end,
-                        object ? "unexpected NUL"
-                               : json_tokener_error_desc(json_tokener_get_error(tokener)));
-    json_object_put(object);
-    json_tokener_free(tokener);
+                        pieces.error
+                            ?: pieces.value ? "unexpected NUL"
+                                            : "unexpected end of data");
+    json_object_put(pieces.value);
+    json_tokener_free(pieces.tokener);
     return r;
 }

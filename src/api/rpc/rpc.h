@@ -141,6 +141,8 @@ void *rpc_connection_data(const struct rpc_call *call);
  * are also held back while the client does not read its responses. */
 void rpc_pause(struct rpc_call *call);
 void rpc_resume(struct rpc_call *call);
+/* An expendable call is cancelled when its connection needs room for new ones. */
+void rpc_set_expendable(struct rpc_call *call, bool is_expendable);
 
 /* ---- responses; messages are encoded at once and remain the caller's ---- */
 

@@ -3,6 +3,7 @@
 #include <fnmatch.h>
 
 #include "base/file_modes_root.h"
+#include "base/shell.h"
 #include "client/compare/rollout_root.h"
 #include "client/compare/unfinished.h"
 #include "client/output/text.h"
@@ -95,27 +96,18 @@ const char *selection_explain_empty(const struct arguments *arguments) {
     return "No key is selected at either point.";
 }
 
-static void add_word(struct buffer *words, const char *option, const char *value) {
-    _cleanup_free_ char *quoted = text_shell_word((const uint8_t *)value, strlen(value));
-
-    if (words->size > 0)
-        buffer_append(words, " ", 1);
-    buffer_append_text(words, option);
-    buffer_append_text(words, quoted);
-}
-
 char *selection_words(const struct arguments *arguments) {
     const char *key = selection_key(arguments);
     struct buffer words = BUFFER_NULL;
 
     if (key)
-        add_word(&words, *key == '-' ? "-- " : "", key);
+        shell_append(&words, *key == '-' ? "-- " : "", key);
     if (arguments->prefix)
-        add_word(&words, "--prefix=", arguments->prefix);
+        shell_append(&words, "--prefix=", arguments->prefix);
     for (size_t i = 0; i < arguments->match.count; i++)
-        add_word(&words, "--match=", arguments->match.words[i]);
+        shell_append(&words, "--match=", arguments->match.words[i]);
     for (size_t i = 0; i < arguments->exclude.count; i++)
-        add_word(&words, "--exclude=", arguments->exclude.words[i]);
+        shell_append(&words, "--exclude=", arguments->exclude.words[i]);
     return buffer_finish_text(&words);
 }
 

@@ -14,8 +14,10 @@ __raftkvctl_verbs() {
 
 # Lists the first column of a command's output. $route holds the options that select the node.
 __raftkvctl_listed() {
-    # Without a user, there is no password prompt. awk drops the "Cluster ID, ..." line after the members.
-    RAFTKV_USER='' raftkvctl "${route[@]}" --timeout=1 "$@" 2> /dev/null | awk 'NR > 1 && $2 !~ /,$/ { print $1 }'
+    # Without a user, there is no password prompt. awk drops the "Cluster ID, ..." line after the members, and
+    # any word that compgen would expand.
+    RAFTKV_USER='' raftkvctl "${route[@]}" --timeout=1 "$@" 2> /dev/null |
+        awk 'NR > 1 && $2 !~ /,$/ && $1 ~ /^[[:alnum:]_.:@+-]+$/ { print $1 }'
 }
 
 _raftkvctl() {

@@ -11,7 +11,9 @@
 
 #include "base/cluster/alarm.h"
 #include "base/memory.h"
+#include "base/shell.h"
 #include "base/user_name.h"
+#include "client/output/suggestion.h"
 #include "client/output/text.h"
 #include "client/transport/route.h"
 #include "proto/health.h"
@@ -194,12 +196,12 @@ static bool print_hint_for_user(FILE *file, const struct tls_choice *tls) {
     certificate_summarize(certificate, &summary);
     if (strcmp(summary.identity.name, ADMINISTRATOR) == 0)
         return false;
-    name = text_shell_word((const uint8_t *)summary.identity.name, strlen(summary.identity.name));
-    place = text_shell_word((const uint8_t *)directory, strlen(directory));
+    name = shell_word(summary.identity.name);
+    place = shell_word(directory);
     fprintf(file,
             "raftkvctl: hint: You need a new certificate from this cluster's CA. Ask an "
             "administrator to run \"raftkvctl invite --user=%s\", and run \"raftkvctl join --force "
-            "--directory=%s TOKEN\" here. Without invitations, see \"raftkvctl help "
+            "--directory=%s\" here. Without invitations, see \"raftkvctl help "
             "certificate\".\n",
             name, place);
     return true;
@@ -236,16 +238,23 @@ void hint_for_unreachable(FILE *file, const char *message, const char *origin,
 
 char *hint_for_prefix(const char *command, const char *key) {
     size_t length = strlen(key);
-    _cleanup_free_ char *prefix = NULL;
+    _cleanup_free_ char *prefix = NULL, *rest = NULL, *line = NULL;
 
     if (length == 0 || !strchr("/*", key[length - 1]) || strcmp(key, "*") == 0 ||
         !isatty(STDERR_FILENO))
         return xstrdup("");
-    prefix = text_shell_word((const uint8_t *)key, length - (key[length - 1] == '*'));
-    return xasprintf(
-        "raftkvctl: hint: %s For all keys with that prefix, use \"raftkvctl %s %s%s\".\n",
-        key[length - 1] == '*' ? "\"*\" is not a wildcard." : "The argument names a single key.",
-        command, strcmp(command, "list") == 0 ? "" : "--prefix=", prefix);
+    prefix = shell_word_of_bytes(
+        (struct bytes){(const uint8_t *)key, length - (key[length - 1] == '*')});
+    rest = xasprintf("%s%s",
+                     strcmp(command, "list") != 0 ? "--prefix="
+                     : *key == '-'                ? "-- "
+                                                  : "",
+                     prefix);
+    line = suggestion(command, rest);
+    return xasprintf("raftkvctl: hint: %s For all keys with that prefix, use \"%s\".\n",
+                     key[length - 1] == '*' ? "\"*\" is not a wildcard."
+                                            : "The argument names a single key.",
+                     line);
 }
 
 static bool any_member_has(const Raftkv__V1__StatusResponse *status, enum alarm alarm) {

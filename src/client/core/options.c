@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "base/saved_endpoints.h"
 #include "base/text_join.h"
+#include "base/time_unit.h"
 #include "client/output/notice.h"
 #include "client/transport/transport.h"
 
@@ -154,11 +155,17 @@ static int parse_point(const char *option, const char *text, struct point *ret) 
     return 0;
 }
 
+static int refuse_doubtful_span(const char *option, const char *text) {
+    _cleanup_free_ char *doubt = time_span_doubt(text);
+
+    return doubt ? wrong("--%s: \"%s\" %s. Write one of those.", option, text, doubt) : 0;
+}
+
 static int parse_ttl(const char *option, const char *text, uint64_t *ret) {
     uint64_t milliseconds = time_parse(text);
 
     if (milliseconds == 0)
-        return wrong("--%s must be a number of seconds or a duration such as 2min.",
+        return refuse_doubtful_span(option, text) ?: wrong("--%s must be a number of seconds or a duration such as 2min.",
                      option);
     *ret = milliseconds;
     return 0;
@@ -169,7 +176,7 @@ static int parse_span(const char *option, const char *text, uint64_t *ret) {
     uint64_t milliseconds = time_parse(text);
 
     if (milliseconds == 0 || !isalpha((unsigned char)text[strlen(text) - 1]))
-        return wrong("--%s must be a positive duration with a unit, such as 7d or 6h.", option);
+        return refuse_doubtful_span(option, text) ?: wrong("--%s must be a positive duration with a unit, such as 7d or 6h.", option);
     *ret = milliseconds;
     return 0;
 }
@@ -178,7 +185,7 @@ static int parse_timeout(const char *option, const char *text, uint32_t *ret) {
     double seconds = seconds_parse(text);
 
     if (!(seconds >= 0.001 && seconds <= REQUEST_TIMEOUT_MAX_MS / 1000.0))
-        return wrong("--%s must be 0.001 to %d seconds (units such as 500ms or 2min are "
+        return refuse_doubtful_span(option, text) ?: wrong("--%s must be 0.001 to %d seconds (units such as 500ms or 2min are "
                      "allowed).",
                      option, REQUEST_TIMEOUT_MAX_MS / 1000);
     *ret = (uint32_t)(seconds * 1000 + 0.5);

@@ -4,6 +4,7 @@
 
 #include "base/limits.h"
 #include "client/input/json_read.h"
+#include "client/output/suggestion.h"
 #include "client/output/text.h"
 
 enum format { FORMAT_RAFTKV, FORMAT_ETCD, FORMAT_CONSUL };
@@ -126,14 +127,15 @@ static int fill_item(enum format format, struct place place, struct json_object 
 static void warn_of_lock(const struct reader *reader, struct place place,
                          struct json_object *object, const struct export_item *item) {
     const uint64_t flags = json_object_get_uint64(json_object_object_get(object, "flags"));
-    _cleanup_free_ char *key = NULL, *message = NULL;
+    _cleanup_free_ char *key = NULL, *command = NULL, *message = NULL;
 
     if (flags != CONSUL_LOCK && flags != CONSUL_SEMAPHORE)
         return;
-    key = text_shell_word(item->key.data, item->key.len);
+    key = xasprintf("%.*s", (int)item->key.len, (const char *)item->key.data ?: "");
+    command = suggestion_with("delete", key);
     message = xasprintf("This key is a lock of Consul. Once imported, it never expires, and can "
-                        "block that lock for good. After the import, run: raftkvctl delete %s%s",
-                        item->key.data && item->key.data[0] == '-' ? "-- " : "", key);
+                        "block that lock for good. After the import, run: %s",
+                        command);
     source_warn(reader->source, place, message);
 }
 

@@ -16,6 +16,8 @@
 /* How many bytes are parsed at a time. This is small because json_parse_piece() scans all of its
  * input, even if the value ends much earlier. */
 enum { PIECE_SIZE = 256 };
+/* json-c needs up to 800 bytes for each part of a value, even for the two bytes "{}". */
+enum { PARTS_MAX = 65536 };
 
 static void free_tokener(struct json_tokener **tokener) {
     json_tokener_free(*tokener);
@@ -29,6 +31,7 @@ static void put_object(struct json_object **object) {
  * text has more members, counted by their colons, than the parsed value. */
 struct member_count {
     size_t in_text, parsed;
+    size_t parts; /* members, elements and containers */
     bool in_string, escaped;
 };
 
@@ -42,6 +45,8 @@ static void count_in_text(struct member_count *count, const uint8_t *text, size_
             count->in_string = !count->in_string;
         else if (text[i] == ':' && !count->in_string)
             count->in_text++;
+        else if (!count->in_string)
+            count->parts += text[i] == ',' || text[i] == '[' || text[i] == '{';
     }
 }
 
@@ -62,6 +67,8 @@ static bool has_duplicates(struct member_count *count, struct json_object *value
 /* Reads one complete value. *ret is NULL for null. */
 static int read_value(struct source *source, struct json_object **ret, struct failure *failure) {
     _cleanup_(free_tokener) struct json_tokener *tokener = json_tokener_new();
+    struct json_pieces pieces = {.tokener = tokener,
+                                 .flags = JSON_TOKENER_STRICT | JSON_TOKENER_ALLOW_TRAILING_CHARS};
     struct place place = source->place;
     struct member_count count = {0};
     size_t read = 0;
@@ -70,33 +77,32 @@ static int read_value(struct source *source, struct json_object **ret, struct fa
         return -ENOMEM;
     while (read <= VALUE_TEXT_MAX) {
         int byte = source_peek(source);
-        enum json_tokener_error error;
-        struct json_object *value;
-        size_t left = source->buffer.size - source->at, used;
+        size_t left = source->buffer.size - source->at;
 
         if (byte == SOURCE_BROKEN)
             return -source->error;
         if (byte == SOURCE_END)
             return fail_at(failure, place, "The input ends in the middle of this JSON value.");
-        value = json_parse_piece(tokener, JSON_TOKENER_STRICT | JSON_TOKENER_ALLOW_TRAILING_CHARS,
-                                 source->buffer.data + source->at,
-                                 left < PIECE_SIZE ? left : PIECE_SIZE);
-        error = json_tokener_get_error(tokener);
-        used = json_tokener_get_parse_end(tokener);
-        count_in_text(&count, source->buffer.data + source->at, used);
-        source_skip(source, used);
-        read += used;
-        if (error == json_tokener_success && has_duplicates(&count, value)) {
-            json_object_put(value);
+        json_parse_piece(&pieces, source->buffer.data + source->at,
+                         left < PIECE_SIZE ? left : PIECE_SIZE);
+        count_in_text(&count, source->buffer.data + source->at, pieces.used);
+        source_skip(source, pieces.used);
+        read += pieces.used;
+        if (pieces.is_complete && has_duplicates(&count, pieces.value)) {
+            json_object_put(pieces.value);
             return fail_at(failure, place, "An object has two members with the same name.");
         }
-        if (error == json_tokener_success) {
-            *ret = value;
+        if (pieces.is_complete) {
+            *ret = pieces.value;
             return 0;
         }
-        if (error != json_tokener_continue)
-            return fail_at(failure, source->place, "Invalid JSON: %s.",
-                           json_tokener_error_desc(error));
+        if (pieces.error)
+            return fail_at(failure, source->place, "Invalid JSON: %s.", pieces.error);
+        if (count.parts > PARTS_MAX)
+            return fail_at(
+                failure, place,
+                "This JSON value has more than %d parts, so it is no key with its value.",
+                PARTS_MAX);
     }
     return fail_at(failure, place, "This JSON value is too large for a key and its value.");
 }

@@ -74,10 +74,6 @@ static bool is_valid(const char *password, const char *source, struct failure *f
 
 /* ---- files ---- */
 
-static bool has_utf16_bom(const struct line *line) {
-    return memcmp(line->text, "\xff\xfe", 2) == 0 || memcmp(line->text, "\xfe\xff", 2) == 0;
-}
-
 /*
  * Returns the password in a line from a file. Earlier releases set passwords that included the
  * file's byte order mark, or that ended at its first NUL or CR, and such files must still work for
@@ -89,7 +85,7 @@ static char *parse_line(struct line *line, const char *source, bool is_new,
     const char *password = utf8_skip_bom(line->text);
     size_t end = strcspn(line->text, "\r");
 
-    if (has_utf16_bom(line))
+    if (utf16_is_likely(line->text, line->size))
         return refuse(failure, source, "the file is encoded in UTF-16; save it as UTF-8");
     if (end + strspn(line->text + end, "\r") < line->size) {
         const char *what = line->text[end] ? "carriage return" : "NUL byte";

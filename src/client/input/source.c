@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/utf8.h"
+
 enum { CHUNK_SIZE = 64 * 1024 };
 
 void source_init(struct source *source, int fd, FILE *warnings) {
@@ -61,15 +63,15 @@ int source_skip_blanks(struct source *source, bool lines) {
 }
 
 int source_begin(struct source *source, struct failure *failure) {
-    static const uint8_t byte_order_mark[] = {0xef, 0xbb, 0xbf};
     int byte = source_peek(source);
 
-    if (byte == 0xff || byte == 0xfe)
+    if (byte >= 0 &&
+        utf16_is_likely(source->buffer.data + source->at, source->buffer.size - source->at))
         return fail_at(failure, source->place, "The input is UTF-16; save it as UTF-8.");
-    if (byte != byte_order_mark[0])
+    if (byte != (uint8_t)UTF8_BOM[0])
         return 0;
-    for (size_t i = 0; i < sizeof byte_order_mark; i++) {
-        if (source_peek(source) != byte_order_mark[i])
+    for (const char *mark = UTF8_BOM; *mark; mark++) {
+        if (source_peek(source) != (uint8_t)*mark)
             return fail_at(failure, source->place, "The input is not UTF-8.");
         source_skip(source, 1);
     }

@@ -4,6 +4,7 @@
 
 #include "base/utf8.h"
 #include "client/output/json.h"
+#include "client/output/suggestion.h"
 #include "client/output/text.h"
 #include "client/output/unified.h"
 #include "proto/bytes.h"
@@ -157,11 +158,19 @@ void output_dry_run_end(struct output_changes *changes, const struct action_coun
     fputs(" }\n", output->file);
 }
 
+char *revert_suggest(const char *selection, uint64_t revision) {
+    _cleanup_free_ char *head = xasprintf("revert --to=%" PRIu64, revision);
+
+    return suggestion(head, selection);
+}
+
 char *revert_undo_describe(const char *selection, uint64_t revision) {
+    _cleanup_free_ char *command = revert_suggest(selection, revision);
+
     return xasprintf(
-        "To undo this: raftkvctl revert --to=%" PRIu64 " %s\n"
+        "To undo this: %s\n"
         "That also takes back all other writes to the selected keys after revision %" PRIu64 ".\n",
-        revision, selection, revision);
+        command, revision);
 }
 
 void output_revert_end(struct output_changes *changes, const struct revert_result *result) {

@@ -62,4 +62,6 @@ struct revert_result {
 
 /* The lines that say how to undo a revert of the selected keys. Returns a malloc'd string. */
 char *revert_undo_describe(const char *selection, uint64_t revision);
+/* Returns only the command, malloc'd. */
+char *revert_suggest(const char *selection, uint64_t revision);
 void output_revert_end(struct output_changes *changes, const struct revert_result *result);

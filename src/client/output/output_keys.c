@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
+#include "base/shell.h"
 #include "base/utf8.h"
 #include "client/output/json.h"
 #include "client/output/output.h"
@@ -185,7 +186,7 @@ void output_list_end(struct output_list *list, uint64_t revision, bool more,
             print_next(list->output, next);
         fputs(" }\n", file);
     } else if (next && list->output->terminal) {
-        _cleanup_free_ char *word = text_shell_word(next->data, next->len);
+        _cleanup_free_ char *word = shell_word_of_bytes((struct bytes){next->data, next->len});
 
         fprintf(file, "There are more: %s=%s\n", option, word);
     }

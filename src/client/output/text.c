@@ -51,24 +51,6 @@ size_t text_prefix_size(const char *text, size_t width) {
     return size;
 }
 
-char *text_shell_word(const uint8_t *data, size_t size) {
-    _cleanup_free_ char *text = text_escape(data, size);
-    struct buffer word = BUFFER_NULL;
-
-    if (size == 0)
-        return xstrdup("''");
-    if (!strpbrk(text, " \\\"'`$&|;<>()[]{}*?!#~"))
-        return TAKE(text);
-    buffer_append(&word, "$'", 2);
-    for (const char *c = text; *c; c++) {
-        if (*c == '\'')
-            buffer_append(&word, "\\", 1);
-        buffer_append(&word, c, 1);
-    }
-    buffer_append(&word, "'", sizeof "'");
-    return (char *)word.data;
-}
-
 void text_print_wrapped(FILE *file, size_t width, const char *format, ...) {
     _cleanup_free_ char *text = NULL;
     size_t indent, column;

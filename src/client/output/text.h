@@ -10,8 +10,6 @@
 
 /* Whether it is UTF-8 without control characters; with `lines`, newlines and tabs are fine. */
 bool text_is_printable(const uint8_t *data, size_t size, bool lines);
-/* One word for bash, quoted if necessary. Returns a malloc'd string. */
-char *text_shell_word(const uint8_t *data, size_t size);
 /* For a cell of a table: text from other nodes may hold anything that a terminal would obey. "-"
  * for an empty one. */
 char *text_cell(const char *text);

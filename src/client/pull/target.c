@@ -21,6 +21,7 @@
 #include <sys/file.h>
 
 #include "base/cleanup.h"
+#include "base/shell.h"
 #include "client/input/walk.h"
 #include "client/output/text.h"
 #include "client/pull/manifest.h"
@@ -414,8 +415,7 @@ static int exchange_directories(const struct pull_target *target) {
  * The message advises moving it away and back. That helps because mv(1) falls back to copying, and
  * the copy is not part of the image. */
 static int refuse_image(const struct pull_target *target, struct failure *failure) {
-    _cleanup_free_ char *path =
-        text_shell_word((const uint8_t *)target->path, strlen(target->path));
+    _cleanup_free_ char *path = shell_word(target->path);
 
     return failure_set(failure, ERROR_UNSUPPORTED,
                        "The directory comes from a container's image, so overlayfs cannot exchange "

@@ -38,25 +38,37 @@ static char *key_of_machine(const char *prefix, const char *folder, struct versi
     return rollout_key(prefix, name);
 }
 
-void reporter_init(struct reporter *reporter, const char *prefix, const char *directory,
-                   uint32_t ttl_ms) {
+/* Names the report and its keys after this machine. Returns whether that has changed them. */
+static bool take_host_name(struct reporter *reporter) {
     struct rollout_report *report = &reporter->report;
     sd_id128_t machine = SD_ID128_NULL;
-    char host[sizeof report->host] = "";
+    char host[sizeof report->host] = "", escaped[sizeof report->host];
 
-    reporter->prefix = prefix;
-    reporter->ttl_ms = ttl_ms;
     gethostname(host, sizeof host - 1);
-    escape_line(report->host, sizeof report->host, host);
-    escape_line(report->directory, sizeof report->directory, directory);
+    escape_line(escaped, sizeof escaped, host);
+    if (reporter->running_key && strcmp(escaped, report->host) == 0)
+        return false;
+    strcpy(report->host, escaped);
+    free(reporter->running_key);
+    free(reporter->last_key);
     /* The report is stored under two keys. The name of the key in running/ is derived from the
      * machine ID too, because two running machines may share a host name. The name of the permanent
      * copy in last/ leaves that ID out, so that a reinstalled machine, which has a new ID, is not
      * listed twice. */
     (void)sd_id128_get_machine(&machine);
     report->id = id_of_machine(report, machine);
-    reporter->running_key = key_of_machine(prefix, ROLLOUT_RUNNING, report->id);
-    reporter->last_key = key_of_machine(prefix, ROLLOUT_LAST, id_of_machine(report, SD_ID128_NULL));
+    reporter->running_key = key_of_machine(reporter->prefix, ROLLOUT_RUNNING, report->id);
+    reporter->last_key =
+        key_of_machine(reporter->prefix, ROLLOUT_LAST, id_of_machine(report, SD_ID128_NULL));
+    return true;
+}
+
+void reporter_init(struct reporter *reporter, const char *prefix, const char *directory,
+                   uint32_t ttl_ms) {
+    reporter->prefix = prefix;
+    reporter->ttl_ms = ttl_ms;
+    escape_line(reporter->report.directory, sizeof reporter->report.directory, directory);
+    take_host_name(reporter);
 }
 
 static void end_session(struct reporter *reporter) {
@@ -123,6 +135,9 @@ static void take_own_key(void *data, const struct raftkv_answer *answer) {
         retry_later(reporter, failure);
         return;
     }
+    /* A pull starts before the network is up, and so before DHCP may have named the machine. */
+    if (reporter->session_count == 0 && take_host_name(reporter))
+        return;
     /* If an earlier pull on this machine has left its report behind, revoke its lease. Do so only
      * at the first session: two clones of a machine share the key, and would otherwise keep
      * revoking each other's leases. */

@@ -10,6 +10,7 @@
 #include "base/starts_with.h"
 #include "client/compare/selection.h"
 #include "client/output/json.h"
+#include "client/output/output_changes.h"
 #include "client/output/text.h"
 #include "client/rollout/scan.h"
 #include "client/rollout/show.h"
@@ -288,10 +289,10 @@ uint64_t rollout_undo_revision(struct invocation *invocation, const char *prefix
 static void advise_revert(const struct fleet *fleet, uint64_t printed) {
     _cleanup_free_ char *selection = selection_words(fleet->invocation->arguments);
     uint64_t revision = find_way_back(fleet, printed);
+    _cleanup_free_ char *command = revert_suggest(selection, revision);
 
     if (revision > 0 && revision != printed)
-        notice("To go back to the completed version: raftkvctl revert --to=%" PRIu64 " %s",
-               revision, selection);
+        notice("To go back to the completed version: %s", command);
 }
 
 /* ---- push ---- */

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "client/output/json.h"
+#include "client/output/suggestion.h"
 #include "client/output/text.h"
 
 /* Decrypts the output of the failed hook in the report `problem`. Returns it as malloc'd text,
@@ -138,8 +139,7 @@ static void print_problem(FILE *file, const struct rollout *rollout,
 
 static void print_problems(FILE *file, const struct rollout *rollout) {
     const struct rollout_report *stop = rollout_stop(rollout);
-    _cleanup_free_ char *prefix =
-        text_shell_word((const uint8_t *)rollout->prefix, strlen(rollout->prefix));
+    _cleanup_free_ char *retry = suggestion_with("rollout --retry", rollout->prefix);
 
     for (size_t i = 0; i < rollout->machine_count; i++) {
         const struct rollout_report *problem = rollout->machines[i].problem;
@@ -160,9 +160,7 @@ static void print_problems(FILE *file, const struct rollout *rollout) {
     }
     if (!stop)
         return;
-    fprintf(file,
-            "The rollout is stopped. Push a fix, revert, or run: raftkvctl rollout --retry %s%s\n",
-            *prefix == '-' ? "-- " : "", prefix);
+    fprintf(file, "The rollout is stopped. Push a fix, revert, or run: %s\n", retry);
 }
 
 void fleet_show(const struct fleet *fleet) {

@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "base/address.h"
+#include "base/shell.h"
 #include "base/utf8.h"
 #include "base/without_const.h"
 #include "client/certificates/renewal.h"
@@ -225,6 +226,7 @@ int credentials_install(struct task *task, const struct marker *marker, enum cer
 /* ---- renewal ---- */
 
 int credentials_keep_renewed(struct task *task, const char *directory) {
+    _cleanup_free_ char *word = NULL;
     _cleanup_free_ char *absolute = realpath(directory, NULL), *unit = NULL;
     struct failure failure;
     int r;
@@ -239,9 +241,10 @@ int credentials_keep_renewed(struct task *task, const char *directory) {
     }
     if (r != ERROR_NOT_FOUND)
         shortfall("%s", failure.message);
+    word = shell_word(absolute);
     task_report(task,
                 "To renew the user's certificate while raftkvctl is not used, keep this running: "
                 "raftkvctl certificate renew --follow --directory=%s",
-                absolute);
+                word);
     return 0;
 }

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/environment.h"
 #include "base/saved_endpoints.h"
+#include "base/shell.h"
 #include "base/user_name.h"
 #include "client/certificates/local_cluster.h"
 #include "client/setup/credentials.h"
@@ -159,6 +160,7 @@ static bool administers(const Raftkv__V1__AccessResponse *access, const char *na
  * that user from then on. */
 static int check_root_stays_administrator(struct task *task, const struct invitation_token *token,
                                           const char *directory) {
+    _cleanup_free_ char *word = shell_word(directory);
     _cleanup_(local_cluster_close) struct local_cluster cluster = {0};
     bool is_known;
 
@@ -176,7 +178,7 @@ static int check_root_stays_administrator(struct task *task, const struct invita
                            task->name);
     warning("Root's commands on this member will run as the user %s, so its backups may fail. To "
             "undo that, run \"raftkvctl leave --directory=%s\".",
-            task->name, directory);
+            task->name, word);
     return 0;
 }
 

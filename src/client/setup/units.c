@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/shell.h"
 #include "client/dbus/systemd.h"
 
 enum { POLL_INTERVAL_US = 50 * 1000 };
@@ -74,9 +75,12 @@ int unit_enable_and_start(const char *unit, bool restart, struct failure *failur
     if (r < 0)
         return failure_set(failure, ERROR_UNAVAILABLE, "Cannot enable and start %s: %s", unit,
                            error.message ? error.message : strerror(-r));
-    if (!unit_has_state(bus, unit, "ActiveState", "active"))
+    if (!unit_has_state(bus, unit, "ActiveState", "active")) {
+        _cleanup_free_ char *word = shell_word(unit);
+
         return failure_set(failure, ERROR_UNAVAILABLE,
-                           "%s failed to start. See \"journalctl --unit=%s\".", unit, unit);
+                           "%s failed to start. See \"journalctl --unit=%s\".", unit, word);
+    }
     return 0;
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/shell.h"
 #include "client/singleton/run_files.h"
 
 enum { ACTIVATION_FILE_MAX = 1 << 16 };
@@ -146,10 +147,13 @@ static char *find_delegation(const struct unit *service) {
 
 static char *find_enabled(const struct manager *manager) {
     for (const struct unit *unit = manager->units; unit < manager->units + manager->count; unit++)
-        if (strcmp(unit->state.file, "enabled") == 0)
+        if (strcmp(unit->state.file, "enabled") == 0) {
+            _cleanup_free_ char *word = shell_word(unit->name);
+
             return xasprintf("%s is enabled, so boots and package upgrades try to start it without "
                              "the lock. Run \"systemctl disable %s\".",
-                             unit->name, unit->name);
+                             unit->name, word);
+        }
     return NULL;
 }
 

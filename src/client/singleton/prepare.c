@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "base/shell.h"
 #include "client/singleton/run_files.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:-_.\\@"
@@ -20,12 +21,15 @@ int prepare_manager(struct invocation *invocation, struct manager *manager) {
             invocation,
             "%s cannot be stopped by a deadline. Use a service, timer, path or socket unit.",
             instance);
-    if (geteuid() != 0 || !getenv("NOTIFY_SOCKET"))
+    if (geteuid() != 0 || !getenv("NOTIFY_SOCKET")) {
+        _cleanup_free_ char *word = shell_word(instance);
+
         return fail_usage(
             invocation,
             "To list the singletons, use \"raftkvctl singleton\" without an argument. "
             "To run %s as one, use \"systemctl enable --now raftkv-singleton@%s.service\" as root.",
-            name, instance);
+            name, word);
+    }
     manager_init(manager, name);
     return 0;
 }
@@ -56,24 +60,26 @@ bool singleton_is_disabled(const char *instance) {
 static int check_enabled_unit(struct invocation *invocation, const char *name) {
     const struct unit_state own =
         state_of("raftkv-singleton", invocation->arguments->positional[0]);
+    _cleanup_free_ char *word = shell_word(name);
 
     if (*own.file && strcmp(own.file, "enabled") != 0)
         return fail_usage(invocation,
                           "%s is enabled, so it would start at boot without the lock. Run "
                           "\"systemctl disable %s\".",
-                          name, name);
+                          name, word);
     return 0;
 }
 
 static int check_unit(struct invocation *invocation, const struct unit *unit) {
     const struct unit_state *state = &unit->state;
     const char *name = unit->name;
+    _cleanup_free_ char *word = shell_word(name);
 
     if (strcmp(state->load, "not-found") == 0)
         return fail_usage(invocation, "%s does not exist on this machine.", name);
     if (strcmp(state->load, "loaded") != 0)
         return fail_usage(invocation, "%s cannot be loaded (%s). See \"systemctl status %s\".",
-                          name, state->load, name);
+                          name, state->load, word);
     if (strcmp(state->id, name) != 0)
         return fail_usage(
             invocation, "%s is an alias. Use the name %s, so that all machines take the same lock.",

@@ -7,6 +7,7 @@
 #include <systemd/sd-daemon.h>
 
 #include "base/cleanup.h"
+#include "base/shell.h"
 #include "client/lock/contender.h"
 #include "client/output/text.h"
 #include "client/singleton/activity.h"
@@ -292,11 +293,12 @@ static const char *watch_unit(struct singleton *s) {
 
 static void log_outcome(const struct singleton *s, const char *outcome) {
     const struct unit_state *unit = &s->manager->units[0].state;
+    _cleanup_free_ char *word = shell_word(s->unit);
 
     log_event(LOG_WARNING, "%s has %s, so the next machine takes over.", s->unit, outcome);
     if (unit_is(unit, "failed"))
         log_event(LOG_WARNING, "Its result is \"%s\"; see \"journalctl --unit=%s\".", unit->result,
-                  s->unit);
+                  word);
     else if (s->activity.state == ACTIVITY_STARTING)
         log_event(LOG_WARNING,
                   "It did not become active. A dependency or a condition may have failed.");

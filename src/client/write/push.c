@@ -2,7 +2,9 @@
  * their writes with write_plan.h. They differ only in where the wanted values come from. */
 #include <inttypes.h>
 
+#include "base/shell.h"
 #include "client/compare/selection.h"
+#include "client/output/suggestion.h"
 #include "client/output/text.h"
 #include "client/rollout/rollout.h"
 #include "client/write/directory_keys.h"
@@ -15,12 +17,12 @@ static char *describe_command(const struct arguments *arguments) {
     const struct arguments excluding = {.exclude = arguments->exclude};
     const char *path = arguments->positional[0], *prefix = arguments->positional[1];
     _cleanup_free_ char *options = selection_words(&excluding);
-    _cleanup_free_ char *from = text_shell_word((const uint8_t *)path, strlen(path));
-    _cleanup_free_ char *to = text_shell_word((const uint8_t *)prefix, strlen(prefix));
+    _cleanup_free_ char *from = shell_word(path);
+    _cleanup_free_ char *to = shell_word(prefix);
+    _cleanup_free_ char *rest = xasprintf("%s%s%s%s %s", options, *options ? " " : "",
+                                          *path == '-' || *prefix == '-' ? "-- " : "", from, to);
 
-    return xasprintf("raftkvctl push %s%s%s%s%s %s", arguments->dereference ? "--dereference " : "",
-                     options, *options ? " " : "", *path == '-' || *prefix == '-' ? "-- " : "",
-                     from, to);
+    return suggestion(arguments->dereference ? "push --dereference" : "push", rest);
 }
 
 static int finish_push(const struct write_plan *plan, int status, const char *prefix) {

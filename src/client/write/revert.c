@@ -2,7 +2,9 @@
  * revisions. */
 #include <inttypes.h>
 
+#include "base/shell.h"
 #include "client/compare/selection.h"
+#include "client/output/suggestion.h"
 #include "client/output/text.h"
 #include "client/write/plan_run.h"
 #include "client/write/write.h"
@@ -13,16 +15,17 @@
 static char *describe_command(const struct write_plan *plan, const struct arguments *arguments) {
     const char *path = arguments->source;
     _cleanup_free_ char *selection = selection_words(arguments);
-    _cleanup_free_ char *source =
-        path ? text_shell_word((const uint8_t *)path, strlen(path)) : NULL;
+    _cleanup_free_ char *source = path ? shell_word(path) : NULL;
+    _cleanup_free_ char *head = NULL;
     char to[48] = "", ttl[48] = "";
 
     if (plan->has_points)
         snprintf(to, sizeof to, " --to=%" PRIu64, plan->to_revision);
     if (arguments->revert_ttl_ms > 0)
         snprintf(ttl, sizeof ttl, " --ttl=%" PRIu64 "ms", arguments->revert_ttl_ms);
-    return xasprintf("raftkvctl revert%s%s%s%s%s %s", source ? " --source=" : "", source ?: "", to,
-                     ttl, arguments->only_deleted ? " --only-deleted" : "", selection);
+    head = xasprintf("revert%s%s%s%s%s", source ? " --source=" : "", source ?: "", to, ttl,
+                     arguments->only_deleted ? " --only-deleted" : "");
+    return suggestion(head, selection);
 }
 
 /* The keys of a batch share one new lease. A put with a TTL of its own cannot be part of a larger

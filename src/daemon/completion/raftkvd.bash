@@ -24,7 +24,8 @@ _raftkvd() {
         ;;
     *)
         for file in /etc/raftkv/*.conf; do
-            [[ ! -e $file || $file == */client.conf ]] || names+=" $(basename "$file" .conf)"
+            # compgen expands its words, so they must be valid names.
+            [[ $file =~ /([[:alnum:]_.-]+)\.conf$ && $file != */client.conf ]] && names+=" ${BASH_REMATCH[1]}"
         done
         mapfile -t COMPREPLY < <(compgen -W "$names" -- "$current")
         ;;

@@ -323,6 +323,7 @@ void http_client_accept(struct http_server *server) {
         client->refusal = PORT_IS_FULL;
     list_init(&client->streams);
     list_init(&client->waiting);
+    list_init(&client->expendable);
     list_append(&server->clients, &client->link);
     server->client_review.passed = review;
     if (!server->client_review.active)

@@ -16,6 +16,9 @@ enum {
     CONNECTION_WINDOW = 16 * 1024 * 1024,
     FRAME_HEADER_BYTES = 9,
     QUEUED_FRAMES_MAX = 3 * HTTP_STREAMS_MAX, /* with this many frames queued, reading pauses */
+    /* A request that is reset can have a window of data in flight, in frames of 16 KiB. */
+    GLITCHES_BURST = HTTP_STREAMS_MAX * (HTTP_STREAM_WINDOW / 16384),
+    GLITCHES_PER_SECOND = 100000,
 };
 
 struct http2 {
@@ -291,6 +294,20 @@ static void log_stream_limit(struct http_client *client) {
              address, server->name, streams_max(server));
 }
 
+/* Ends expendable streams if the connection is about to reach its limit, or if the port's memory is
+ * running short. Two end for each new one, so that their number falls. */
+static void make_room(struct http_client *client) {
+    const struct network *network = client->connection.network;
+
+    if (client->streams_open + 1 < streams_max(client->server) &&
+        network->held <= network->held_max / 2)
+        return;
+    for (int i = 0; i < 2 && !list_empty(&client->expendable); i++)
+        http_stream_fail(
+            container_of(list_pop(&client->expendable), struct http_stream, expendable_link), 503,
+            "The stream was idle.");
+}
+
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *data) {
     struct http_client *client = ((struct http2 *)data)->client;
     struct http_stream *stream;
@@ -301,6 +318,7 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
      * that they are not processed. */
     if (client->refusal || holds_too_much(&client->connection))
         return nghttp2_submit_rst_stream(session, 0, frame->hd.stream_id, NGHTTP2_REFUSED_STREAM);
+    make_room(client);
     stream = http_stream_new(client);
     stream->id = frame->hd.stream_id;
     if (client->streams_open == streams_max(client->server))
@@ -422,6 +440,16 @@ static void raise_queue_limit(nghttp2_option *option) {
 #endif
 }
 
+/* Versions 1.67 and 1.68 count each DATA frame for a stream that this side has reset as a glitch,
+ * and end the connection after 1,000. Every large request that is refused early causes some. */
+static void raise_glitch_limit(nghttp2_option *option) {
+    void (*set)(nghttp2_option *, uint64_t burst, uint64_t rate) =
+        dlsym(RTLD_DEFAULT, "nghttp2_option_set_glitch_rate_limit");
+
+    if (set)
+        set(option, GLITCHES_BURST, GLITCHES_PER_SECOND);
+}
+
 static void new_session(struct http2 *h) {
     nghttp2_session_callbacks *callbacks;
     nghttp2_mem allocator = recycler_allocator(&h->client->server->recycler);
@@ -442,6 +470,7 @@ static void new_session(struct http2 *h) {
     nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_option_set_stream_reset_rate_limit(option, HTTP_RESETS_BURST, HTTP_RESETS_PER_SECOND);
     raise_queue_limit(option);
+    raise_glitch_limit(option);
     check(nghttp2_session_server_new3(&h->session, callbacks, h, option, &allocator) == 0);
     nghttp2_option_del(option);
     nghttp2_session_callbacks_del(callbacks);

@@ -52,6 +52,7 @@ struct http_client {
     bool origin_checked;
     struct list streams;
     struct list waiting;    /* streams that wait for a ready() event */
+    struct list expendable; /* see http_set_expendable(); the oldest is first */
     size_t complete_unsent; /* bytes queued in streams that have ended */
     size_t streams_open, pages_open;
     bool established; /* a request or an HTTP/2 frame has arrived */
@@ -67,7 +68,7 @@ struct http_client {
 
 struct http_stream {
     struct http_client *client;
-    struct list link, waiting_link, timed_link;
+    struct list link, waiting_link, timed_link, expendable_link;
     const struct http_stream_events *events; /* NULL if no handler is attached */
     void *data;
 

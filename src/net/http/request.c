@@ -27,6 +27,7 @@ struct http_stream *http_stream_new(struct http_client *client) {
     client->established = true;
     list_init(&stream->waiting_link);
     list_init(&stream->timed_link);
+    list_init(&stream->expendable_link);
     stream->holder.evict = http_stream_evict;
     holder_assign(&stream->holder, &client->server->port.network.accounts.unidentified);
     http_count_memory(stream, &stream->own_memory, STREAM_MEMORY);
@@ -41,6 +42,7 @@ void http_stream_free(struct http_stream *stream) {
     stream->client->pages_open -= stream->is_page;
     list_remove(&stream->link);
     list_remove(&stream->timed_link);
+    list_remove(&stream->expendable_link);
     holder_assign(&stream->holder, NULL);
     http_count_memory(stream, &stream->own_memory, 0);
     arena_deinit(&stream->arena);
@@ -51,6 +53,12 @@ void http_stream_attach(struct http_stream *stream, const struct http_stream_eve
                         void *data) {
     stream->events = events;
     stream->data = data;
+}
+
+void http_set_expendable(struct http_stream *stream, bool is_expendable) {
+    list_remove(&stream->expendable_link);
+    if (is_expendable)
+        list_append(&stream->client->expendable, &stream->expendable_link);
 }
 
 struct http_client *http_stream_client(const struct http_stream *stream) {

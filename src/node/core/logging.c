@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/shell.h"
 #include "node/core/core.h"
 #include "store/repair/repair.h"
 #include "store/scrub/scrub.h"
@@ -39,6 +40,7 @@ static void want_repair(const struct node *node, const char *cause) {
 }
 
 void node_state_fatal(struct node *node, const char *what, int error) {
+    _cleanup_free_ char *directory = shell_word(node->directory.path);
     uint64_t suspect = state_take_damaged_file(node->state);
     char message[256], reason[640];
 
@@ -46,7 +48,7 @@ void node_state_fatal(struct node *node, const char *what, int error) {
     snprintf(reason, sizeof reason,
              "%s: %s. Run raftkvd --verify %s to check for damage. If no other member has the "
              "data, save it with " SALVAGE_COMMAND ".",
-             what, message[0] ? message : strerror(-error), node->directory.path);
+             what, message[0] ? message : strerror(-error), directory);
     if (suspect != 0) {
         scrub_leave_suspect(&node->directory, suspect);
         want_repair(node, message);

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/data_files.h"
 #include "base/memory.h"
+#include "base/shell.h"
 
 static bool keeps_root; /* as the saved user ID */
 static gid_t root_group;
@@ -71,6 +72,7 @@ static bool is_usable(const FTSENT *entry) {
 }
 
 static int check_files(const char *path, struct failure *failure) {
+    _cleanup_free_ char *word = shell_word(path);
     _cleanup_free_ char *copy = xstrdup(path);
     _cleanup_(close_tree) FTS *tree =
         fts_open((char *const[]){copy, NULL}, FTS_COMFOLLOW | FTS_PHYSICAL | FTS_NOCHDIR, NULL);
@@ -83,7 +85,7 @@ static int check_files(const char *path, struct failure *failure) {
                                "%s belongs to user %ju, but the node runs as user %ju and needs "
                                "read and write access. Change the owner: chown -R USER: %s",
                                entry->fts_path, (uintmax_t)entry->fts_statp->st_uid,
-                               (uintmax_t)geteuid(), path);
+                               (uintmax_t)geteuid(), word);
     }
     return 0;
 }
