@@ -130,15 +130,11 @@ $ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access S
 a{sv} 3 "revision" t 12 "disabled" b false "revoked" b false
 ```
 
-To disable access control again, remove them in reverse order:
+To turn access control off again:
 
 ```
-$ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access RemoveRole 'sa{sv}' reader 0
-a{sv} 3 "revision" t 13 "disabled" b false "revoked" b false
-$ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access RemoveRole 'sa{sv}' admin 0
-a{sv} 3 "revision" t 14 "disabled" b false "revoked" b false
-$ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access RemoveUser 'sa{sv}' alice 0
-a{sv} 3 "revision" t 15 "disabled" b false "revoked" b false
+$ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access EditAccess 'sa{sv}' disable 0
+a{sv} 3 "revision" t 13 "disabled" b true "revoked" b false
 ```
 
 # GENERATED CODE

@@ -75,8 +75,8 @@ drop-in with an empty value.
 	The value must match the name on the command line, which is the default.
 
 *ListenClients*=
-	The _HOST:PORT_ on which to listen for clients. Without TLS or roles, anyone who can reach this port can read and write
-	all keys, so use a loopback address or a trusted network. The node listens on every local address that _HOST_ resolves
+	The _HOST:PORT_ on which to listen for clients. An address beyond loopback needs TLS, or _AllowPlain_=yes.
+	The node listens on every local address that _HOST_ resolves
 	to; _localhost_ means 127.0.0.1 and ::1. Debian's /etc/hosts maps the machine's own name to 127.0.1.1, which other
 	machines cannot reach; the node logs a warning in that case. Default: _127.0.0.1:4711_.
 
@@ -89,9 +89,7 @@ drop-in with an empty value.
 	otherwise overlap.
 
 *ListenPeers*=
-	The _HOST:PORT_ on which to listen for other nodes, resolved as for _ListenClients_=. Without TLS, anyone who can reach
-	this port can pose as a member and gain full access. A node that listens beyond loopback without TLS logs a warning at each
-	start, and *raftkvctl status* reports it. Default: _127.0.0.1:4712_.
+	The _HOST:PORT_ on which to listen for other nodes, as for _ListenClients_=. Default: _127.0.0.1:4712_.
 
 *ListenEtcd*=
 	The _HOST:PORT_ on which to serve the etcd v3 API, as gRPC and as JSON. etcd's usual port is 2379. The host is resolved
@@ -150,7 +148,7 @@ drop-in with an empty value.
 	How long an empty node waits before it creates a cluster alone, with _Bootstrap=yes_ or an _InitialCluster_= of one
 	entry. If a member of an existing cluster dials the node meanwhile, the node has lost its data, and creates no cluster.
 	Members dial a missing node about twice a second. Raise the value if a connection between members takes more than
-	half a second. Use 0 for a throwaway node, as in tests. Takes 0 to 1min. Default: _1500ms_.
+	half a second. Use 0 for a throwaway node, as in tests. Takes a time span from 0s to 1min. Default: _1500ms_.
 
 *AllowJoin*=
 	How this node handles join requests while it is the leader. _no_ refuses them. _ask_ holds them for an administrator to
@@ -400,13 +398,16 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 	Changes take effect on reload.
 
 *AllowPlain*=
-	If _yes_, the node also accepts unencrypted connections from clients and nodes, and connects without TLS to nodes that
-	do not use it. This removes the protection of TLS. Use it only while migrating a running cluster to TLS, one node at a
-	time. Default: _no_.
+	Without TLS, a node serves only its own machine, and there only root, its own account, and users who log in. It refuses to
+	start if its client, peer or etcd port would listen beyond loopback. To learn who owns a connection, it needs AF\_NETLINK and
+	the kernel module tcp\_diag.
+
+	If _yes_, those rules do not apply: anyone who can reach the peer port can pose as a member, and gain full access. A node with
+	a certificate then also accepts and makes unencrypted connections, so that a running cluster can move to TLS. The node logs a
+	warning at each start if it listens beyond loopback, and *raftkvctl status* reports it. Default: _no_.
 
 *Required*=
-	If _yes_, a node without a certificate refuses to start instead of running without TLS. The example configuration
-	enables this. Default: _no_.
+	If _yes_, a node without a certificate refuses to start even on loopback. Default: _no_.
 
 *SigningDirectory*=
 	A directory with the _ca.crt_ and _ca.key_ of a trusted CA, which the node must be able to read. With it, the node issues

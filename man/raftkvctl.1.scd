@@ -151,8 +151,8 @@ refusals, and what *--force* overrides.
 
 	*--rehearse*
 		With *--restore*=, only test the backup: replace no cluster, and leave your certificate and _client.conf_ unchanged. This
-		option is implied if you restore a copy on a machine that is a client of a cluster. In a rehearsal, the default of *--port*=
-		is 4721. Reach the restored node with *--config*=_/etc/raftkv/NAME/rehearsal/client.conf_. On a member's machine, give the
+		option is implied if you restore a copy on a machine that is a client of a cluster. A rehearsal listens only on loopback,
+		unless you give *--address*=, and the default of *--port*= is 4721. Reach the restored node with *--config*=_/etc/raftkv/NAME/rehearsal/client.conf_. On a member's machine, give the
 		restored node another name with *--name*=. *leave* deletes only what the rehearsal has created.
 
 	*--min-revision*=_N_
@@ -184,8 +184,7 @@ refusals, and what *--force* overrides.
 		the user who logs in.
 
 	*--role*=_ROLE_,...
-		Replace the user's roles with these, which must exist. Can be repeated. If the command fails, the roles of a user who has
-		joined before may have changed all the same.
+		Replace the user's roles with these, which must exist, when the token is used. Can be repeated.
 
 	*--ttl*=_SECONDS_
 		How long the token is valid, from 1 second to 30 days. Units such as _10min_ are accepted. Default: 1d.
@@ -291,7 +290,7 @@ refusals, and what *--force* overrides.
 
 	*revoke* _ID_|_NAME_
 		Make a token invalid, or all tokens for a node or user. A certificate that was already issued stays valid; see
-		*certificate revoke*. The command warns if a token has been used.
+		*certificate revoke*. The exit status is 7 if a token has been used.
 
 ## Keys
 
@@ -681,10 +680,12 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 	command and _undo\_revision_ lead to the last version that all running machines have installed, provided that the user may read
 	the machines' reports.
 
-	*push* leaves out anything named _.git_, the private directories of *pull*, and empty subdirectories. File modes are not stored.
+	*push* leaves out anything named _.git_, the private directories of *pull*, and empty subdirectories.
 	Keys with a lease are left alone. If a file has the name of such a key, the file is skipped, and the exit status is 7. Nothing
-	is written if there is no file, or if any file is unreadable, larger than 4 MiB, or not a regular file. Warnings name the files
-	that are executable, and those that are private (not readable by other users) although _DIRECTORY_ is open to other users.
+	is written if there is no file, or if any file is unreadable, larger than 4 MiB, or not a regular file.
+
+	A file is _private_ if other users cannot read it, or cannot enter _DIRECTORY_. For a file that is private or executable, *push*
+	also writes its mode, 600, 700 or 755, to the key _.file-modes/KEY_. A role's rights to _KEY_ apply to that key too.
 
 	Up to 500 changes and about 4 MiB are written in one revision. If the keys have changed since the summary, as by another push,
 	nothing is written, and the command fails with CompareFailed. In a prefix of over 1,000 keys, a push that only
@@ -697,18 +698,16 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 
 	*--exclude*=_PATTERN_
 		Neither write nor delete the keys that match this pattern. The pattern may match the whole key, or the file's path with or
-		without _DIRECTORY_. If a subdirectory matches, everything below it is left out. May be repeated. _.env_ matches only at the
-		top of _DIRECTORY_, and _\*/.env_ at any depth. *push* warns if a pattern matches nothing. It also warns of files in
-		subdirectories that the pattern misses only because of their depth, unless the pattern starts with "./".
+		without _DIRECTORY_. If a subdirectory matches, everything below it is left out. May be repeated. As in *rsync*(1), a name
+		such as _.env_ matches at any depth, and _/.env_ or _./.env_ only at the top. *push* warns if a pattern matches nothing.
 
 	*--dereference*
 		Push what symbolic links lead to, also outside _DIRECTORY_. A broken link or a loop is an error.
 
 	*--diff*
 		First show the changed lines, as *diff* does. With *--output=json*, they go to standard error. The contents of private files
-		(see above) are hidden. While _DIRECTORY_ has a private file, the contents of deleted files are hidden too, because their
-		modes are unknown. So a push that deletes the last private file shows that file's contents. If _DIRECTORY_ itself is closed
-		to other users, no file counts as private, and all contents are shown.
+		(see above) are hidden. While _DIRECTORY_ has a private file, the contents of deleted files are hidden too, because an
+		earlier release may have pushed them without their modes.
 
 	*--dry-run*
 		List what would be done to each key, and write nothing.
@@ -734,7 +733,9 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 	  that is empty, ".", "..", or longer than 255 bytes.
 	- *--prepare*= or a write fails, or _DIRECTORY_ has a file that *pull* has not written (exit status 1).
 
-	Files get the owner, group, mode, ACL and SELinux label of their directory, without the permission to execute. If a file or
+	Files get the owner, group, mode, ACL and SELinux label of their directory, without the permission to execute. A file that
+	was pushed as executable gets that permission. One that was pushed as private is readable only for its owner, unless the
+	directory itself keeps other users out. If a file or
 	subdirectory has been made private, it stays private until you change its permissions, even if it is missing from some versions.
 	If you widen the mode of _DIRECTORY_, the files directly in it get the wider mode too, but its subdirectories do not. If
 	_DIRECTORY_ is on a file system in memory, such as /run, *pull* restores these permissions after a reboot. For that, it saves
@@ -868,7 +869,7 @@ Access control is off until the first role is created. After that, a request mus
 		Set a random password for use by a program, and print it once. Nodes verify tokens much faster than other passwords.
 
 	*remove* _NAME_
-		Remove the user. The user's leases remain until they expire.
+		Remove the user, and in a cluster from *init* revoke the user's certificates for good. The user's leases remain until they expire.
 
 	*list*
 		List all users.
@@ -890,7 +891,7 @@ Access control is off until the first role is created. After that, a request mus
 		Create a role, or replace its permissions.
 
 	*remove* _NAME_
-		Remove the role.
+		Remove the role. The last role can be removed only after *auth disable*.
 
 	*list*
 		List all roles.
@@ -899,7 +900,7 @@ Access control is off until the first role is created. After that, a request mus
 	Access control is on from the first *role set*, unless it has been disabled. The actions are:
 
 	*disable*
-		Allow every request, but keep the users and roles. This lasts until *enable*, or until the last role is removed.
+		Allow every request, but keep the users and roles. This lasts until *enable*, or until a role is set after the last was removed.
 
 	*enable*
 		Enforce the roles. Fails with CompareFailed if there is no administrator.
@@ -1348,9 +1349,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		Sign a request and print the certificate, followed by the CA certificate. The subject is shown on standard error.
 
 	*install* [_FILE_]
-		Validate a certificate and install it next to its key. CRLs in the file are added to _ca.crl_. Root CAs are added to _ca.crt_,
-		unless that file already trusts an intermediate CA of the chain instead. If the file has no root CA and _ca.crt_ does not
-		exist, the last CA of the chain is trusted.
+		Validate a certificate and install it next to its key. CRLs in the file are added to _ca.crl_. The first installation
+		trusts only the CA that has issued the certificate. Later ones add root CAs to _ca.crt_ only if it already has one.
 
 	*renew* [_NODE_]
 		Renew a node's certificate, or your own, keeping the names and the key. A user certificate from *init* or an invitation is
@@ -1364,13 +1364,12 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		when it joined.
 
 	*revoke* *node*|*user* _NAME_
-		Revoke all certificates for this name that the CA has recorded in its _issued.crt_, or that a node has issued or renewed. To
-		revoke a user of a cluster that *init* has created, run the command as root on any member. The revocation then takes effect
-		on all members.
+		Revoke all certificates for this name that the CA has recorded in its _issued.crt_, or that a node has issued or renewed. The
+		name's open invitations end too. In a cluster that *init* has created, run the command as root on any member; it takes effect
+		on all. An unknown name fails with NotFound, and a node that the majority needs with CompareFailed, unless *--force* is given.
 
-		The command also updates the CA's certificate revocation list (CRL), _ca.crl_. If the revocation does not reach all members
-		by itself, as when you revoke a node, the command asks you to copy that file to each node, and to reload the nodes; see
-		_reference/revocation.md_.
+		The command also updates the CA's certificate revocation list (CRL), _ca.crl_. If no cluster has recorded the revocation, the
+		exit status is 7: copy that file to each node, and reload the nodes; see _reference/revocation.md_.
 
 	*revoke* *invitation* _ID_
 		Revoke only the certificate that one machine of a user has got with this invitation.
@@ -1380,7 +1379,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		revoked too.
 
 	*update-crl*
-		Add the cluster's revocations to this member's _ca.crl_. They then still hold after the restore of an older backup.
+		Add the cluster's revocations to the CA's _ca.crl_ on this member. Run it before you save the CA, or before a downgrade.
 
 	*rotate* [_KEY_...]
 		Replace the CA of a cluster that *init* has created. Run this as root on a member. After you confirm, all members trust a
@@ -1781,7 +1780,7 @@ revision 30
 $ raftkvctl --user=alice --password-file=password whoami
 USER   ROLES  ADMINISTERS
 alice  admin  yes
-$ raftkvctl --user=alice --password-file=password role remove admin
+$ raftkvctl --user=alice --password-file=password auth disable
 revision 31
 ```
 

@@ -30,7 +30,7 @@ bool file_is_mounted_secret(const char *path) {
     struct statfs system;
 
     return statfs(path, &system) == 0 && (system.f_flags & ST_RDONLY) &&
-           (system.f_type == TMPFS_MAGIC || system.f_type == (__fsword_t)RAMFS_MAGIC);
+           (system.f_type == TMPFS_MAGIC || system.f_type == (typeof(system.f_type))RAMFS_MAGIC);
 }
 
 int fd_read(int fd, struct buffer *buffer, size_t size) {

@@ -362,6 +362,27 @@ def test_the_setting_chooses_the_format(members, make_cluster):
 
 
 @needs_mounts
+def test_a_snapshot_that_fits_on_the_nodes_disk_also_fits_with_more_space(members, connect):
+    """These values take a quarter more in etcd's format, whose leaves are padded to pages."""
+    member = members[0]
+    with own_disk(member, 400 * MIB) as disk:
+        member.start()
+        fill(connect(member), b"key/", 3000, bytes(16500))
+        with member.client() as native:
+            native.call("snapshot")
+        disk.wait_for_ballast()
+        formats = []
+        for free in 125, 135, 141, 147, 170:
+            wait_until("the files are closed", lambda: not unnamed_files(member))
+            disk.fill(leave=free * MIB)
+            etcdctl(member, "snapshot", "save", disk.path / "own.db")
+            formats.append(is_of_raftkv(disk.path / "own.db"))
+            (disk.path / "own.db").unlink()
+        assert formats[0] and not formats[-1]
+        member.stop()
+
+
+@needs_mounts
 def test_the_conversion_leaves_the_reserve_alone(members, connect):
     member = members[0]
     with own_disk(member) as disk:

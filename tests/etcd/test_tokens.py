@@ -4,6 +4,7 @@ from signal import SIGHUP
 
 from admin_client import fast_password
 from etcd_client import EtcdError, error_of
+from lib.clocks import Clock
 from lib.cluster import RAFTKVCTL, run
 from lib.documented import raftkvd
 from lib.waiting import wait_until
@@ -72,6 +73,18 @@ def test_a_token_expires_but_its_streams_continue(make_cluster, connect):
     renewals.send(**lease)
     assert renewals.receive().TTL == 600
     assert log_in(client)
+
+
+def test_by_default_a_token_lasts_five_minutes_from_its_last_use(make_node, connect, directory):
+    node, clock = make_node(bootstrap=True), Clock(directory / "clock")
+    node.start(**clock.variables)
+    add_root(connect(node))
+    client = connect(node, token=log_in(connect(node)))
+    for minutes in 4, 8:
+        clock.set(60 * minutes)
+        assert not is_refused(client)
+    clock.set(60 * 14)
+    assert is_refused(client)
 
 
 def test_a_token_that_is_not_renewed_expires_although_it_is_used(make_cluster, connect):

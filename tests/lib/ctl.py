@@ -3,6 +3,8 @@
 import json
 import os
 import pty
+import re
+import shlex
 import subprocess
 from contextlib import contextmanager
 
@@ -66,3 +68,10 @@ class Question:
 
 def over_tcp(*nodes):
     return Ctl("--endpoints=" + ",".join(node.client_address for node in nodes))
+
+
+def printed_command(text, label):
+    """The arguments of the raftkvctl command that follows the label, without its route to the cluster."""
+    words = shlex.split(re.search(f"{label}(.*)", text)[1])
+    route = "--endpoints=", "--bus=", "--node="
+    return [word for word in words[words.index("raftkvctl") + 1 :] if not word.startswith(route)]

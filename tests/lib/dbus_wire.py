@@ -11,23 +11,23 @@ def _pad(data, size):
     return data + b"\0" * (-len(data) % size)
 
 
-def _string(text):
-    return struct.pack("<I", len(text)) + text + b"\0"
+def _string(text, order="<"):
+    return struct.pack(f"{order}I", len(text)) + text + b"\0"
 
 
 def _field(code, signature, value):
     return bytes([code, 1]) + signature + b"\0" + value
 
 
-def method_call(serial, destination, path, interface, member, signature=b"", body=b""):
-    """A method call whose body is taken as it is."""
+def method_call(serial, destination, path, interface, member, signature=b"", body=b"", order="<"):
+    """A method call whose body is taken as it is. `order` is the byte order, as for struct."""
     values = [(1, b"o", path), (6, b"s", destination), (2, b"s", interface), (3, b"s", member)]
     fields = b""
     for code, kind, text in values:
-        fields = _pad(fields, 8) + _field(code, kind, _string(text))
+        fields = _pad(fields, 8) + _field(code, kind, _string(text, order))
     if signature:
         fields = _pad(fields, 8) + _field(8, b"g", bytes([len(signature)]) + signature + b"\0")
-    head = struct.pack("<BBBBIII", ord("l"), METHOD_CALL, 0, 1, len(body), serial, len(fields))
+    head = struct.pack(f"{order}BBBBIII", ord("l" if order == "<" else "B"), METHOD_CALL, 0, 1, len(body), serial, len(fields))
     return _pad(head + fields, 8) + body
 
 

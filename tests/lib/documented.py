@@ -12,6 +12,8 @@ BY_HAND = "docs/reference/manual-recovery.md"
 def block_by_hand(heading):
     return blocks(section(BY_HAND, heading))[0]
 
+INCOMPLETE = 7  # the exit status of a command that has left something out
+
 
 class Operator:
     """Who reads that page: its addresses, files and names become those of the test."""
@@ -44,7 +46,7 @@ class Operator:
         options = [self._with_backup(word) for word in words[1:-1]]
         if "--recover" in options:
             options.append("--yes")  # a person is asked
-        return raftkvd(node, *options)
+        return raftkvd(node, *options, status=INCOMPLETE if options[0].startswith("--salvage") else 0)
 
     def _with_backup(self, word):
         return word.replace("/srv/raftkv.backup", str(self.backup))

@@ -8,6 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from lib.cluster import RAFTKVCTL, RAFTKVD, assert_no_complaint, environment, run
+from lib.ctl import printed_command
 from lib.processes import start_child
 from lib.pulling import Site
 from lib.waiting import LIMIT, wait_until
@@ -133,7 +134,7 @@ class Fleet(Site):
         return self.push({"version": f"{version}\n"}, *words, **options)
 
     def undo(self, push):
-        self.ctl(*re.search("To undo this: raftkvctl (.*)", push.stdout + push.stderr)[1].split(), "--yes")
+        self.ctl(*printed_command(push.stdout + push.stderr, "To undo this: "), "--yes")
 
     def register(self, backend):
         return self.ctl.json("put", f"{self.prefix}backends/{backend}", "up", "--ttl=1h")["revision"]

@@ -32,6 +32,7 @@
 
 struct machine machines[MACHINES_MAX + 1];
 unsigned machine_count;
+void (*machine_opened)(struct machine *machine);
 
 static struct machine *machine_of(struct host *host) {
     return container_of(host, struct machine, host.base);
@@ -573,6 +574,8 @@ void machine_start(struct machine *machine) {
         verifier_prepare(machine);
     if (result == 0)
         scrapes_prepare(machine);
+    if (result == 0 && machine_opened)
+        machine_opened(machine);
     if (result == 0 && machine->etcd_access_rules)
         service_use_etcd_access_rules(node_service(machine->node));
     note_disk_trouble(machine);

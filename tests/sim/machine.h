@@ -95,6 +95,8 @@ struct machine {
 
 extern struct machine machines[MACHINES_MAX + 1]; /* by number */
 extern unsigned machine_count;
+/* Called whenever a node has been opened, to set it up as the daemon would. May be NULL. */
+extern void (*machine_opened)(struct machine *machine);
 
 void machine_init(struct machine *machine, unsigned number);
 /* Up, not dying and not paused. */

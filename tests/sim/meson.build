@@ -175,7 +175,7 @@ if cmocka.found()
     'invitations',
     executable(
       'test_invitations',
-      ['revocations.c', 'test_invitations.c'],
+      ['removals.c', 'revocations.c', 'test_invitations.c'],
       objects: defect_objects['invitations'],
       link_whole: lib_sim,
       link_args: sim_link_args,

@@ -63,6 +63,8 @@ bool rights_apply(uint64_t index, const Raftkv__V1__Command *command) {
 
     if (command->access != 0 && command->access != last)
         return false;
+    if (command->body_case == RAFTKV__V1__COMMAND__BODY_REMOVE_USER)
+        return false; /* only in removals.c, where no client has a user */
     if (command->body_case != RAFTKV__V1__COMMAND__BODY_SET_ROLE &&
         command->body_case != RAFTKV__V1__COMMAND__BODY_EDIT_ACCESS &&
         command->body_case != RAFTKV__V1__COMMAND__BODY_SET_USER)

@@ -2,7 +2,8 @@
  * Invitations during crashes, partitions and snapshots. For each token, guests with different keys
  * race through different members, and repeat their requests until they get a final answer. One more
  * guest has a wrong secret. Some tokens are revoked or expire meanwhile, and one adds a node.
- * Certificates are revoked at the same time; see revocations.h.
+ * Certificates are revoked at the same time, and users are removed; see revocations.h and
+ * removals.h.
  *
  * Usage: test_invitations [FIRST-SEED LAST-SEED]
  */
@@ -27,6 +28,7 @@
 #include "kv/invitations.h"
 #include "oracle.h"
 #include "proto/bytes.h"
+#include "removals.h"
 #include "revocations.h"
 #include "store/fs/hooks.h"
 #include "tests/support/fake_signer.h"
@@ -273,7 +275,9 @@ static void run_seed(uint64_t seed) {
     store_hooks_init();
     world_init(seed, false);
     oracle_init();
+    removals_init();
     form_cluster();
+    removals_start(FAULTS_SEC * (uint64_t)SECOND);
     revocations_start(FAULTS_SEC * (uint64_t)SECOND);
     plan_rounds();
     clients_start(&clients);
@@ -285,7 +289,9 @@ static void run_seed(uint64_t seed) {
     clients_stop();
     run_until(all_are_done, "a guest gets no final answer");
     run_until(revocations_are_done, "a revocation does not take effect");
+    run_until(removals_are_done, "a user is not removed, or a member's CRL is not published");
     run_until(is_settled, "the nodes do not come to the same state");
+    removals_check();
     for (size_t i = 0; i < ROUNDS; i++)
         must(rounds[i].winner || rounds[i].will_be_revoked || rounds[i].short_lived,
              "no key has won the token of %s", rounds[i].name);
@@ -358,12 +364,18 @@ static void a_revocation_by_a_clone_is_found(void **fixture) {
     assert_found("clone-revokes-original", "certificate 0 was refused");
 }
 
+static void a_removal_that_revokes_nothing_is_found(void **fixture) {
+    (void)fixture;
+    assert_found("removal-revokes-nothing", "admits the certificates of the removed user");
+}
+
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(exactly_one_key_wins_each_token),
         cmocka_unit_test(a_token_that_works_twice_is_found),
         cmocka_unit_test(an_overwritten_revocation_is_found),
         cmocka_unit_test(a_revocation_by_a_clone_is_found),
+        cmocka_unit_test(a_removal_that_revokes_nothing_is_found),
     };
 
     world_fix_addresses(argv);

@@ -16,5 +16,6 @@ struct certificate_id {
     uint64_t first_issued; /* seconds since 1970; 0: unknown, as for another CA's certificate */
     /* The serial number under which a CRL lists the certificate. Set only if `first_issued` is. */
     uint8_t serial[CERTIFICATE_SERIAL_SIZE];
+    uint8_t name_serial[CERTIFICATE_SERIAL_SIZE]; /* the same for all certificates of the holder */
     char holder[USER_NAME_MAX + 1];
 };

@@ -123,7 +123,7 @@ static int catch_up(struct transfer *transfer) {
     transport_set_deadline(transport, deadline);
     r = read_revision(transport, false, &transfer->confirmed, &failure);
     /* Over D-Bus the node does not know our deadline, and is still waiting for a leader. */
-    if (r == ERROR_TIMEOUT || (r != 0 && transport_left(deadline) == 0))
+    if (r == ERROR_TIMEOUT || (r > 0 && transport_left(deadline) == 0))
         r = failure_set(&failure, ERROR_NO_LEADER, "No leader answered within %" PRIu32 " ms.",
                         timeout_ms);
     if (r != 0)

@@ -172,7 +172,7 @@ void hint_for_error(FILE *file, enum error_code code, const char *message) {
     print_hint(file, of_errors, code, message);
 }
 
-static bool rejects_certificate(const char *message) {
+bool message_rejects_certificate(const char *message) {
     return strstr(message, "reports that our certificate has") ||
            strstr(message, "does not trust the CA of our certificate");
 }
@@ -225,7 +225,7 @@ static void print_hint_for_clock(FILE *file, const char *message, const struct t
 void hint_for_unreachable(FILE *file, const char *message, const char *origin,
                           const struct tls_choice *tls) {
     print_hint_for_clock(file, message, tls);
-    if (rejects_certificate(message) && print_hint_for_user(file, tls))
+    if (message_rejects_certificate(message) && print_hint_for_user(file, tls))
         return;
     if (print_hint(file, of_tls, ERROR_OK, message) ||
         print_hint(file, of_errors, ERROR_UNAUTHENTICATED, message))

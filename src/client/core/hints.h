@@ -26,3 +26,5 @@ void hint_for_lost_majority(FILE *file, const Raftkv__V1__StatusResponse *status
 #define SEE_RECOVERY                                                                        \
     "If the members have new addresses, list those in Join=; see guide/members.md. If the " \
     "majority is gone for good, see guide/lost-majority.md."
+/* Whether the message of a failed connection says that the node refuses the user's certificate. */
+bool message_rejects_certificate(const char *message);

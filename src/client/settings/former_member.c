@@ -55,7 +55,7 @@ int former_member_check(struct invocation *invocation) {
     if (count == 0)
         return 0;
     failure_set(&failure, ERROR_PERMISSION_DENIED,
-                "Node %s has been removed from its cluster, so root on this machine is no longer "
+                "Node %s was removed from its cluster, so root on this machine is no longer "
                 "an administrator. Run \"raftkvctl leave\" to delete its files, or join again with "
                 "a new invitation.",
                 nodes[0].name);

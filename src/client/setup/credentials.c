@@ -120,15 +120,19 @@ int credentials_issue(struct task *task, const char *directory, const struct sub
 
 int credentials_issue_administrator(struct task *task, const char *directory, int64_t lifetime) {
     const struct subject identity = {CERTIFICATE_USER, .name = without_const(ADMINISTRATOR)};
-    _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
+    _cleanup_(certificate_key_free) EVP_PKEY *key = NULL, *fresh = NULL;
     int r = certificate_key_load(directory, &key, &task->failure);
     bool is_new = r == ERROR_NOT_FOUND;
 
-    if (is_new)
-        r = certificate_key_new(&key, &task->failure);
-    if (r == 0)
+    if (r == 0) {
         r = credentials_issue(task, directory, &identity, key, lifetime);
-    return r == 0 && is_new ? old_certificate_record_host(directory, &task->failure) : r;
+        is_new = r == ERROR_INVALID_ARGUMENT; /* the key's certificate has been revoked */
+    }
+    if (!is_new)
+        return r;
+    return certificate_key_new(&fresh, &task->failure)
+               ?: credentials_issue(task, directory, &identity, fresh, lifetime)
+               ?: old_certificate_record_host(directory, &task->failure);
 }
 
 /* ---- from the cluster ---- */

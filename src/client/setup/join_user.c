@@ -91,7 +91,7 @@ static int replace_credentials(struct task *task, const struct invitation_token 
     r = credentials_install(task, marker, CERTIFICATE_USER, response);
     if (r != 0)
         return r;
-    old_certificate_revoke(&old);
+    old_certificate_revoke(&old, false);
     return old_certificate_record_host(marker->directory, &task->failure);
 }
 
@@ -143,16 +143,30 @@ static bool changes_user_of_root(const struct task *task) {
     return geteuid() == 0 && !home_is_borrowed() && strcmp(task->name, ADMINISTRATOR) != 0;
 }
 
-static bool administers(const Raftkv__V1__AccessResponse *access, const char *name) {
-    const Raftkv__V1__User *user = user_find(access, name);
-
-    for (size_t i = 0; user && i < user->n_roles; i++) {
-        const Raftkv__V1__AccessRole *role = role_find(access, user->roles[i]);
+static bool roles_administer(const Raftkv__V1__AccessResponse *access, char **roles, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        const Raftkv__V1__AccessRole *role = role_find(access, roles[i]);
 
         if (role && role->administer)
             return true;
     }
     return !roles_are_enforced(access);
+}
+
+/* Whether the invited user is an administrator once the token has been used. */
+static bool will_administer(const struct local_cluster *cluster,
+                            const struct invitation_token *token) {
+    const Raftkv__V1__InvitationsResponse *all = cluster->invitations->invitations;
+    const Raftkv__V1__AccessResponse *access = cluster->access->access;
+    const Raftkv__V1__User *user = user_find(access, token->name);
+
+    for (size_t i = 0; i < all->n_invitations; i++) {
+        const Raftkv__V1__Invitation *invitation = all->invitations[i];
+
+        if (invitation->id == token->id && invitation->grants_roles)
+            return roles_administer(access, invitation->roles, invitation->n_roles);
+    }
+    return roles_administer(access, user ? user->roles : NULL, user ? user->n_roles : 0);
 }
 
 /* On a member, checks whether this join would give root the identity of a user who is not an
@@ -168,7 +182,7 @@ static int check_root_stays_administrator(struct task *task, const struct invita
         return 0;
     local_cluster_open(&cluster, CONFIG_AUTHORITY_DIRECTORY);
     is_known = cluster.transport && credentials_trust(CONFIG_AUTHORITY_DIRECTORY, token);
-    if (!cluster.exists || (is_known && administers(cluster.access->access, task->name)))
+    if (!cluster.exists || (is_known && will_administer(&cluster, token)))
         return 0;
     if (is_known && !task->arguments->force)
         return failure_set(&task->failure, ERROR_ALREADY_EXISTS,

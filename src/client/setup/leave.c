@@ -41,7 +41,7 @@ static void give_up_certificate(const char *directory, const char *members) {
     _cleanup_(old_certificate_close) struct old_certificate old;
 
     old_certificate_open(&old, directory, members);
-    old_certificate_revoke(&old);
+    old_certificate_revoke(&old, true);
 }
 
 static int forget_user(struct task *task, const char *directory) {

@@ -1,5 +1,6 @@
 #include "client/setup/old_certificate.h"
 
+#include <errno.h>
 #include <inttypes.h>
 
 #include "base/environment.h"
@@ -7,6 +8,7 @@
 #include "base/starts_with.h"
 #include "base/utf8.h"
 #include "base/without_const.h"
+#include "client/core/hints.h"
 #include "client/core/invocation.h"
 #include "client/transport/machine.h"
 #include "config/client_options.h"
@@ -175,7 +177,7 @@ static int send_revocation(struct old_certificate *old) {
                                   &old->failure);
 }
 
-void old_certificate_revoke(struct old_certificate *old) {
+void old_certificate_revoke(struct old_certificate *old, bool is_leaving) {
     _cleanup_free_ char *subject = NULL;
     int r;
 
@@ -184,14 +186,15 @@ void old_certificate_revoke(struct old_certificate *old) {
     r = old->result ?: send_revocation(old);
     if (r == 0)
         notice("Revoked the old certificate of %s, and with it any copies.", old->id.holder);
-    /* These two errors need no warning: they mean that the cluster already refuses the
-     * certificate. */
-    if (r == 0 || r == ERROR_UNAUTHENTICATED || r == ERROR_NOT_FOUND)
+    /* These errors need no warning: the cluster already refuses the certificate. */
+    if (r == 0 || r == ERROR_UNAUTHENTICATED || r == ERROR_NOT_FOUND ||
+        message_rejects_certificate(old->failure.message))
         return;
     subject = old->id.invitation > 0 ? xasprintf("invitation %" PRIu64, old->id.invitation)
                                      : xasprintf("user %s", old->id.holder);
-    shortfall("The old certificate of %s was not revoked: %s", old->id.holder,
-              old->failure.message);
+    warning("The old certificate of %s was not revoked: %s", old->id.holder, old->failure.message);
+    /* A possible clone must not revoke. A join is often due to the loss of the old cluster. */
+    notice_has_shortfall |= r != ERROR_COMPARE_FAILED && (is_leaving || r != -EHOSTUNREACH);
     notice("If no other machine needs it, run \"raftkvctl certificate revoke %s\" on a member. "
            "That locks out every machine with %s, so skip it on a clone.",
            subject, old->id.invitation > 0 ? "this certificate" : "a certificate of that user");

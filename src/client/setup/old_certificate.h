@@ -52,5 +52,5 @@ void old_certificate_warn_of_clones(const char *directory);
  * client addresses to try besides those saved in the directory, and may be NULL. */
 void old_certificate_open(struct old_certificate *old, const char *directory, const char *members);
 /* Revokes the certificate. A failure is only a warning, because the cluster may be gone. */
-void old_certificate_revoke(struct old_certificate *old);
+void old_certificate_revoke(struct old_certificate *old, bool is_leaving);
 void old_certificate_close(struct old_certificate *old);

@@ -266,7 +266,7 @@ static void show_result(struct import *import) {
     else
         output_import(&import->invocation->output, import->written - import->skip - leased - kept,
                       leased, kept, import->batch->revision);
-    notice_has_shortfall |= leased > 0;
+    notice_has_shortfall |= leased > 0 && !import->changes.dry_run;
 }
 
 static int import_from(struct import *import, const char *path, int fd) {

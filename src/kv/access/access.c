@@ -11,6 +11,7 @@
 #include "base/without_const.h"
 #include "kv/access/access_write.h"
 #include "kv/core/order.h"
+#include "proto/bytes.h"
 #include "proto/copy.h"
 #include "proto/user_certificates.h"
 
@@ -440,11 +441,26 @@ const struct kv_user *kv_find_user_id(const struct kv_access *access, uint64_t i
     return NULL;
 }
 
+/* Whether the certificate belongs to a user who was removed after it had been issued. */
+static bool is_of_removed_user(const struct kv_access *access, const struct certificate_id *id) {
+    const struct kv_user *list = id->first_issued > 0 ? kv_find_user(access, REVOCATION_LIST) : NULL;
+    Raftkv__V1__UserCertificate name, *listed;
+
+    if (!list)
+        return false;
+    raftkv__v1__user_certificate__init(&name);
+    name.serial = bytes_field(id->name_serial, sizeof id->name_serial);
+    listed = user_certificate_find(list->stored->user, &name);
+    return listed && id->first_issued <= listed->revoked;
+}
+
 bool kv_certificate_is_revoked(const struct kv_access *access, const struct certificate_id *id) {
     const struct kv_user *holder =
         persistent_tree_find(tree_of(access, USERS_WITH_REVOCATIONS), id->holder, compare_user);
     Raftkv__V1__UserCertificate certificate;
 
+    if (is_of_removed_user(access, id))
+        return true;
     if (!holder)
         return false;
     certificate = user_certificate_of(id);

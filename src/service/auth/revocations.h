@@ -2,7 +2,7 @@
  * revocations: the cluster's CRL, for certificates that raftkv's own CA has issued.
  *
  * A user's record has that user's revocations, which the service enforces for each request. All
- * others are in one list (REVOCATION_LIST), and only the TLS layer can match them with a
+ * others are in one list (REVOCATION_LIST), where the TLS layer matches them with a
  * certificate. So the service passes them to the daemon. In the other direction, it adds to the
  * list what only this node's CRL files have, as after a restore.
  */

@@ -125,6 +125,7 @@ struct certificate_id certificate_identify(X509 *certificate) {
     memcpy(id.serial, ASN1_STRING_get0_data(of_key ?: X509_get0_serialNumber(certificate)),
            SERIAL_SIZE);
     ASN1_INTEGER_free(of_key);
+    serial_bytes_of_user(id.holder, id.name_serial);
     return id;
 }
 

@@ -13,6 +13,8 @@ import pytest
 from documents import REPOSITORY
 from lib.cluster import RAFTKVCTL, WITHOUT_LEAKS, environment, run
 from lib.etcd_command import RAFTKV_ETCD
+from lib.machines import write
+from lib.rights import needs_namespaces
 from lib.waiting import LIMIT, wait_until
 
 COMPLETIONS = {
@@ -195,3 +197,13 @@ def test_names_of_nodes_that_ask_to_join_are_completed(cluster, completer):
             wait_until_offered(completer, ["raftkvctl", command, node.name[:-2]], [node.name])
     finally:
         node.stop()
+
+
+@needs_namespaces
+def test_the_completion_of_raftkvd_takes_file_names_as_data(directory):
+    for name in "db-1", "$(touch ran)":
+        write(directory / f"etc/raftkv/{name}.conf")
+    script = f"""mount --bind etc /etc; . {REPOSITORY}/src/daemon/completion/raftkvd.bash
+        COMP_WORDS=(raftkvd '') COMP_CWORD=1; _raftkvd raftkvd '' raftkvd; echo "${{COMPREPLY[*]}}" """
+    assert run("unshare", "--mount", "bash", "-c", script, cwd=directory).stdout == "db-1\n"
+    assert not (directory / "ran").exists()

@@ -84,10 +84,10 @@ def test_only_a_terminal_is_shown_the_missing_key_and_the_option_for_a_prefix(ma
     for command in ("get", "delete", "watch"):
         for key in ("app/", "app/*"):
             with Terminal(*ctl, command, key) as terminal:
-                terminal.wait_for(f'"raftkvctl {command} --prefix=app/"')
+                terminal.wait_for(f'raftkvctl {command} {ctl[1]} --prefix=app/"')
     for words in ["list", "app/*"], ["list", "--count", "app/*"], ["get", "--prefix=app/*"]:
         with Terminal(*ctl, *words) as terminal:
-            terminal.wait_for('"raftkvctl list app/"')
+            terminal.wait_for(f'raftkvctl list {ctl[1]} app/"')
     assert run(*ctl, "list", "app/*").stderr == ""
     assert run(*ctl, "put", "starred/*", "1").returncode == 0
     for prefix in "app/", "starred/*":

@@ -125,10 +125,10 @@ def test_the_other_programs_check_their_options_too(ctl, tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("text", "warning"),
+    ("text", "cause"),
     [
-        ("put q 'one'", "Line 1, column 7: These quotes"),
-        ("list --from=\u201cone\u201d", "Line 1, column 13: These quotes"),
+        ("put q 'one'", "Line 1, column 7: Only double quotes"),
+        ("list --from=\u201cone\u201d", "Line 1, column 13: Only double quotes"),
         ("if k exists\n\nget a\n\nget b\n\n", "Line 5, column 1: Unlike in etcdctl"),
         ("if k exists\r\n\r\n\r\nget b\r\n", "Line 4, column 1: Unlike in etcdctl"),
         ("\nget a\n\nget b\n", "Line 4, column 1: Unlike in etcdctl"),
@@ -140,10 +140,10 @@ def test_the_other_programs_check_their_options_too(ctl, tmp_path):
         ("get a\n\nget b", None),
     ],
 )
-def test_a_likely_mistake_in_a_transaction_gets_a_warning(ctl, text, warning):
+def test_a_likely_mistake_in_a_transaction_is_refused(ctl, text, cause):
     result = ctl("txn", input=text)
-    assert result.returncode == 0
-    assert warning in result.stderr if warning else not result.stderr
+    assert result.returncode == (11 if cause else 0)
+    assert cause in result.stderr if cause else not result.stderr
 
 
 # Imports
@@ -191,7 +191,7 @@ def test_the_locks_of_consul_are_named_with_a_command_that_frees_them(cluster, c
     flags = {"locks/a job/.lock": 0x2DDCCBC058A50C18, "-pool/.lock": 0xE0F69A2BAA414DE0, "locks-not": 42}
     items = [{"key": key, "flags": number, "value": ""} for key, number in flags.items()]
     (tmp_path / "export").write_text(json.dumps(items))
-    remedies = re.findall("lock of Consul.*run: raftkvctl (.*)", ctl("import", tmp_path / "export").stderr)
+    remedies = re.findall("lock of Consul.*run: .*raftkvctl (.*)", ctl("import", tmp_path / "export").stderr)
     assert len(remedies) == 2
     for remedy in remedies:
         assert ctl("-c", f'"$0" {remedy}', RAFTKVCTL, program="bash").stdout == "deleted\n"

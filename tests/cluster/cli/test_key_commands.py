@@ -99,7 +99,7 @@ def test_a_person_is_shown_how_a_list_goes_on(cluster, directory):
             return terminal.wait().splitlines()[-1].strip()
 
     assert shown("--limit=1") == "There are more: --from=more/b"
-    assert shown("--limit=1", "--reverse") == r"There are more: --to=$'more/b \'\xff'"
+    assert shown("--limit=1", "--reverse") == "There are more: --to=\"$(printf 'more/b \\047\\377')\""
     option = shown("--limit=2").removeprefix("There are more: ")
     with Shell(directory, RAFTKV_ENDPOINTS=node.client_address) as shell:
         assert shell.run(f"raftkvctl list more/ --keys-only {option}") == [r"more/b '\xff"]
@@ -240,7 +240,8 @@ def test_bytes_of_any_kind_are_imported_as_they_were_listed(cluster, ctl, tmp_pa
         assert done(ctl("import", str(tmp_path / "list"))) == f"imported {len(expected)} keys\n"
         assert {item.key: item.value for item in client.list_all(b"import/")} == expected
     pages = done(ctl("-o", "json", "list", "import/0", "--limit=2")) * 2
-    assert parsed(ctl("-o", "json", "import", "-", input=pages))["imported"] == 4
+    result = ctl("-o", "json", "import", "-", input=pages)
+    assert result.returncode == 7 and json.loads(result.stdout)["imported"] == 4
 
 
 def test_a_file_with_a_mistake_is_refused_before_anything_is_written(ctl, tmp_path):
@@ -268,9 +269,10 @@ def test_an_import_leaves_out_what_belongs_to_a_lease(ctl):
     for key, options in (("a", []), ("b", [f"--lease={lease}"]), ("c", [])):
         done(ctl("put", f"owned/{key}", key, *options))
     exported = done(ctl("-o", "json", "list", "owned/"))
-    assert done(ctl("import", "-", input=exported)) == "imported 2 keys, left out 1 with a lease\n"
+    result = ctl("import", "-", input=exported)
+    assert (result.returncode, result.stdout) == (7, "imported 2 keys, left out 1 with a lease\n")
     assert done(ctl("lease", "revoke", lease)) == "deleted 1 key\n"
-    told = parsed(ctl("-o", "json", "import", "--skip=1", "-", input=exported))
+    told = json.loads(ctl("-o", "json", "import", "--skip=1", "-", input=exported).stdout)
     assert (told["imported"], told["left_out"]) == (1, 1)
     assert done(ctl("list", "owned/", "--keys-only")) == "owned/a\nowned/c\n"
     done(ctl("delete", "--prefix=owned/"))

@@ -55,17 +55,12 @@ def test_the_overview_lists_singletons_and_no_other_locks(cluster):
     assert result.returncode == 2 and '"raftkvctl singleton" without an argument' in result.stderr
 
 
-def test_revert_names_the_locks_that_it_would_break_and_how_to_spare_them(cluster):
+def test_revert_leaves_the_keys_of_locks_alone(cluster):
     point = over_tcp(cluster.leader()).json("put", "app/colour", "blue")["revision"]
     locks = ["elections/primary/{}", "locks/a/{}", "locks/a/{}", "locks/b/{}", "m[u]tex/{:x}", "own/name/{}"]
     queue(cluster, [(key, b"") for key in [*locks, "services/web"]])
     over_tcp(cluster.leader())("put", "locks/notes/text", "has no lease")
-    revert = ["revert", "--match=*", f"--to={point}"]
-    warning = over_tcp(cluster.leader())(*revert, "--dry-run").stderr
-    assert re.findall("^  (.*)", warning, re.M) == sorted({key.rpartition("/")[0] for key in locks})
-
-    options = shlex.split(warning.partition("To leave them out, add")[2])
-    spared = over_tcp(cluster.leader())(*revert, "--yes", *options)
-    assert len(options) == 4 and "reverted 1 key" in spared.stdout and "warning" not in spared.stderr
-    assert warning in over_tcp(cluster.leader())(*revert, "--yes").stderr
-    assert over_tcp(cluster.leader())("list", "--keys-only").stdout == "app/colour\n"
+    result = over_tcp(cluster.leader())("revert", "--match=*", f"--to={point}", "--yes")
+    assert "reverted 2 keys" in result.stdout and f"are left alone: {len(locks)}." in result.stderr
+    left = over_tcp(cluster.leader())("list", "--keys-only").stdout.split()
+    assert len(left) == 1 + len(locks) and "services/web" not in left

@@ -24,6 +24,12 @@ def site(cluster, directory):
     return Site(cluster, directory)
 
 
+@pytest.fixture
+def open_site(make_cluster, directory):
+    """A site whose node serves every account."""
+    return Site(make_cluster(1, ["[TLS]", "AllowPlain=yes"]), directory)
+
+
 def test_the_command_runs_only_if_the_resulting_files_differ(site):
     words = ["--prepare=rm -f notes && cat list/* > all", *site.command]
     files = {"list/a": "a\0\udcff", "list/b c\n": "b", ".empty": ""}
@@ -99,23 +105,30 @@ def test_the_check_sees_the_candidate_at_the_path_of_the_directory(site):
 
 
 @needs_namespaces
-def test_a_check_that_sees_the_old_files_is_warned_of(site):
-    warning, seen = what_the_check_sees(site, "setpriv", "--bounding-set=-sys_admin").splitlines()
-    assert "No private mount namespace" in warning and seen == "relative: new, absolute: old"
+def test_a_check_that_would_see_the_old_files_is_refused(site):
+    wrapper = "setpriv", "--bounding-set=-sys_admin"
+    with pytest.raises(AssertionError, match="No private mount namespace"):
+        what_the_check_sees(site, *wrapper)
+    assert site.files() == {}
+    site.push({"a": "new"})
+    assert site.pull_through(wrapper, "--prepare=cat a", "--prepare-is-relative").stderr == "new\n"
 
 
 @needs_namespaces
-def test_the_check_of_an_ordinary_user_runs_in_a_user_namespace(site):
-    user = site.move_to_user()
-    expected = "No private" if refusal_of(*user, "unshare", "-Urm") else "relative: new, absolute: new"
-    assert expected in what_the_check_sees(site, *user)
+def test_the_check_of_an_ordinary_user_runs_in_a_user_namespace(open_site):
+    user = open_site.move_to_user()
+    if refusal_of(*user, "unshare", "-Urm"):
+        with pytest.raises(AssertionError, match="No private mount namespace"):
+            what_the_check_sees(open_site, *user)
+    else:
+        assert "relative: new, absolute: new" in what_the_check_sees(open_site, *user)
 
 
 @needs_namespaces
-def test_the_directory_of_another_users_pull_is_refused(site):
-    site.push({"a": "1"})
-    site.pull_through(site.move_to_user())
-    assert "belongs to another user" in site.pull(status=1).stderr
+def test_the_directory_of_another_users_pull_is_refused(open_site):
+    open_site.push({"a": "1"})
+    open_site.pull_through(open_site.move_to_user())
+    assert "belongs to another user" in open_site.pull(status=1).stderr
 
 
 def test_keys_that_cannot_be_files_are_named(site):

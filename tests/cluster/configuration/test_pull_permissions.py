@@ -155,7 +155,8 @@ def test_a_mode_beyond_that_of_the_directory_is_reduced_with_a_warning(site):
 
 
 @needs_namespaces
-def test_an_ordinary_user_can_edit_a_file_and_make_it_read_only_each_time(site):
+def test_an_ordinary_user_can_edit_a_file_and_make_it_read_only_each_time(make_cluster, directory):
+    site = Site(make_cluster(1, ["[TLS]", "AllowPlain=yes"]), directory)
     user = site.move_to_user()
     for value in "12":
         site.push({"a": value})

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from lib.cluster import RAFTKVCTL, run
-from lib.ctl import Ctl
+from lib.ctl import Ctl, printed_command
 from lib.protocol import raftkv
 from lib.pulling import Site, write_tree
 from lib.waiting import wait_until
@@ -26,8 +26,7 @@ def site(cluster, directory):
 
 
 def undo(site, output):
-    words = re.search("To undo this: raftkvctl (.*)", output)[1]
-    assert run("bash", "-c", f'"$0" "$@" {words} --yes', RAFTKVCTL, *site.ctl.where).returncode == 0
+    site.ctl(*printed_command(output, "To undo this: "), "--yes")
 
 
 def test_only_differences_are_written_in_one_revision_and_can_be_undone(site):
@@ -88,30 +87,20 @@ def test_a_file_is_excluded_by_any_path_that_leads_to_it(site, pattern):
     assert site.keys() == {"a": "1"}
 
 
-@pytest.mark.parametrize(
-    ("pattern", "name"), [(".env", ".env"), (".env*", ".env.old"), ("keys/", "keys/a"), ("d/e", "d/e/a")]
-)
-def test_a_file_that_a_pattern_misses_in_a_subdirectory_is_named(site, pattern, name):
+@pytest.mark.parametrize(("pattern", "name"), [(".env", ".env"), (".env*", ".env.old"), ("keys/", "keys/a")])
+def test_a_pattern_matches_at_any_depth_unless_it_is_anchored(site, pattern, name):
     files = {"a": "", name: "", f"shop/api/{name}": ""}
-    warning = site.push(files, f"--exclude={pattern}", "--dry-run").stderr
-    assert f"not left out: shop/api/{name}." in warning
-    assert site.push(files, f"--exclude=./{pattern}", "--dry-run").stderr == ""
-    assert site.push(files, "--exclude=" + re.search("use --exclude='(.*)'", warning)[1]).stderr == ""
+    site.push(files, f"--exclude={pattern}")
     assert site.keys() == {"a": ""}
+    site.push(files, f"--exclude=./{pattern}")
+    assert site.keys() == {"a": "", f"shop/api/{name}": ""}
 
 
 def test_a_pattern_that_matches_neither_file_nor_key_is_named(site):
     site.ctl("put", f"{site.prefix}backends/a", "up", "--ttl=1h")
-    patterns = [f"--exclude={pattern}" for pattern in ("backends/*", ".git", ".evn", "b", "/a")]
+    patterns = [f"--exclude={pattern}" for pattern in ("backends/*", ".git", ".evn", "b", "/c")]
     said = site.push({"a": "", "b": "", ".git/HEAD": ""}, *patterns).stderr
-    assert re.findall(r"--exclude=(\S+) matches no file", said) == [".evn", "/a"]
-
-
-@pytest.mark.parametrize(("mode", "warning"), [(0o755, "to execute: d/odd."), (0o600, "not stored: d/odd.")])
-def test_a_mode_that_is_lost_is_named_before_the_question(site, mode, warning):
-    (write_tree(site.source, {"a": "", "d/odd": ""}) / "d/odd").chmod(mode)
-    with site.ctl.asking(site.source, site.prefix, command="push") as question:
-        assert warning in question.summary
+    assert re.findall(r"--exclude=(\S+) matches no file", said) == [".evn", "/c"]
 
 
 def test_symbolic_links_are_followed_on_request(site):

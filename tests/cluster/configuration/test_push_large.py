@@ -10,7 +10,7 @@ from contextlib import contextmanager
 import pytest
 
 from lib.cluster import RAFTKVCTL, environment, run
-from lib.ctl import Ctl
+from lib.ctl import Ctl, printed_command
 from lib.processes import start_child
 from lib.protocol import raftkv
 from lib.proxy import Proxy
@@ -35,7 +35,7 @@ def revision_of(site):
 
 
 def undo_words(output):
-    return [*re.search("To undo this: raftkvctl (.*)", output)[1].split(), "--yes"]
+    return [*printed_command(output, "To undo this: "), "--yes"]
 
 
 @contextmanager
@@ -158,7 +158,7 @@ def test_a_second_push_stops_the_first(site, size):
 def test_a_push_that_cannot_write_one_of_its_keys_stays_unfinished(site):
     with halted_push(site) as resume:
         site.ctl("put", f"{site.prefix}e", "other")
-        assert "To finish: raftkvctl push" in resume(signal.SIGCONT, COMPARE_FAILED)
+        assert printed_command(resume(signal.SIGCONT, COMPARE_FAILED), "To finish: ")[0] == "push"
     site.pull(status=INVALID)
 
 

@@ -14,7 +14,7 @@ from contextlib import ExitStack, contextmanager
 import pytest
 
 from lib.cluster import RAFTKVCTL, environment, run
-from lib.ctl import Ctl
+from lib.ctl import Ctl, printed_command
 from lib.lines import SATELLITE, Line
 from lib.processes import start_child
 from lib.protocol import raftkv
@@ -633,7 +633,7 @@ def test_a_wait_names_the_way_back_from_a_stop_that_a_put_has_caused(fleet):
     fleet.start("a", IN_TURN)
     fleet.ctl("put", f"{fleet.prefix}version", "bad\n")
     said = fleet.deploy("bad", "--wait", status=INCOMPLETE).stderr
-    fleet.ctl(*re.search("completed version: raftkvctl (.*)", said)[1].split(), "--yes")
+    fleet.ctl(*printed_command(said, "completed version: "), "--yes")
     assert fleet.keys() == {"version": "first\n"}
 
 

@@ -27,7 +27,7 @@ def assert_refused(node, reason):
 
 
 def configure(node, *settings):
-    node.settings = settings
+    node.settings = [*settings, "[TLS]", "AllowPlain=yes"]
     node.write_configuration()
 
 
@@ -57,7 +57,7 @@ def test_an_address_that_cannot_be_used_changes_nothing(node):
 
 
 def test_a_first_start_that_fails_creates_no_cluster(make_node):
-    node = make_node(bootstrap=True, settings=["ListenPeers=192.0.2.1:4712"])
+    node = make_node(bootstrap=True, settings=["ListenPeers=192.0.2.1:4712", "[TLS]", "AllowPlain=yes"])
     assert "Cannot listen on" in node.fails_to_start()[1]
     assert not node.data.exists()
 

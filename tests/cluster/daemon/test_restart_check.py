@@ -40,7 +40,7 @@ def test_an_unusable_address_is_refused_although_the_configuration_is_valid(node
             (wildcard, "Address already in use"),
             (f"ListenMetrics={too_long}.invalid:4713", f"Cannot listen on {too_long}"),
         ]:
-            configure(node, setting)
+            configure(node, setting, "[TLS]", "AllowPlain=yes")
             result = check_restart(node)
             assert result.returncode == CONFIGURATION_ERROR and reason in result.stderr, setting
             assert run(*node.command(), "--check-config").returncode == 0, setting
@@ -54,7 +54,7 @@ def test_the_ports_of_the_running_node_count_as_free(node):
         [f"ListenClients={node.peer_address}", f"ListenPeers={node.client_address}"],
         [f"ListenClients={wildcard}:{node.client_port}", f"AdvertiseClients={node.client_address}", metrics],
     ]:
-        configure(node, *settings)
+        configure(node, *settings, "[TLS]", "AllowPlain=yes")
         result = check_restart(node)
         assert result.returncode == 0, result.stderr
     node.stop()

@@ -68,11 +68,11 @@ def restore(admin):
     stop(admin.first, admin.second)
     purge(admin.first)
     admin.follow(first_steps("restore"))
-    with admin.obeying("keep old members off"):
-        admin.follow(ADD_SECOND)
     with admin.obeying("repeat revocations"):
         admin.laptop.ok("get", "app/colour")
         admin.revoke_the_laptop()
+    with admin.obeying("keep old members off"):
+        admin.follow(ADD_SECOND)
     [shown] = admin.second.ok("certificate", "show", "/etc/raftkv/db-2/tls.crt")["certificates"]
     admin.type("db-1", f"raftkvctl certificate rotate --stolen --yes {shown['key']}")
     with admin.obeying("invite again"):

@@ -19,7 +19,7 @@ SETTINGS = {
          "id": "12345678901234567890123", "none": "null", "empty": "", "list": "[]", "text": "grün\n"},
     ),
     "settings.yaml": (
-        "base: &base\n  mode: 0644  # a comment\n  country: NO\nown:\n  <<: *base\n  country: SE\n"
+        "base: &base\n  mode: 0644  # a comment\n  country: NO\nown:\n  <<: *base\n  country: SE\t# a tab\n"
         "version: 1.10\npassword:\nday: 2024-01-02\ntime: 12:30\non: ~\n404: [=, $HOME]\n"
         "text: |\n  two\n  lines\n",
         {"base/mode": "0644", "base/country": "NO", "own/mode": "0644", "own/country": "SE",
@@ -53,6 +53,18 @@ MISTAKES = [
     ("a.yml", b"a: 1\n---\nb: 2\n", "single document"),
     ("a.yml", b"a: 1\nb: \0\n", "character"),
     ("a.yml", b"secret\n", "no settings"),
+    (".env", b"A=1\nA=secret\n", "'A' appears twice"),
+    ("a.json", b'{"db": {"a": 1}, "db": {"b": 2}}', "'db' appears twice"),
+    ("a.yml", b"db:\n  a: 1\ndb:\n  b: 2\n", "'db' appears twice"),
+    ("a.yml", b"db/host: a\ndb: {host: b}\n", "db/host' appears twice"),
+    ("a.yml", b"routes: {/api: a}\n", "'/api'"),
+    ("a.json", b'{"half": "\\ud800"}', "half' has half of a surrogate pair"),
+    ("a.yml", b"a: &a [*a]\n", "more than 200000"),
+    ("a.yml", b"a0: &a0 {x: 1}\n" + b"".join(b"a%d: &a%d {<<: [*a%d, *a%d]}\n" % (i + 1, i + 1, i, i) for i in range(40)),
+     "more than 200000"),
+    ("a.yml", b"[" * 100000, "nested"),
+    ("a.json", b'{"big": "%s"}' % (b"x" * 5 * 2**20), "big' is larger than 4 MiB"),
+    (".env", b"#" * 9 * 2**20, "larger than 8 MiB"),
 ]
 
 
@@ -91,11 +103,12 @@ def test_a_wrong_file_gives_one_line_and_writes_nothing(cluster, tmp_path):
         [line] = refusal(LOAD, "wrong/", name)
         assert name in line and cause in line and "secret" not in line
     for name, package in (".env", "python3-dotenv"), ("a.yml", "python3-yaml"):
+        (tmp_path / name).write_text("")
         [line] = refusal("/usr/bin/python3", "-IS", LOAD, "wrong/", name)
         assert f"install {package}." in line
     many = "".join(f"K{number}=1\n" for number in range(1100))  # more than one batch of import
     (tmp_path / ".env").write_text(many + "K" * 5000 + "=1\n")
-    assert "the limit is" in refusal(LOAD, "wrong/", ".env")[0]
+    assert "longer than 4096 bytes" in refusal(LOAD, "wrong/", ".env")[0]
 
 
 def test_a_script_waits_for_a_key(cluster, tmp_path):

@@ -36,7 +36,8 @@ def shell(command, node, directory):
 
 
 @pytest.mark.parametrize("page", PAGES)
-def test_the_examples_of_a_page_give_what_it_shows(cluster, tmp_path, page):
+def test_the_examples_of_a_page_give_what_it_shows(make_cluster, tmp_path, page):
+    cluster = make_cluster(3)
     # Until each member has met the others, conditions are Unavailable.
     met = "raftkvctl put met yes --previous"
     wait_until("conditions are understood", lambda: shell(met, cluster.nodes[0], tmp_path).returncode == 0)

@@ -495,3 +495,14 @@ def test_a_node_that_starts_before_its_bus_joins_it_later(make_cluster):
     bus.launch()
     wait_until("the node is on the bus", lambda: "org.raftkv1.nodeA" in bus.busctl("list").stdout)
     assert bus.call("nodeA", "KV.Put", "ss", "late", "but here")
+
+
+def test_calls_with_bytes_work_in_big_endian_order(cluster, bus):
+    node, key, value = cluster.leader(), b"big-endian\xff\0", bytes(range(256))
+    body = b"".join(len(each).to_bytes(4, "big") + each for each in (key, value))
+    name = f"org.raftkv1.{node.name}".encode()
+    with RawBus(bus, LIMIT) as raw:
+        raw.send(method_call(2, name, b"/org/raftkv1", b"org.raftkv1.KV", b"PutBytes", b"ayay", body, order=">"))
+        wait_until("the key is written", lambda: node.contents().get(key))
+    with node.client() as client:
+        assert client.get(key) == value

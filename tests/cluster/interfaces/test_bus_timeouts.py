@@ -38,7 +38,7 @@ def test_commands_end_in_time_when_nothing_answers(make_cluster, tmp_path, what)
     (tmp_path / "large").write_bytes(bytes(4 << 20))
     commands = [
         "get k", f"put k --file={tmp_path}/large", "list", "watch k", "lease grant 5", "user list", "status",
-        "health --strict", "add-voter new 127.0.0.1:1", "verify", f"backup {tmp_path}/backup",
+        "health --strict", "add-voter new 127.0.0.1:1", "verify", f"backup --stale {tmp_path}/backup",
     ]  # fmt: skip
     revision = cluster.put(node, b"k", b"v").revision
 

@@ -218,7 +218,7 @@ def test_a_forwarded_write_ends_soon_when_its_answer_is_lost_with_the_leaders_co
 
 @pytest.mark.parametrize("catches_up", [True, False], ids=["catches-up", "stays-behind"])
 def test_a_stale_list_does_not_end_early_on_a_node_that_is_behind(make_cluster, catches_up):
-    """The first page fills the pipe, so the command asks for the second one after its node has died."""
+    """The node dies before the second page of the list has arrived."""
     cluster = make_cluster(0)
     with closing(Network(cluster, hidden=True)) as network:
         first, behind = cluster.followers()
@@ -229,15 +229,14 @@ def test_a_stale_list_does_not_end_early_on_a_node_that_is_behind(make_cluster, 
             words = f"--endpoints={given.address},{other.address}", "list", "prefix/", "--stale"
             command = [RAFTKVCTL, *words, f"--timeout={LIMIT if catches_up else 5}"]
             passed = []
-            other.on_passed = passed.append
+            given.allowance, other.on_passed = 900_000, passed.append
             other.passes.clear()
             with subprocess.Popen(command, env=environment(), stdout=subprocess.PIPE) as lister:
-                assert lister.stdout.read(1)
+                wait_until("the second page is stuck", lambda: not given.passes.is_set())
                 first.kill()
                 other.passes.set()
-                lines = [lister.stdout.readline(), lister.stdout.readline()]  # the header, and the first page
                 if catches_up:
-                    wait_until("it has asked twice", lambda: sum(b"prefix/" in data for data in passed) > 1)
+                    wait_until("it has asked", lambda: any(b"prefix/" in data for data in passed))
                     network.heal()
-                lines += lister.stdout.readlines()
+                lines = lister.stdout.readlines()
             assert (len(lines), lister.returncode == 0) == ((4, True) if catches_up else (2, False))

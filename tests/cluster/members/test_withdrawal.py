@@ -184,7 +184,7 @@ def test_the_journal_the_probes_and_the_tools_say_that_a_member_differs(make_clu
     wait_until("it has the alarm", lambda: alarms(node) == ["data-differs"])
     node.stop()
     assert warning in raftkvd(node, "--verify", status=1)
-    report = raftkvd(node, f"--salvage={directory}/salvaged")
+    report = raftkvd(node, f"--salvage={directory}/salvaged", status=7)
     assert warning in report and "Nothing is missing" not in report
     assert warning in raftkvd(node, "--recover", "--yes")
 

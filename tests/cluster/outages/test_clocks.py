@@ -127,7 +127,7 @@ def test_another_member_revokes_what_a_restore_signed_with_the_clock_ahead(
     set_up(second, "join", first.ok("invite", second.name)["token"])
     second.ok("certificate", "revoke", "user", "admin")
     wait_until("root's certificate is revoked", lambda: not admits(first, first))
-    second.ok("certificate", "revoke", "node", first.name)
+    second.ctl("certificate", "revoke", "node", first.name, "--force")  # which ends the majority
     shutil.copy(second.etc / "authority/ca.crl", files_of(first))
     said = first.ctl("--endpoints=192.0.2.12:4711", "whoami", RAFTKV_TLS=str(files_of(first))).stderr
     assert "of the other side has been revoked" in said

@@ -126,7 +126,7 @@ def test_an_archive_of_several_clusters_keeps_them_and_their_leases_apart(make_c
     result = revert(f"--to={point}")
     assert result.returncode == INCOMPLETE and result.stdout.count("from another cluster") == 3
     new_id = node.status().cluster_id
-    for command in ["import", archiver.place], ["diff", "--prefix=", f"--source={archiver.place}"]:
+    for command in ["import", archiver.place], ["diff", "--match=*", f"--source={archiver.place}"]:
         assert "InvalidArgument: The archive's end is ambiguous" in ctl(node, *command).stderr
 
     node.stop()

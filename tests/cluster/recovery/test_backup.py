@@ -323,7 +323,7 @@ def test_a_node_without_a_state_has_nothing_to_back_up(make_cluster):
     node = cluster.make_node()
     node.start()
     file = cluster.directory / "backup"
-    result = ctl(node, "backup", file)
+    result = ctl(node, "backup", "--stale", file)
     assert result.returncode == 22 and "raftkvctl: Unavailable: " in result.stderr
     assert not file.exists()
 

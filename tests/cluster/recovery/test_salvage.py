@@ -35,7 +35,9 @@ def salvage(node, **keywords):
     report."""
     backup = node.data.parent / "salvaged"
     before = fingerprint(node)
-    report = raftkvd(node, f"--salvage={backup}", **keywords)
+    result = run(RAFTKVD, f"--config={node.configuration}", f"--salvage={backup}", node.name, **keywords)
+    report = result.stdout + result.stderr
+    assert result.returncode == (0 if "Nothing is missing" in report else 7), report
     assert fingerprint(node) == before
     node.wipe()
     raftkvd(node, f"--restore={backup}")

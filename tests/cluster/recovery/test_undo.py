@@ -19,7 +19,7 @@ from documents import blocks, commands, document
 from lib import figures
 from lib.backup_file import make_backup
 from lib.cluster import run
-from lib.ctl import Ctl, over_tcp
+from lib.ctl import Ctl, over_tcp, printed_command
 from lib.protocol import raftkv, snapshot
 from lib.waiting import SANITIZED, wait_until
 
@@ -150,7 +150,7 @@ def test_a_revert_is_one_transaction_and_can_be_undone(ctl, client):
     assert done == "reverted 500 keys" and stored(client) == {**old, b"other": b"new"}
     assert len({item.modify_revision for item in client.list_all(b"r/")}) == 1
     assert ctl(*words, "--yes").stdout == "reverted 0 keys\n"
-    ctl(*shlex.split(undo.removeprefix("To undo this: raftkvctl")), "--yes")
+    ctl(*printed_command(undo, "To undo this: "), "--yes")
     assert stored(client) == new
     assert ctl.json(*words, "--only-deleted", "--yes")["restored"] == 498
     assert stored(client) == {**old, **new}
@@ -200,7 +200,7 @@ def test_a_new_ttl_brings_back_all_keys_whose_lease_has_ended_except_locks(ctl, 
     words = "revert", "--match=*", f"--to={point}"
     assert "--ttl=" in ctl(*words, "--dry-run").stderr
     result = ctl(*words, "--ttl=2h", "--yes", status=INCOMPLETE)
-    assert "reverted 604 keys, skipped 5" in result.stdout and "--ttl=" not in result.stderr
+    assert "reverted 604 keys, skipped 1" in result.stdout and "--ttl=" not in result.stderr
     ttls = {lease.id: lease.ttl_ms for lease in client.call("leases").leases} | {0: 0}
     back = {item.key: (item.value, ttls[item.lease]) for item in client.list_all(b"")}
     assert back == {
@@ -209,7 +209,7 @@ def test_a_new_ttl_brings_back_all_keys_whose_lease_has_ended_except_locks(ctl, 
         b"t/moved": (b"new", 600_000),
         b"t/plain": (b"old", 0),
     }
-    assert "reverted 0 keys, skipped 5" in ctl(*words, "--ttl=2h", "--yes", status=INCOMPLETE).stdout
+    assert "reverted 0 keys, skipped 1" in ctl(*words, "--ttl=2h", "--yes", status=INCOMPLETE).stdout
 
 
 def test_a_key_does_not_return_to_a_new_lease_with_the_same_id(ctl, client):
@@ -326,10 +326,9 @@ def test_a_large_revert_outlasts_interruptions_compactions_and_leaders(make_clus
             question.process.stdout.read(1)
             question.process.send_signal(signal.SIGTERM)
             _, errors = question.result(-signal.SIGTERM)
-        errors = errors.replace("$'", "'")  # shlex lacks this kind of quotes
-        assert f"To finish: raftkvctl revert --to={point} --match='*'\n" in errors
+        assert {"revert", f"--to={point}", "--match=*"} <= set(printed_command(errors, "To finish: "))
         assert len(stored(client)) == 500
-        ctl(*shlex.split(re.search(r"To undo this: raftkvctl (.*)", errors)[1]), "--yes")
+        ctl(*printed_command(errors, "To undo this: "), "--yes")
         assert not stored(client)
 
         with ctl.asking("--match=*", f"--to={point}") as question:
@@ -498,6 +497,6 @@ def test_import_previews_its_writes_and_can_keep_existing_keys(ctl, client):
     assert lines[-1] == "dry run: 600 keys to create, 1 to overwrite, 1 to rewrite, 1 to skip"
     counts = ctl.json("import", "-", "--dry-run", "--keep-existing", **export)["counts"]
     assert (counts["create"], counts["overwrite"], counts["keep"]) == (600, 0, 2) and stored(client) == before
-    result = ctl("import", "-", "--keep-existing", **export)
+    result = ctl("import", "-", "--keep-existing", status=7, **export)
     assert result.stdout == "imported 600 keys, kept 2 existing, left out 1 with a lease\n"
     assert stored(client) == {**{key.encode(): b"1" for key in keys}, **before}

@@ -97,7 +97,7 @@ def test_one_command_of_the_guide_locks_a_machine_out_of_all_members(network):
     for roles in ["app"], ["other"]:
         assert second.ok("invite", "--user=alice", f"--role={roles[0]}")["roles"] == roles
         assert first.ok("invitation", "list")["invitations"][-1]["roles"] == roles
-        assert json.loads(use(first, files_of(desktop), "whoami").stdout)["roles"] == roles
+        assert json.loads(use(first, files_of(desktop), "whoami").stdout)["roles"] == ["app"]
     third.launch(third.name)
     late = network.add()
     set_up(late, "join", first.ok("invite", late.name)["token"])
@@ -108,7 +108,7 @@ def test_one_command_of_the_guide_locks_a_machine_out_of_all_members(network):
     # A member can revoke without the CA's key. No fault is reported although only one member has the CRL.
     (late.etc / "authority/ca.key").unlink()
     message = refusal(late.ctl(*everything), 0)
-    assert RECORDED in message and "An unused token" in message
+    assert RECORDED in message and "Revoked the open invitation" in message
     desktop_before = copy_of(desktop)
     assert "not revoked" not in refusal(desktop.ctl("join", "--force", third.ok(*invite)["token"]), 0)
     assert_revoked(desktop_before, *members)
@@ -178,7 +178,7 @@ def test_a_certificate_that_was_replaced_or_given_up_counts_nowhere(network):
         second.ok("certificate", "rotate", "--yes")
     invitation = invitation_of(second, stays)
     stop(second, third)
-    assert f"certificate revoke invitation {invitation}" in refusal(stays.ctl("leave", "--yes"), 0)
+    assert f"certificate revoke invitation {invitation}" in refusal(stays.ctl("leave", "--yes"), 7)
 
 
 def test_root_gives_up_its_certificate_if_leave_is_its_first_command_after_a_rotation(network):
@@ -206,7 +206,7 @@ def test_a_repeated_join_warns_of_the_certificate_that_it_can_no_longer_revoke(n
     join = ["join", "--force", member.ok("invite", "--user=shop")["token"]]
     # The files are replaced in this order: the marker, ca.crt, tls.key and tls.crt.
     assert killed_at(user, "renameat", 4, *join)
-    assert "may not have revoked the old certificate of shop" in refusal(user.ctl(*join), 0)
+    assert "may not have revoked the old certificate of shop" in refusal(user.ctl(*join), 7)
     user.ok("put", "app/x", "1")
 
 
@@ -256,7 +256,8 @@ def test_root_outlasts_a_revocation_of_admin_on_another_member(network, with_bus
     stolen = copy_of(first)
     assert RECORDED in revoke(second, "user", "admin")
     second.ok("put", "key", "value")
-    assert "Repeat the command" in first.ctl("get", "key").stderr
+    # The message depends on whether the node has updated its CRL yet.
+    assert re.search("Repeat the command|has been revoked", first.ctl("get", "key").stderr)
     first.ok("get", "key")
     assert_revoked(stolen, first, second)
 
@@ -293,7 +294,9 @@ def test_users_revoke_only_their_own_certificate_and_mistakes_are_refused(networ
             client.call("update_certificates", user="shop", certificate=own)
         client.call("update_certificates", user="shop", certificate=foreign | {"revoked": 0})
     assert_revoked(files_of(other), member)
-    for user in one, add_user(network, member, "shop"):
+    late = network.add(with_bus=False)
+    late.ok("join", member.ok("invite", "--user=shop")["token"])
+    for user in one, late:
         user.ok("put", "app/x", "1")
 
 
@@ -304,11 +307,12 @@ def test_a_revocation_beyond_the_limit_fails_with_remedies_that_spare_the_other_
         for number in range(1000):
             certificate = {"invitation": 10**6 + number, "issued": 1, "revoked": 2}
             client.call("update_certificates", user="shop", certificate=certificate)
-    stolen, lost = add_user(network, member, "shop"), network.add(with_bus=False)
+    stolen, lost = network.add(with_bus=False), network.add(with_bus=False)
+    stolen.ok("join", member.ok("invite", "--user=shop")["token"])
     invitation = member.ok("invite", "--user=shop")
     lost.ok("join", invitation["token"])
 
-    message = refusal(member.ctl("certificate", "revoke", files_of(stolen) / "tls.crt"), TOO_LARGE)
+    message = refusal(member.ctl("certificate", "revoke", files_of(stolen) / "tls.crt"), 7)
     assert "maximum of 1000" in message and "leader" not in message and "reload the nodes" in message
     member.nodes[member.name].send_signal(signal.SIGHUP)
     wait_until("the CRL is in force", lambda: stolen.ctl("put", "app/x", "1").returncode != 0)
@@ -334,15 +338,13 @@ def test_no_recorded_serial_number_damages_the_crl(network):
     assert_revoked(stolen, member)
 
 
-def test_the_removal_of_a_revoked_user_says_how_to_keep_it_out(network):
+def test_a_revoked_user_stays_out_after_its_removal(network):
     first, second = form_cluster(network, 2)
     stolen = files_of(add_user(network, first, "alice"))
     add_user(network, first, "shop").ok("leave", "--yes")
     assert refusal(first.ctl("user", "remove", "shop"), 0) == ""
     assert RECORDED in revoke(first, "user", "alice")
-    [command] = re.findall('"raftkvctl (.*)"', refusal(first.ctl("user", "remove", "alice"), 0))
-    assert "copy" in refusal(first.ctl(*command.split()), 0)
-    shutil.copy(first.etc / "authority/ca.crl", second.etc / "authority")
+    first.ok("user", "remove", "alice")
     first.ok("auth", "disable")
     restart(first, second)
     assert_revoked(stolen, first, second)
@@ -354,18 +356,18 @@ def test_a_revoked_token_shows_that_it_was_used(network):
     thief.ok("join", member.ok("invite", thief.name)["token"])
     member.ok("invite", "unused")
     assert refusal(member.ctl("invitation", "revoke", "unused"), 0) == ""
-    assert "CA's key" in refusal(member.ctl("invitation", "revoke", thief.name), 0)
+    assert "CA's key" in refusal(member.ctl("invitation", "revoke", thief.name), 7)
     assert "CA's key" in member.ctl("invitation", "revoke", joined.name).stderr
     hint = f"certificate revoke invitation {invitation_of(member, user)}"
-    assert hint in refusal(member.ctl("invitation", "revoke", "alice"), 0)
+    assert hint in refusal(member.ctl("invitation", "revoke", "alice"), 7)
     member.ok(*hint.split())
     assert_revoked(files_of(user), member)
     table = run(*member.enter, member.raftkvctl, "invitation", "list", variables=member.variables).stdout
     assert [line.split()[3] for line in table.splitlines()[-3:]] == ["revoked-after-use"] * 2 + ["revoked"]
     assert ["used" in each for each in member.ok("invitation", "list")["invitations"]] == [True] * 3 + [False]
     member.ok("invite", "--user=alice")
-    [command] = re.findall('"raftkvctl (.*)"', revoke(member, "user", "alice"))
-    assert member.ok(*command.split())["state"] == "revoked"
+    assert "Revoked the open invitation" in revoke(member, "user", "alice")
+    assert member.ok("invitation", "list")["invitations"][-1]["state"] == "revoked"
 
 
 def test_a_restore_keeps_earlier_revocations_and_names_the_access_that_returns(network, directory):
@@ -407,4 +409,4 @@ def test_a_restore_keeps_earlier_revocations_and_names_the_access_that_returns(n
     for command in re.findall('"raftkvctl (.*)"', warnings):
         member.ok(*command.split())
     assert_revoked(files_of(late), member)
-    assert "removed" in use(member, files_of(removed), "get", "app/x").stderr
+    assert_revoked(files_of(removed), member)

@@ -45,10 +45,10 @@ def test_a_file_with_a_nul_byte_still_logs_in_with_a_warning(ctl):
 
 def test_a_password_file_that_would_be_misread_is_refused(ctl):
     for contents, cause in [
-        (b"a\0b\n", b"NUL"),
+        (b"ab\0c\n", b"NUL"),
         (b"a\rb\n", b"carriage return"),
         ("secret\n".encode("utf-16"), b"UTF-16"),
-        ("secret\n".encode("utf-16-be"), b"NUL"),
+        ("secret\n".encode("utf-16-be"), b"UTF-16"),
         ("sécret\n".encode("latin-1"), b"UTF-8"),
         ("\ufeff\n".encode(), b"empty"),
         (b"x" * 1025, b"1024"),

@@ -176,8 +176,8 @@ def test_a_user_renews_only_their_own_valid_certificate(secured, directory):
 
     with node.client() as client:
         client.call("remove_user", name="bob")
-    assert "UNAUTHENTICATED" in refusal(node, bob, bob)
-    assert "does not exist" in refusal(node, secured.user, bob)
+    wait_until("the CRL has it", lambda: "our certificate has been revoked" in ask(node, bob, "status").stderr)
+    assert "has been revoked" in refusal(node, secured.user, bob)
 
 
 @needs_preload
@@ -213,7 +213,7 @@ def test_revoking_a_name_reaches_what_other_nodes_have_renewed(secured):
 
     def revoke(*words):
         result = run(RAFTKVCTL, "certificate", "revoke", *words, f"--authority={first.authority}")
-        assert result.returncode == 0, result.stderr
+        assert result.returncode == 7, result.stderr
 
     def distribute():
         shutil.copy(first.authority / "ca.crl", second.authority)

@@ -29,7 +29,9 @@ def certificate(authority, directory):
     shutil.copy(authority.certificate, directory / "ca/ca.crt")
     shutil.copy(authority.key, directory / "ca/ca.key")
 
-    def call(*words, status=0, **options):
+    def call(*words, status=None, **options):
+        if status is None:
+            status = 7 if words[0] == "revoke" else 0  # the CRL has yet to be copied
         result = run(RAFTKVCTL, "certificate", *words, f"--authority={directory}/ca", **options)
         assert result.returncode == status, result.stderr
         return result
@@ -109,8 +111,8 @@ def test_crls_of_other_cas_apply_whatever_their_format_and_age(node, secured, au
 
     (files / "ca.crl").unlink()
     (files / "ca.crt").write_bytes((files / "ca.crt").read_bytes() + of_second)
-    assert "The CRL of 'authority' was removed" in reload(node)
-    assert refused() == [carol]
+    reload(node)
+    assert refused() == [bob, carol], "a reload loses no revocation"
 
 
 def test_every_crl_that_a_node_finds_applies(authority, directory):

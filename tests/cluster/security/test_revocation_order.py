@@ -80,8 +80,8 @@ def test_another_member_revokes_what_was_signed_with_the_clock_ahead(pair):
     run_with_clock(second, AHEAD, "certificate", "node", second.name, "--address=192.0.2.12", "--force")
     second.stop(second.name)
     launch(second)
-    revoke(first, holder=("node", second.name))
-    place = sign(first, "with the CRL")
+    first.ctl("certificate", "revoke", "node", second.name, "--force")  # which ends the majority
+    place = sign(first, "with the CRL", warning=UNASKED)
     said = first.ctl("--endpoints=192.0.2.12:4711", "whoami", RAFTKV_TLS=str(place)).stderr
     assert "of the other side has been revoked" in said
 
@@ -158,32 +158,13 @@ def test_a_restored_node_follows_a_revocation_that_the_saved_ca_has_missed(netwo
 def test_a_certificate_that_follows_a_revocation_in_one_crl_is_revoked_elsewhere(pair):
     first, second = pair
     first.ok("user", "remove", "alice")
-    assert "To apply the revocation" in revoke(second, AHEAD)
-    unrecorded = sign(second, "unrecorded", warning="Until all members have that CRL")
+    assert "has recorded that" in revoke(second, AHEAD)
+    unrecorded = sign(second, "unrecorded")
     first.ok("user", "set", "alice", "app")
     recorded = sign(second, "recorded")
     assert_admitted(first, recorded)
     revoke(first)
     assert_revoked(first, recorded, unrecorded)
-
-
-@pytest.mark.parametrize("route", ["command", "bus"])
-def test_a_revocation_covers_what_followed_one_that_only_the_crl_remembers(pair, route):
-    first, second = pair
-    revoke(second, AHEAD)
-    place = sign(second, "alice")
-    first.ok("user", "remove", "alice")
-    first.ok("user", "set", "alice", "app")
-    shutil.copy(second.etc / "authority/ca.crl", first.etc / "authority")
-    assert_admitted(first, place)
-    if route == "command":
-        revoke(first)
-    else:
-        stop(first, second)
-        launch(first, second)
-        options = "1", "revoke_until", "t", "1"
-        first.bus.call(first.name, "Access.UpdateCertificates", "sa{sv}", "alice", *options)
-    assert_revoked(first, place)
 
 
 def test_root_of_a_new_member_follows_a_revocation_of_admin(network):

@@ -70,9 +70,9 @@ def restart(*machines):
     wait_until("the old cluster serves", lambda: machines[0].ctl("get", "key").returncode == 0)
 
 
-def restore_elsewhere(network, machine):
+def restore_elsewhere(network, machine, purpose="--replace"):
     new, authority = network.add(), machine.etc / "authority"
-    command = ["init", "--replace", f"--restore={machine.directory}/backup", f"--authority={authority}", "--force"]
+    command = ["init", purpose, f"--restore={machine.directory}/backup", f"--authority={authority}", "--force"]
     new.ok(*command)
     new.launch(new.name)
     new.ok(*command)
@@ -130,7 +130,7 @@ def test_the_old_cluster_does_not_repair_a_node_that_is_joining_another(network)
     """Both clusters have the same CA, and the old one still counts the node as a member."""
     machine, old = form_and_stop(network, 2)
     restart(*old)
-    new = restore_elsewhere(network, machine)
+    new = restore_elsewhere(network, machine, "--copy")
     token = new.ok("invite", machine.name)["token"]
     machine.ok("join", "--force", token)
     machine.launch(machine.name)
@@ -145,7 +145,7 @@ def test_the_old_cluster_does_not_repair_a_node_that_is_joining_another(network)
     stop(machine)
     old[0].ok("member", "remove", machine.name)
     set_up(machine, "join", "--force", old[0].ok("invite", machine.name)["token"])
-    assert machine.ctl("get", "new").returncode == NOT_FOUND
+    refusal(machine.ctl("get", "new"), NOT_FOUND)
 
 
 def test_a_first_join_leaves_the_client_conf_of_another_cluster_alone(network):

@@ -149,7 +149,8 @@ class ObedientUser:
         else:
             shutil.rmtree(directory, ignore_errors=True)
         rehearsal = [f"--config={file}" for file in self.copy.etc.glob("*/rehearsal/client.conf")]
-        self.original.application.ok(*words, self.copy.ok(*rehearsal, "invite", "--user=shop")["token"])
+        user = self.copy if rehearsal else self.original.application  # a rehearsal listens only on loopback
+        user.ok(*words, self.copy.ok(*rehearsal, "invite", "--user=shop")["token"])
 
 
 @pytest.fixture(scope="module")

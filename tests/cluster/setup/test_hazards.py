@@ -91,7 +91,7 @@ def test_a_member_that_hangs_is_not_taken_for_lost(network, directory):
     stop(second)
     first.nodes[first.name].send_signal(signal.SIGSTOP)
     try:
-        assert "unverified-member" in refused(second, *restore)
+        assert "[unverified-member]" in refusal(second.ctl(*restore), 11)
         second.launch(second.name)
         assert "unverified-member" in refused(second, *RECOVER)
     finally:
@@ -111,7 +111,7 @@ def test_a_member_that_has_missed_a_rotation_creates_no_cluster(network, directo
     second.launch(second.name)
     restore = ["init", f"--restore={directory}/backup", "--replace"]
     assert "unverified-member" in refused(second, *RECOVER)
-    assert "unverified-member" in refused(second, *restore[:2], "--force")
+    assert "[unverified-member]" in refusal(second.ctl(*restore[:2], "--force"), 11)
     stop(second)
     set_up(second, "join", first.ok("invite", second.name)["token"])
     stop(first, second)
@@ -282,7 +282,7 @@ def test_a_removed_node_that_reaches_nobody_keeps_a_copy_of_the_key(network):
     assert kept.parent.stat().st_mode & 0o077 == 0
     assert "on a machine that has" in second.ctl("certificate", "revoke", "user", "admin").stderr
     set_up(second, "init")
-    assert "unconfirmed-ca-key" in warned(first, "leave", "--yes", "--force")
+    assert "[unconfirmed-ca-key]" in refusal(first.ctl("leave", "--yes", "--force"), 7)
     assert not list(first.etc.rglob("ca.key"))
 
 

@@ -107,7 +107,7 @@ def test_member_remove_says_what_remains_and_leave_ends_that(network, first):
     machine = join(first, network.add())
     machine.ok("join", first.ok("invite", "--user=admin")["token"])
     advice = first.ctl("member", "remove", machine.name).stderr
-    assert "CA's key or the certificate of admin" in advice and "raftkvctl leave" in advice
+    assert "certificate rotate" in advice and "raftkvctl leave" in advice
     machine.wait_until_it_has_left()
     assert "raftkvctl leave" in (machine.directory / f"{machine.name}.journal").read_text()
     assert machine.ok("whoami")["administers"]
@@ -193,7 +193,8 @@ def test_only_what_init_or_join_has_created_for_this_cluster_is_deleted(network,
     assert "not written by init or join" in refusal(machine, "--name=other")
     (machine.etc / "other.conf").unlink()
 
-    machine.ok("leave", "--yes", f"--directory={machine.home}/admin")
+    unrevoked = machine.ctl("leave", "--yes", f"--directory={machine.home}/admin")
+    assert unrevoked.returncode == 7 and "was not revoked" in unrevoked.stderr
     assert machine.ok("leave", "--yes")["kind"] == "node"
     assert remains(machine) == user_files and machine.ok("whoami")["user"] == "shop"
     assert machine.ok("leave", "--yes")["kind"] == "user" and remains(machine) == []

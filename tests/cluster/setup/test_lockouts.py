@@ -35,7 +35,7 @@ def replace_certificate(member, defect):
     assert refusal(member.ctl("user", "list", RAFTKV_TLS=str(member.home / ".config/raftkv")), 0) == ""
 
 
-def test_a_revocation_holds_if_the_clock_is_behind_or_says_how_far(network):
+def test_a_revocation_holds_if_the_clock_is_behind(network):
     [member] = form_cluster(network, 1)
     user = add_user(network, member, "alice")
     message = revoke(member, "alice", ahead=-600)
@@ -43,11 +43,10 @@ def test_a_revocation_holds_if_the_clock_is_behind_or_says_how_far(network):
     assert "revoked" in refusal(user.ctl("whoami"), 1)
     add_user(network, member, "alice").ok("whoami")
     member.ok("invite", "db-9")
-    assert "no record of when" in refusal(member.ctl("certificate", "revoke", "node", "db-9"), 0)
+    assert "Revoked the open invitation" in refusal(member.ctl("certificate", "revoke", "node", "db-9"), 0)
     member.stop(member.name)
     for name in "alice", "admin":
-        message = refusal(member.ctl("certificate", "revoke", "user", name), 0)
-        assert re.search(r"warning: .* issued after \S+Z, by its own clock, stays valid", message)
+        assert "not in force yet" in refusal(member.ctl("certificate", "revoke", "user", name), 7)
 
 
 @pytest.mark.parametrize("with_bus", [True, False])

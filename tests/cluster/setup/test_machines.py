@@ -11,7 +11,7 @@ import pytest
 from documents import REPOSITORY
 from lib.cluster import BUILD, RAFTKVCTL, environment, make_directory, run
 from lib.locks import Program
-from lib.machines import Network, write
+from lib.machines import Network, refusal, write
 from lib.python_package import OF_SOURCE
 from lib.small_disks import needs_mounts
 from lib.waiting import SANITIZED, wait_until
@@ -328,7 +328,7 @@ def test_join_opens_the_ports_that_the_members_have(first, machine):
     for port in (2379, 4713):
         assert f"{address(machine)}:{port} " in listening(machine)
 
-    first.ok("join", "--port=4721", "--metrics-port=4723", first.ok("invite", "second")["token"])
+    refusal(first.ctl("join", "--port=4721", "--metrics-port=4723", first.ok("invite", "second")["token"]), 7)
     text = (first.etc / "second.conf").read_text()
     (first.etc / "second.conf").unlink()
     assert "ListenEtcd" not in text, "the port is in use on that machine"

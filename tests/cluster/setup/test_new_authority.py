@@ -49,11 +49,11 @@ def restart_in_sandbox(machine):
     machine.enter = enter
 
 
-def revoke_only_in_crl(machine, *words, status=0):
+def revoke_only_in_crl(machine, *words, status=7):
     """Revokes while cut off from the cluster, which would otherwise enforce the revocation by itself."""
     cut_off = {"wrapper": ["unshare", "--net"], "DBUS_SYSTEM_BUS_ADDRESS": "unix:path=/run/no-bus"}
     message = refusal(machine.ctl("certificate", "revoke", *words, **cut_off), status)
-    assert "not in force yet" in message
+    assert "has not recorded the revocation" in message
     return message
 
 
@@ -444,16 +444,13 @@ def test_revoke_confirms_only_a_name_that_the_cluster_knows(network):
         assert "Revoked all" in refusal(first.ctl("certificate", "revoke", "user", name), 0)
     for kind, name in ("user", "alcie"), ("node", "alice"), ("user", "db-1"):
         before = (first.etc / "authority/ca.crl").read_text()
-        message = refusal(first.ctl("certificate", "revoke", kind, name), 0)
-        assert (first.etc / "authority/ca.crl").read_text() != before and "copy" in message
-        assert "warning: The cluster has no" in message and "Revoked" not in message
+        assert "The cluster has no" in refusal(first.ctl("certificate", "revoke", kind, name), 12)
+        assert (first.etc / "authority/ca.crl").read_text() == before
     first.stop(first.name)
-    message = refusal(first.ctl("certificate", "revoke", "user", "alice"), 0)
-    assert "no node of this machine" in message
-    assert message.index("Repeat this command once the cluster has a leader") < message.index("copy")
+    assert "not in force yet" in refusal(first.ctl("certificate", "revoke", "user", "alice"), 7)
 
 
-def test_a_revocation_during_a_rotation_lasts_and_must_reach_all_members(network):
+def test_a_revocation_during_a_rotation_lasts_and_reaches_all_members(network):
     members = first, second = form_cluster(network, 2)
     users = moved, _, by_file = [add_user(network, first, name) for name in ("shop", "shop", "mail")]
     rotation = begin_rotation(first)
@@ -464,13 +461,8 @@ def test_a_revocation_during_a_rotation_lasts_and_must_reach_all_members(network
     revoke_only_in_crl(second, "user", "shop")
     revoke_only_in_crl(second, files_of(by_file) / "tls.crt")
     restart(second)
-    wait_until("health reports it", lambda: "different CRLs" in first.ctl("health", "--strict").stderr)
-    assert "[different-crls]" in refusal(first.ctl(*ROTATE), COMPARE_FAILED)
-
-    shutil.copy(second.etc / "authority/ca.crl", first.etc / "authority")
-    restart(first)
     for user in users:
-        assert "revoked" in user.ctl("whoami").stderr
+        wait_until("the cluster has it", lambda user=user: "revoked" in user.ctl("whoami").stderr)
     reach(first, rotation, SWITCH)
     assert "old CA work until" in revoke_only_in_crl(first, "user", "shop", status=UNAVAILABLE)
     shutil.copy(first.etc / "authority/ca.crl", second.etc / "authority")
@@ -631,9 +623,10 @@ def test_a_repeated_rotation_that_stops_does_not_deny_its_changes(network):
 
 
 def test_a_revoked_member_does_not_get_the_new_key(network):
-    first, second = form_cluster(network, 2)
+    first, second, _ = form_cluster(network, 3)
     first.ok("certificate", "revoke", "node", second.name)
-    assert "revoked" in refusal(first.ctl(*ROTATE, "--timeout=3"), TIMEOUT)
+    assert second.name in refusal(first.ctl(*ROTATE, "--timeout=3"), TIMEOUT)
+    assert (second.etc / "authority/ca.key").read_text() == (first.etc / "authority/ca.key").read_text()
 
 
 def test_root_on_the_members_replaces_an_expired_ca(network, directory):

@@ -238,7 +238,8 @@ def test_a_user_gets_a_certificate_and_a_configuration(first, machine):
     os.chown(place, 4711, 4711)
     machine.ok("join", f"--directory={place}", first.ok("invite", "--user=other")["token"])
     owners = {file.name: file.stat().st_uid for file in place.iterdir()}
-    assert owners == dict.fromkeys(["ca.crt", "tls.crt", "tls.key", "key-host", "client.conf"], 4711)
+    assert set(owners) - {"ca.crl"} == {"ca.crt", "tls.crt", "tls.key", "key-host", "client.conf"}
+    assert set(owners.values()) == {4711}
     assert machine.ok(f"--config={place}/client.conf", "whoami")["user"] == "other"
 
 
@@ -292,7 +293,7 @@ def test_a_refused_token_leaves_nothing_behind(first, machine):
     machine.ok("join", invitation["token"])
     wipe(machine)
     assert "used" in refused(invitation["token"])
-    assert first.ok("invitation", "revoke", invitation["id"])["state"] == "revoked"
+    assert "was used" in refusal(first.ctl("invitation", "revoke", invitation["id"]), 7)
 
 
 def test_a_server_of_another_cluster_is_not_given_the_token(network, first, machine):
@@ -318,7 +319,7 @@ def test_invite_warns_while_access_control_is_off(first):
 
 def test_wrong_usage_is_refused(first):
     of_invite = ["invite", "invite a --user=b", "invite a --role=b", "invitation revoke"]
-    for line in [*of_invite, "join", "--user=a init", "init --port=0"]:
+    for line in [*of_invite, "join a b", "--user=a init", "init --port=0"]:
         assert first.ctl(*line.split()).returncode == 2, line
 
 

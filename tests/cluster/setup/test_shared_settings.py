@@ -165,7 +165,7 @@ def test_written_values_win_and_the_health_names_each_difference(network):
 def test_a_restore_opens_no_port_without_roles_and_keeps_a_newer_file(network, directory):
     first, spare = network.add(), network.add()
     set_up(first, "init")
-    first.ok("role", "remove", "admin")
+    first.ok("auth", "disable")
     change(first, "[Raft]", "QuotaBytes=1G", "[TLS]", "ClientCertificates=allow")
     first.ok("backup", directory / "backup")
     change(first)

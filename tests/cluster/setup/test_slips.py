@@ -143,7 +143,7 @@ def test_an_application_is_told_how_to_replace_its_own_certificate(network):
     message = refusal(member.ctl(*put), UNREACHABLE)
     assert "expired" in message and "--user=admin" not in message
     token = member.ok(*advised(message, "invite"))["token"]
-    member.ok(*advised(message.replace("TOKEN", token), "join"))
+    member.ok(*advised(message, "join"), input=token)
     member.ok(*put)
 
 

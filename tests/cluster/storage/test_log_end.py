@@ -61,7 +61,7 @@ def test_a_sole_voter_reports_the_loss_and_is_salvaged(make_cluster):
     assert "had been synced" in said and "--salvage" in said
     assert "had been synced" in raftkvd(node, "--verify", status=1)
     backup = node.data.parent / "salvaged"
-    assert "the end of the log is lost" in raftkvd(node, f"--salvage={backup}")
+    assert "the end of the log is lost" in raftkvd(node, f"--salvage={backup}", status=7)
     node.wipe()
     raftkvd(node, f"--restore={backup}")
     node.start()

@@ -120,8 +120,8 @@ def test_an_intact_state_that_cannot_catch_up_leads_to_advice(make_cluster):
     cluster.put(damaged[0], b"later", b"value")
     assert not any((node.data / "damaged").exists() for node in damaged)
     cluster.kill_all_at_once()
-    salvaged = run(RAFTKVD, f"--salvage={cluster.directory}/saved", damaged[0].data, check=True)
-    assert "Missing key" in salvaged.stdout + salvaged.stderr
+    salvaged = run(RAFTKVD, f"--salvage={cluster.directory}/saved", damaged[0].data)
+    assert salvaged.returncode == 7 and "Missing key" in salvaged.stdout + salvaged.stderr
 
 
 def test_a_needed_voter_without_a_state_catches_up_with_a_compacted_log(make_cluster):

@@ -63,6 +63,7 @@ def released():
 
 
 def masked(text, mode):
+    text = re.sub("To undo this: .*", "To undo this", text)  # test_printed_commands.py runs such lines
     text = re.sub(MASKS[mode], "N", text)
     return re.sub(" +", " ", text) if mode else text  # columns are as wide as their numbers
 

@@ -40,7 +40,7 @@ FOLLOWED = {
     "add_node": ['To add a node, run "raftkvctl invite NAME"'],
     "use_token": ["For *: raftkvctl join *$"],
     "add_by_hand": ['The whole command is "raftkvctl member add NAME ADDRESS"'],
-    "leave_there": ['Run "raftkvctl leave" there'],
+    "leave_there": ['Run "raftkvctl leave" there. If you cannot, * "raftkvctl certificate rotate"'],
     "leave_first": ['run "raftkvctl leave --force" first'],
     "restore": ['or "raftkvctl init --replace --restore=PATH" with a backup'],
     "omit_ca": ["Leave out --authority="],

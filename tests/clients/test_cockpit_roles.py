@@ -1,0 +1,77 @@
+"""The Cockpit page for a user whose role covers only some keys."""
+
+import pytest
+
+import cockpit_server
+from cockpit_page import Page, chromium
+from documents import REPOSITORY
+from lib.bus import Bus
+from lib.cluster import Node, environment, make_directory
+from lib.processes import start_child
+from lib.waiting import wait_until
+
+pytestmark = pytest.mark.skipif(not cockpit_server.can_run(), reason="needs root and a network namespace")
+
+POLKIT = REPOSITORY / "tests/support/net/permissive_polkit.py"
+TOKEN = "raftkv-token-" + "7" * 64
+
+
+class SystemNode(Node):
+    """A node asks polkit only on the system bus."""
+
+    def command(self):
+        return [self.program, f"--config={self.configuration}", "--bus=system", self.name]
+
+
+@pytest.fixture(scope="module")
+def site():
+    """Yields alice's page, and a client of the administrator."""
+    bus, directory = Bus(), make_directory()
+    on_bus = {"DBUS_SYSTEM_BUS_ADDRESS": bus.address}
+    polkit = start_child([POLKIT, "org.raftkv1.read-keys", "org.raftkv1.write-keys"], env=environment(**on_bus))
+    node = SystemNode(directory, "nodeA", bus, bootstrap=True)
+    try:
+        wait_until("polkit answers", lambda: bus.has_name("org.freedesktop.PolicyKit1"))
+        node.start(**on_bus)
+        with node.client() as admin, chromium(directory) as driver, cockpit_server.serve(bus) as url:
+            permissions = [dict(range=dict(prefix=prefix), read=True, write=True) for prefix in (b"app/", b"locks/report/")]
+            admin.call("set_user", user=dict(name="admin", roles=["admin"]), password=TOKEN)
+            admin.call("set_role", role=dict(name="admin", administer=True))
+            admin.call("authenticate", user="admin", password=TOKEN)
+            admin.call("set_role", role=dict(name="app", permissions=permissions))
+            admin.call("set_user", user=dict(name="alice", roles=["app"], account=cockpit_server.USER.pw_uid))
+            page = Page(driver, url, directory)
+            yield page, admin
+            assert page.errors() == []
+    finally:
+        node.stop()
+        polkit.kill()
+        polkit.wait()
+        bus.close()
+
+
+def test_locks_are_found_by_prefix_or_name_and_other_keys_are_no_locks(site):
+    page, admin = site
+    lease = admin.call("grant_lease", ttl_ms=600000).lease
+    admin.call("put", key=b"locks/report/%d" % lease, value=b"web-1", lease=lease)
+    admin.put(b"app/colour", b"blue")
+    for prefix in "locks/report/", "report":
+        page.go("locks", prefix=prefix)
+        page.lists("Locks and elections", "Holder", ["web-1"])
+    page.shows("Only administrators may list the leases")
+    page.go("locks", prefix="app/")
+    page.shows("No locks were found")
+    page.go("lease", id=str(lease))
+    page.shows("Permission denied")
+
+
+def test_an_edit_keeps_the_lease_of_another_user(site):
+    page, admin = site
+    admin.call("put", key=b"app/session", value=b"old", ttl_ms=600000)
+    lease = admin.call("get", key=b"app/session").item.lease
+    page.go("key", key="app/session")
+    page.click("Edit")
+    page.fill(value="new")
+    page.confirm("Save")
+    item = admin.call("get", key=b"app/session").item
+    assert (item.value, item.lease) == (b"new", lease)

@@ -1,0 +1,81 @@
+"""Files that were private or executable when they were pushed are so after a pull."""
+
+import os
+
+import pytest
+
+from lib.pulling import Site, write_tree
+from lib.waiting import wait_until
+
+MODES = {"plain": 0o644, "password": 0o600, "script": 0o755, "deep/private script": 0o700, "deep/group": 0o640}
+TOKEN = "raftkv-token-" + "7" * 64
+
+
+@pytest.fixture(autouse=True)
+def usual_umask():
+    before = os.umask(0o022)
+    yield
+    os.umask(before)
+
+
+def push(site, modes, *words, top=0o755, **options):
+    write_tree(site.source, dict.fromkeys(modes, "text")).chmod(top)
+    for name, mode in modes.items():
+        (site.source / name).chmod(mode)
+    return site.ctl.json("push", site.source, site.prefix, "--yes", *words, **options)
+
+
+def pulled(site, *words, **options):
+    site.pull(*words, **options)
+    return {name: (site.target / name).stat().st_mode & 0o777 for name in site.files()}
+
+
+def test_modes_follow_pushes_and_reverts_and_add_no_key_to_the_prefix(cluster, directory):
+    site = Site(cluster, directory)
+    push(site, MODES)
+    assert pulled(site) == MODES | {"deep/group": 0o600}
+    assert site.keys().keys() == MODES.keys()
+    changed = {"plain": 0o700, "password": 0o644, "script": 0o644}
+    undo = push(site, changed)["undo_revision"]
+    assert pulled(site) == changed
+    site.ctl("revert", f"--prefix={site.prefix}", f"--to={undo}", "--yes")
+    site.ctl("put", f"{site.prefix}new", "text")
+    assert pulled(site) == MODES | {"deep/group": 0o600, "new": 0o644}
+
+
+def test_files_of_a_private_directory_are_private(cluster, directory):
+    site = Site(cluster, directory)
+    push(site, {"password": 0o644}, top=0o700)
+    assert pulled(site) == {"password": 0o600}
+
+
+def test_a_following_pull_sees_a_change_of_the_mode_alone(cluster, directory):
+    site = Site(cluster, directory)
+    push(site, {"file": 0o644})
+    with site.following():
+        site.wait_for({"file": "text"})
+        push(site, {"file": 0o600})
+        wait_until("it is private", lambda: (site.target / "file").stat().st_mode & 0o777 == 0o600)
+
+
+def test_a_role_for_the_prefix_covers_its_modes_and_no_others(make_cluster, directory):
+    site = Site(make_cluster(1), directory)
+    for user in "web", "admin":
+        site.ctl("user", "set", user, user)
+        site.ctl("user", "password", user, "--file=-", input=TOKEN)
+    admin, web = ([f"--user={user}", "--password-file=-"] for user in ("admin", "web"))
+    site.ctl("role", "set", "admin", "administer")
+    site.ctl(*admin, "role", "set", "web", f"read-write:{site.prefix}", input=TOKEN)
+    push(site, {"password": 0o600}, *web, input=TOKEN)
+    assert pulled(site, *web, input=TOKEN) == {"password": 0o600}
+    site.ctl(*web, "list", ".file-modes/", input=TOKEN, status=24)
+
+
+@pytest.mark.parametrize(
+    "pattern, kept",
+    [(".env", set()), (".e*", set()), ("/.env", {"shop/.env", "a/.env/b"}), ("./.env", {"shop/.env", "a/.env/b"})],
+)
+def test_an_excluded_name_matches_at_any_depth(cluster, directory, pattern, kept):
+    site = Site(cluster, directory)
+    site.push(dict.fromkeys([".env", "shop/.env", "a/.env/b", "shop/x.env"], "text"), f"--exclude={pattern}")
+    assert site.keys().keys() == kept | {"shop/x.env"}

@@ -1,0 +1,96 @@
+"""Without TLS, a node serves only its own machine, and there only root, its own account and users who log in."""
+
+import os
+
+import pytest
+
+from lib.cluster import RAFTKVCTL, RAFTKVD, free_port, run
+from lib.ctl import over_tcp
+from lib.waiting import wait_until
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to act as another account")
+
+OTHER = ["setpriv", "--reuid=4000", "--regid=4000", "--clear-groups"]
+ALLOW_PLAIN = ("[TLS]", "AllowPlain=yes")
+TOKEN = "raftkv-token-" + "7" * 64
+DENIED, INVALID_CONFIGURATION = 24, 78
+
+
+def as_other(program, *words, **options):
+    with program.open("rb") as file:  # the other account may be unable to reach the program by its path
+        return run(*OTHER, f"/proc/self/fd/{file.fileno()}", *words, pass_fds=[file.fileno()], **options)
+
+
+def range_as_other(address):
+    url = f"http://{address}/v3/kv/range"
+    return run(*OTHER, "curl", "-s", "--noproxy", "*", url, "-d", '{"key": "a2V5"}').stdout
+
+
+@pytest.mark.parametrize("key", ["ListenClients", "ListenPeers", "ListenEtcd"])
+@pytest.mark.parametrize("host", ["0.0.0.0", "[::]"])
+def test_a_port_beyond_loopback_needs_tls_or_consent(make_node, key, host):
+    port = free_port()
+    listen = f"{key}={host}:{port}", f"{key.replace('Listen', 'Advertise')}=192.0.2.1:{port}"
+    node = make_node(settings=listen)
+    status, said = node.fails_to_start()
+    assert status == INVALID_CONFIGURATION and key in said and "AllowPlain=yes" in said and "certificate" in said
+    node.settings = *listen, *ALLOW_PLAIN
+    node.write_configuration()
+    run(RAFTKVD, "--check-config", f"--config={node.configuration}", node.name, check=True)
+
+
+def test_the_check_before_a_restart_names_the_line_to_add(make_node):
+    listen = f"ListenEtcd=0.0.0.0:{free_port()}", "AdvertiseEtcd=192.0.2.1:2379"
+    node = make_node(bootstrap=True, settings=(*listen, *ALLOW_PLAIN))
+    node.start()
+    node.settings = listen
+    node.write_configuration()
+    result = run(*node.command(), "--check-restart", variables={"MAINPID": str(node.process.pid)})
+    assert result.returncode == INVALID_CONFIGURATION and "AllowPlain=yes" in result.stderr
+
+
+@pytest.mark.parametrize("consent", [(), ALLOW_PLAIN], ids=["default", "allowed"])
+def test_another_account_needs_a_login_or_consent(make_cluster, consent):
+    etcd = f"127.0.0.1:{free_port()}"
+    [node] = make_cluster(1, (f"ListenEtcd={etcd}", *consent)).nodes
+    ctl = over_tcp(node)
+    ctl("put", "key", "value")
+    for words in ["get", "key"], ["put", "key", "value"], ["list"], ["backup", "-"], ["role", "list"]:
+        result = as_other(RAFTKVCTL, *ctl.where, *words, text=False)
+        assert result.returncode == (0 if consent else DENIED), (words, result.stderr)
+        assert consent or b"AllowPlain=yes" in result.stderr
+    assert ("dmFsdWU=" in range_as_other(etcd)) == bool(consent)
+
+    ctl("user", "set", "alice", "admin")
+    ctl("user", "password", "alice", "--file=-", input=TOKEN)
+    ctl("role", "set", "admin", "administer")
+    login = "--user=alice", "--password-file=-"
+    assert as_other(RAFTKVCTL, *ctl.where, *login, "get", "key", input=TOKEN).stdout == "value\n"
+
+
+def test_a_node_of_another_account_cannot_link(make_cluster, make_node, directory):
+    [member] = make_cluster(1, ("AllowJoin=voter",)).nodes
+    directory.chmod(0o755)
+    other = make_node("other", directory / "other", settings=(f"Join={member.peer_address}", *ALLOW_PLAIN))
+    os.chown(directory / "other", 4000, 4000)
+    other.program = directory / "raftkvd"
+    other.program.write_bytes(RAFTKVD.read_bytes())
+    other.program.chmod(0o755)
+    other.launch(OTHER)
+    wait_until("it is refused", lambda: "belongs to another account" in other.said())
+    assert len(over_tcp(member).json("member", "list")["members"]) == 1
+
+
+@pytest.mark.parametrize("read_only", [False, True])
+@pytest.mark.parametrize("naming", ["directory", "option"])
+def test_a_world_readable_key_works_only_in_a_mounted_secret(secured, directory, read_only, naming):
+    secured.start(1)
+    (secret := directory / "secret").mkdir()
+    script = f'mount -t tmpfs tmpfs {secret}; cp {secured.user}/* {secret}; chmod 644 {secret}/*; '
+    script += f"mount -o remount,ro {secret}; " * read_only + 'exec "$@"'
+    options = [f"--cacert={secret}/ca.crt", f"--cert={secret}/tls.crt", f"--key={secret}/tls.key"]
+    result = run(
+        "unshare", "--mount", "sh", "-ec", script, "sh", RAFTKVCTL, *over_tcp(*secured.cluster.nodes).where,
+        *options * (naming == "option"), "status", variables={"RAFTKV_TLS": str(secret)},
+    )  # fmt: skip
+    assert (result.returncode == 0) == read_only and ("chmod o=" in result.stderr) != read_only, result.stderr
