@@ -10,6 +10,7 @@ node_dependencies = [dependency('raft', static: false)] + shipped_dependencies
 subdir('sim')
 node_dependencies = shipped_dependencies
 test('fortified-calls', find_program('sim/test_fortified_calls.py'), args: raftkv_sim, suite: ['sim', 'without-sanitizers'])
+subdir('sim/library')
 
 if cmocka.found()
   subdir('unit')

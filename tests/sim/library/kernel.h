@@ -1,0 +1,13 @@
+/*
+ * kernel: the system calls of the library, on virtual descriptors and the world's clock. The world
+ * runs while a call waits. meson.build lists the functions that the linker replaces.
+ */
+#pragma once
+
+#include "world.h"
+
+/* Waits until the descriptor is readable, as a program's event loop does. Returns false if it is
+ * not by `until`. */
+bool kernel_wait(int fd, uint64_t until);
+unsigned kernel_count_descriptors(void);
+unsigned kernel_count_sockets(void);

@@ -1,0 +1,261 @@
+#include "plan.h"
+
+#include <sys/param.h>
+
+#include "handshake.h"
+#include "nodes.h"
+
+enum {
+    MBIT = 125000,
+    PROMPT_MAX = 300, /* the round trip up to which libraftkv(3) states the time of a failover */
+    DEFAULT_TTL = 10 * SECOND,
+    /* A lock outlasts one fault at a time. The next may come when the client has got over it. */
+    CALM_MIN = 12 * SECOND,
+    /* After a fault, TCP's retransmissions and the library's own checks can still be pending. */
+    AFTERMATH = 15 * SECOND,
+};
+
+enum fault {
+    HEALTHY,
+    CRASH,
+    FREEZE,
+    ISOLATION,
+    CUT,
+    GROWS_SLOW,
+    DROPS_LARGE_PACKETS,
+    JUMPS_TO_SLOW,
+    GAPS,
+    FAULTS,
+};
+
+struct member {
+    struct path path;
+    uint32_t round_trip; /* while it is healthy */
+    enum fault fault;
+    uint64_t failed_until;
+};
+
+struct plan plan;
+
+static struct member members[MEMBERS];
+static struct path shared;
+static unsigned (*member_in_use)(void);
+
+bool plan_has_failed(unsigned member) {
+    return members[member].failed_until > world.now;
+}
+
+/* ---- faults of one member ---- */
+
+static void set_fault(unsigned number, enum fault fault) {
+    static const char *const names[FAULTS] = {
+        "is healthy", "crashes",    "freezes",           "loses its leader", "is cut off",
+        "grows slow", "drops large packets", "is slow at once", "has gaps",
+    };
+    struct member *member = &members[number];
+    struct quality *quality = &member->path.quality;
+
+    trace("FAULT: member %u %s", number, names[fault]);
+    member->fault = fault;
+    if (fault == HEALTHY || fault == GROWS_SLOW)
+        member->failed_until = MIN(member->failed_until, world.now + AFTERMATH);
+    else
+        member->failed_until = NEVER;
+    cluster.nodes[number].is_down = fault == CRASH;
+    cluster.nodes[number].is_frozen = fault == FREEZE;
+    cluster.nodes[number].is_isolated = fault == ISOLATION;
+    *quality = (struct quality){
+        .round_trip = fault == JUMPS_TO_SLOW ? between(SECOND, 5 * SECOND) : member->round_trip,
+        .growth = fault == GROWS_SLOW ? between(50, 250) : 0,
+        .round_trip_max = between(2 * SECOND, 5 * SECOND),
+        .gap = fault == GAPS ? between(SECOND, 8 * SECOND) : 0,
+        .period = 15 * SECOND,
+        .since = world.now,
+        .drops_large_packets = fault == DROPS_LARGE_PACKETS,
+        .is_cut = fault == CUT,
+    };
+    nodes_update();
+}
+
+static unsigned count_healthy(void) {
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < cluster.size; i++)
+        count += members[i].fault == HEALTHY;
+    return count;
+}
+
+static unsigned choose_victim(void) {
+    if (chance(30))
+        return between(0, cluster.size - 1);
+    return chance(50) ? member_in_use() : cluster.last_renewer;
+}
+
+static enum fault choose_fault(void) {
+    if (plan.story == STORY_FAILURES)
+        return between(CRASH, CUT);
+    return chance(50) ? GROWS_SLOW : between(CRASH, FAULTS - 1);
+}
+
+/* Gives one member a fault, or heals one if only one is healthy. */
+static void change_one_member(void *data) {
+    unsigned victim = choose_victim();
+
+    if (world.now >= FAULTS_END)
+        return;
+    if (members[victim].fault == HEALTHY && count_healthy() == 1)
+        set_fault((victim + between(1, cluster.size - 1)) % cluster.size, HEALTHY);
+    else if (members[victim].fault != GROWS_SLOW || chance(30))
+        set_fault(victim, choose_fault());
+    world_at(world.now + between(CALM_MIN, 2 * CALM_MIN), change_one_member, data);
+}
+
+static void end_election(void *data) {
+    (void)data;
+    cluster.elects = false;
+    nodes_update();
+}
+
+static void start_election(void) {
+    uint64_t end = world.now + between(SECOND, 4 * SECOND);
+
+    trace("FAULT: an election");
+    cluster.elects = true;
+    for (unsigned i = 0; i < cluster.size; i++)
+        members[i].failed_until = MAX(members[i].failed_until, end + AFTERMATH);
+    world_at(end, end_election, NULL);
+}
+
+static void storm(void *data) {
+    if (world.now >= FAULTS_END)
+        return;
+    if (chance(10))
+        start_election();
+    else if (chance(30))
+        set_fault(between(0, cluster.size - 1), HEALTHY);
+    else
+        set_fault(choose_victim(), between(CRASH, FAULTS - 1));
+    world_at(world.now + between(0, 6 * SECOND), storm, data);
+}
+
+/* ---- faults of the client's own line ---- */
+
+static void share_line(struct quality quality) {
+    quality.since = WORLD_START;
+    shared.quality = quality;
+    for (unsigned i = 0; i < cluster.size; i++)
+        network.paths[i] = &shared;
+}
+
+static void excuse_all_members(void) {
+    for (unsigned i = 0; i < cluster.size; i++)
+        members[i].failed_until = NEVER;
+}
+
+static void choose_poor_line(void) {
+    plan.handshakes_per_minute = 0;
+    switch (between(0, 2)) {
+    case 0:
+        share_line((struct quality){.round_trip = 300, .rate = 10 * MBIT});
+        break;
+    case 1:
+        share_line((struct quality){.round_trip = 1700, .rate = 2 * MBIT});
+        plan.ttl = uses_tls ? 45 * SECOND : 30 * SECOND;
+        break;
+    default:
+        share_line((struct quality){
+            .round_trip = 200, .rate = MBIT, .gap = 4 * SECOND, .period = 15 * SECOND});
+        plan.ttl = 30 * SECOND;
+        plan.handshakes_per_minute = 8 * cluster.size;
+        excuse_all_members();
+    }
+}
+
+static void fill_line(void *data) {
+    (void)data;
+    shared.quality.since = world.now;
+    shared.quality.growth = between(50, 150);
+    shared.quality.round_trip_max = between(1500, 2800);
+    if (chance(50))
+        return;
+    /* The round trip crosses the time in which a renewal is expected, again and again. */
+    shared.quality.round_trip_max = SECOND;
+    shared.quality.variation = 1500;
+    excuse_all_members();
+}
+
+static void heal(void *data) {
+    (void)data;
+    shared.quality = (struct quality){.round_trip = members[0].round_trip};
+    for (unsigned i = 0; i < cluster.size; i++)
+        set_fault(i, HEALTHY);
+}
+
+/* ---- the plan ---- */
+
+static void choose_cluster(void) {
+    uint32_t farthest = chance(50) ? PROMPT_MAX : 20;
+
+    cluster.size = chance(60) ? 3 : MEMBERS;
+    uses_tls = chance(50);
+    for (unsigned i = 0; i < cluster.size; i++) {
+        members[i].round_trip = members[i].path.quality.round_trip = between(1, farthest);
+        network.paths[i] = &members[i].path;
+    }
+}
+
+static void choose_program(void) {
+    plan.ttl = DEFAULT_TTL;
+    plan.only_locks = plan.story != STORY_TRANSFERS && plan.story != STORY_BACKLOG && chance(40);
+    plan.logs_in = chance(25);
+    plan.has_own_loop = chance(50);
+    plan.interval = chance(50) ? SECOND : 5 * SECOND;
+    plan.large_size = 8000;
+}
+
+void plan_start(unsigned (*in_use)(void)) {
+    member_in_use = in_use;
+    plan.story = (enum story)(world.seed % STORIES);
+    plan.keeps_lock = true;
+    choose_cluster();
+    choose_program();
+    plan.handshakes_per_minute = 8 * cluster.size;
+    switch (plan.story) {
+    case STORY_FAILURES:
+        plan.pauses = !plan.only_locks && chance(50);
+        plan.ttl = plan.pauses ? 30 * SECOND : DEFAULT_TTL;
+        plan.read_time = plan.logs_in ? 4 * SECOND : 3 * SECOND;
+        world_at(FAULTS_START, change_one_member, NULL);
+        break;
+    case STORY_SLOW_MEMBER:
+        if (chance(50))
+            set_fault(between(1, cluster.size - 1), DROPS_LARGE_PACKETS);
+        world_at(FAULTS_START, change_one_member, NULL);
+        break;
+    case STORY_POOR_LINE:
+        choose_poor_line();
+        break;
+    case STORY_FULL_LINE:
+        share_line((struct quality){.round_trip = members[0].round_trip, .rate = 2 * MBIT});
+        plan.handshakes_per_minute = 3 * cluster.size;
+        world_at(FAULTS_START, fill_line, NULL);
+        break;
+    case STORY_TRANSFERS:
+        share_line((struct quality){.round_trip = members[0].round_trip, .rate = MBIT / 5});
+        plan.large_size = 300000;
+        break;
+    case STORY_BACKLOG:
+        /* By default, only the node on the client's machine accepts a password without TLS. */
+        members[0].round_trip = members[0].path.quality.round_trip = 1;
+        for (unsigned i = 1; i < cluster.size; i++)
+            cluster.nodes[i].refuses_passwords = !uses_tls;
+        break;
+    default:
+        plan.keeps_lock = false;
+        plan.handshakes_per_minute = 20 * cluster.size;
+        world_at(FAULTS_START, storm, NULL);
+    }
+    world_at(FAULTS_END, heal, NULL);
+    trace("story %d: %u members, TTL %u, TLS %d, password %d, only a lock %d, pauses %d",
+          plan.story, cluster.size, plan.ttl, uses_tls, plan.logs_in, plan.only_locks, plan.pauses);
+}

@@ -1,0 +1,43 @@
+/* plan: what a seed does, and what the library promises under those conditions. */
+#pragma once
+
+#include <stddef.h>
+
+#include "world.h"
+
+/* The faults start after the program has settled, and all end at FAULTS_END. */
+enum { FAULTS_START = WORLD_START + 20 * SECOND, FAULTS_END = FAULTS_START + 2 * MINUTE };
+
+enum story {
+    STORY_FAILURES,    /* members fail abruptly, but one always works */
+    STORY_SLOW_MEMBER, /* members also grow slow or drop large packets, but one is always prompt */
+    STORY_POOR_LINE,   /* the client is behind a line of guide/two-sites.md, with the TTL for it */
+    STORY_FULL_LINE,   /* the client's line grows too slow for its renewals to be in time */
+    STORY_TRANSFERS,   /* large values hold up the connection for longer than the TTL */
+    STORY_BACKLOG,     /* so do events that the program handles slowly */
+    STORY_STORM,       /* any faults, at any time */
+    STORIES,
+};
+
+struct plan {
+    enum story story;
+    uint32_t ttl;
+    bool only_locks; /* the program does what "raftkvctl lock" does */
+    bool logs_in;
+    bool pauses;        /* the program is busy for seconds, outside the library */
+    bool has_own_loop;  /* it polls the client's descriptor */
+    uint32_t interval;  /* the longest time between its requests */
+    size_t large_size;  /* the size of its large values */
+    bool keeps_lock;    /* the lock must stay held */
+    uint32_t read_time; /* the longest time that a read may take; 0: the request's timeout */
+    unsigned handshakes_per_minute;
+};
+
+extern struct plan plan;
+
+/* Chooses the plan and the cluster from the seed, and schedules the faults. `in_use` returns the
+ * member that gets the program's requests. */
+void plan_start(unsigned (*in_use)(void));
+/* Whether the member or its path has had a fault lately that a client may take for a failure. A
+ * line that only grows slow, or is narrow, is no such fault. */
+bool plan_has_failed(unsigned member);
