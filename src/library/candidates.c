@@ -143,6 +143,13 @@ uint64_t candidates_next_number(struct raftkv_client *client) {
     return UNTRIED_MAX + ++client->attempts;
 }
 
+void candidates_put_first(struct raftkv_client *client, const union socket_address *address) {
+    CANDIDATES_EACH (candidate, client) {
+        candidate->tried =
+            socket_addresses_equal(&candidate->address, address) ? 0 : candidate->tried + 1;
+    }
+}
+
 void candidates_put_last(const struct connection *connection) {
     CANDIDATES_EACH (candidate, connection->client) {
         if (socket_addresses_equal(&candidate->address, &connection->peer))

@@ -54,8 +54,7 @@ static bool is_idle(const struct connection *connection) {
 
     return (!last || last->is_rest) && TAILQ_EMPTY(&connection->sent) &&
            TAILQ_EMPTY(&connection->watches) && list_empty(&connection->late_answers) &&
-           connection != connection->client->backup_source &&
-           connection != connection->client->former;
+           connection != connection->client->backup_source;
 }
 
 static void close_if_unused(struct connection *connection, uint64_t now) {
@@ -80,8 +79,8 @@ static void free_closed(struct raftkv_client *client) {
 static void after_callback(struct raftkv_client *client, uint64_t started) {
     if (!spare_is_due(client))
         return;
-    spare_run(client, started);
     sessions_turn(client, loop_now());
+    spare_run(client, started);
     locks_turn(client);
 }
 
@@ -110,9 +109,8 @@ static void on_turned(struct loop *loop) {
         locks_turn(client);
     } while (!TAILQ_EMPTY(&client->ended));
     client->after_callback = LIST_EMPTY(&client->sessions) ? NULL : after_callback;
-    spare_trim(client);
+    spare_trim(client, now);
     replaced_turn(client);
-    comparison_turn(client, now);
     trials_turn(client, now);
     leader_check(client, now);
     dispatch(client);
@@ -207,7 +205,7 @@ static void drop(struct raftkv_client *client) {
     locks_drop(client);
     registrations_drop(client);
     end_sessions(client);
-    spare_trim(client);
+    spare_trim(client, LOOP_NEVER);
     client->current = NULL;
     free_calls(&client->waiting);
     free_calls(&client->delayed);

@@ -81,6 +81,28 @@ int raftkv_client_configure(struct raftkv_client *client, const char *file) {
     return client_note_failure(client, &explained);
 }
 
+int client_new_for_renewals(struct raftkv_client **ret, const struct raftkv_client *model) {
+    const struct secure_files *files = &model->files;
+    struct raftkv_client *client;
+    int r = raftkv_client_new(&client, TAILQ_FIRST(&model->endpoints)->address);
+
+    if (r < 0)
+        return r;
+    endpoints_copy(client, model);
+    /* If the model's line is good, its node is the best choice. It may be the only one that accepts
+     * the password. */
+    if (model->current)
+        candidates_put_first(client, &model->current->peer);
+    client->seeks_leader = client->waits_for_nodes = true;
+    client->follow_members = false;
+    client->files.choice = files->choice;
+    if (files->given)
+        raftkv_client_set_tls(client, files->authority, files->certificate, files->key);
+    raftkv_client_set_user(client, model->user, model->password);
+    *ret = client;
+    return 0;
+}
+
 int raftkv_client_new_like(struct raftkv_client **ret, const struct raftkv_client *model) {
     const struct secure_files *files = &model->files;
     struct raftkv_client *client;
@@ -89,6 +111,8 @@ int raftkv_client_new_like(struct raftkv_client **ret, const struct raftkv_clien
     if (r < 0)
         return r;
     endpoints_copy(client, model);
+    if (model->current)
+        endpoints_prefer(client, model->current->address);
     client->has_default_endpoint = model->has_default_endpoint;
     client->inherits_endpoints = model->inherits_endpoints;
     client->local_endpoint = model->local_endpoint ? xstrdup(model->local_endpoint) : NULL;

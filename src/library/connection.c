@@ -1,6 +1,5 @@
 /* One TCP connection to a node: sends the frames of calls, and receives responses. */
 #include <errno.h>
-#include <netinet/tcp.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/param.h>
@@ -261,12 +260,27 @@ static void take_last_word(struct connection *connection, const Raftkv__V1__Resp
                     (failure.code == ERROR_UNAVAILABLE && !failure.outcome_unknown));
 }
 
-static void note_answer(struct connection *connection, const struct raftkv_pending *call) {
-    enum line_answer kind = LINE_ANY;
+struct tcp_info connection_tcp_info(const struct connection *connection) {
+    struct tcp_info info = {0};
 
-    if (call->kind == RAFTKV__V1__REQUEST__BODY_MEMBERS && call->retry == RETRY_NEVER)
-        kind = call == connection->trial.members ? LINE_TRIAL : LINE_PROMPT;
-    line_note_answer(&connection->line, call->sent_at, kind, connection->heard);
+    getsockopt(connection->source.fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof info});
+    return info;
+}
+
+/* Returns when the last data reached this machine. The program may have been busy since, and that
+ * time is no part of the round trip. */
+static uint64_t arrival(const struct connection *connection) {
+    return loop_now() - connection_tcp_info(connection).tcpi_last_data_recv;
+}
+
+/* The time of arrival is known only for the response that `is_last`. */
+static void note_answer(struct connection *connection, const struct raftkv_pending *call,
+                        bool is_last) {
+    bool is_prompt =
+        is_last && call->kind == RAFTKV__V1__REQUEST__BODY_MEMBERS && call->retry == RETRY_NEVER;
+
+    line_note_answer(&connection->line, call->sent_at, is_prompt,
+                     is_prompt ? arrival(connection) : connection->heard);
     if (call->size >= RECEIPT_REQUEST_MIN)
         connection->line.upload = (struct line_transfer){0};
 }
@@ -295,7 +309,7 @@ static void take_response(struct connection *connection, const uint8_t *data, si
         replaced_learn(connection, response);
     call = find(connection, response->id);
     if (call)
-        note_answer(connection, call);
+        note_answer(connection, call, data + size == connection->input.data + connection->input.size);
     if (call ? call_answered(call, response) : take_late(connection, response))
         return;
     if (call)
@@ -342,7 +356,7 @@ bool connection_receive(struct connection *connection) {
     if (n > 0) {
         connection->heard = loop_now();
         if (was_in_handshake)
-            line_note_handshake(&connection->line, connection->received == 0, connection->heard);
+            line_note_handshake(&connection->line, connection->received == 0, arrival(connection));
         connection->received += (uint64_t)n;
         take_frames(connection);
     } else if (n == -EPROTO && connection->tls) {

@@ -109,8 +109,6 @@ void endpoints_copy(struct raftkv_client *client, const struct raftkv_client *ot
     client->members = other->members ? xstrdup(other->members) : NULL;
     client->cluster_id = other->cluster_id;
     client->last_cluster_id = other->last_cluster_id;
-    if (other->current)
-        endpoints_prefer(client, other->current->address);
 }
 
 void endpoints_deinit(struct raftkv_client *client) {
@@ -199,7 +197,6 @@ void client_release(struct connection *connection) {
     if (client->current != connection)
         return;
     client->current = NULL;
-    client->comparison_started = 0;
     if (connection->has_answered)
         candidates_forget_failures(client);
 }

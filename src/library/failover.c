@@ -212,26 +212,6 @@ void client_suspect(struct connection *connection, const struct failure *failure
     client_abandon(connection, failure);
 }
 
-void client_divert_renewals(struct connection *connection) {
-    struct call_list *const lists[] = {&connection->sent, &connection->output};
-    struct failure failure = {0};
-
-    for (size_t i = 0; i < 2; i++) {
-        struct raftkv_pending *call, *next;
-
-        for (call = TAILQ_FIRST(lists[i]); call; call = next) {
-            next = TAILQ_NEXT(call, entry);
-            if (call->is_rest || call->kind != RAFTKV__V1__REQUEST__BODY_RENEW_LEASES)
-                continue;
-            failure_set(&failure, ERROR_TIMEOUT, "The line to %s is slow.", connection->address);
-            client_release(connection);
-            late_expect(call);
-            call_lost(call, &failure, true);
-            loop_wake(&connection->client->loop, 0); /* to start the search */
-        }
-    }
-}
-
 /* Shortens the deadlines of the writes in the list. A write without a session cannot move to
  * another node, and would block its program for the whole timeout. */
 static void limit_writes(struct call_list *list, uint64_t limit) {
@@ -250,12 +230,7 @@ void client_evacuate(struct raftkv_client *client, uint64_t allowance) {
 
     if (client->current) {
         failure_set(&failure, ERROR_NO_LEADER, "%s has no leader.", client->current->address);
-        if (client->comparison_started && !client->former) {
-            client->former = client->current;
-            client_suspect(client->former, &failure); /* cancels the watches there */
-        } else {
-            client_abandon(client->current, &failure);
-        }
+        client_abandon(client->current, &failure);
     }
     TAILQ_FOREACH (connection, &client->connections, entry) {
         if (!connection->abandoned || line_transfers_until(&connection->line) > now)
@@ -302,8 +277,6 @@ void client_lost(struct connection *connection, const struct failure *failure, b
     late_forget_all(connection);
     if (client->backup_source == connection)
         client->backup_source = NULL;
-    if (client->former == connection)
-        client->former = NULL;
     while ((call = TAILQ_FIRST(&connection->sent)))
         call_lost(call, failure, untouched);
     while ((call = TAILQ_FIRST(&connection->watches)))

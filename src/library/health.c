@@ -14,6 +14,8 @@
 enum {
     ANSWER_MS = 500,   /* a request triggers a leader check if unanswered for this long */
     SILENCE_MS = 1500, /* so does this much silence on a connection with only watches */
+    /* A busy client nearly always has a few requests on their way. They hold up no check. */
+    PACKET_SIZE = 1500,
 };
 
 /* The bytes in the socket that are unread (SIOCINQ) or unacknowledged (SIOCOUTQ). */
@@ -23,12 +25,16 @@ static int queued(const struct connection *connection, unsigned long queue) {
     return ioctl(connection->source.fd, queue, &size) < 0 ? 0 : size;
 }
 
+static uint64_t count_acknowledged(const struct connection *connection) {
+    return connection_tcp_info(connection).tcpi_bytes_acked;
+}
+
 /* Whether data is still moving on the connection. On a slow link or in a slow program, the leader
  * check waits behind that data, so its delay does not show that the node hangs. */
 static bool is_transferring(const struct connection *connection, bool was_silent) {
     return queued(connection, SIOCINQ) > 0 ||
-           queued(connection, SIOCOUTQ) < connection->unacknowledged ||
-           (!was_silent && (connection->input.size > 0 || connection->unacknowledged > 0));
+           count_acknowledged(connection) > connection->acknowledged ||
+           (!was_silent && connection->input.size > 0);
 }
 
 static void take_answer(void *data, Raftkv__V1__Response **response,
@@ -44,27 +50,24 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     connection->checked_at = loop_now();
     if (connection->source.fd < 0)
         return;
-    if (!*response && line_transfers_until(&connection->line) > connection->checked_at) {
-        client_divert_renewals(connection);
-        return;
-    }
-    if (!*response && is_transferring(connection, was_silent))
+    if (!*response && (line_transfers_until(&connection->line) > connection->checked_at ||
+                       is_transferring(connection, was_silent)))
         return;
     if (!failure || (!*response && has_served)) {
-        if (client->current == connection && client->seeks_leader && !client->comparison_started)
+        if (client->current == connection && client->seeks_leader)
             trials_stop(client);
     } else if (was_silent || client->current != connection) {
         client_suspect(connection, failure);
     } else if (candidates_count(client) > 1) {
         /* The node answers, but has no leader. It keeps its calls until a better node is found. */
         client->seeks_leader = true;
-        client->comparison_started = 0;
         candidates_forget_failures(client);
     }
 }
 
 static void ask(struct connection *connection, uint64_t now) {
-    connection->unacknowledged = queued(connection, SIOCOUTQ) - connection->uncounted;
+    connection->acknowledged =
+        queued(connection, SIOCOUTQ) > PACKET_SIZE ? count_acknowledged(connection) : UINT64_MAX;
     connection_ask_for_leader(connection, take_answer);
     connection->check_started = now;
     connection->check_due = false;
@@ -75,17 +78,11 @@ void connection_check(struct connection *connection, uint64_t now) {
     const struct raftkv_pending *oldest;
     uint64_t due, allowance = line_allowance(&connection->line);
 
-    if (!LIST_EMPTY(&connection->client->sessions) && line_is_held_up(&connection->line, now))
-        client_divert_renewals(connection);
-    if (connection->abandoned || connection->on_trial)
+    if (connection->abandoned || connection->on_trial || connection->check_started)
         return;
     oldest = TAILQ_FIRST(&connection->sent);
     if (!oldest && connection->blocked)
         oldest = TAILQ_FIRST(&connection->output);
-    if (oldest)
-        comparison_consider(connection, MAX(oldest->sent_at, connection->heard), now);
-    if (connection->check_started)
-        return;
     if (connection->check_due)
         due = now;
     else if (oldest)

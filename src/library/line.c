@@ -5,7 +5,6 @@
 enum {
     ROUND_TRIP_GOOD_MS = 300, /* the library's fixed deadlines allow for this much */
     ROUND_TRIP_MAX_MS = 5000,
-    RECOVERED_MS = 30000, /* a line that stays good for this long loses its accepted round trip */
     RECEIPT_MS = 2000,    /* an upload counts as moving for at least this long after a receipt */
     GAP_MAX_MS = 30000,
     HELD_UP_MS = 1000,
@@ -13,23 +12,15 @@ enum {
 
 void line_note_handshake(struct line *line, bool is_first, uint64_t now) {
     if (is_first)
-        line->round_trip = line->accepted = MIN(now - line->opened_at, ROUND_TRIP_MAX_MS);
+        line->round_trip = MIN(now - MIN(now, line->opened_at), ROUND_TRIP_MAX_MS);
     line->opened_at = now;
 }
 
-void line_note_answer(struct line *line, uint64_t sent_at, enum line_answer kind, uint64_t now) {
+void line_note_answer(struct line *line, uint64_t sent_at, bool is_prompt, uint64_t now) {
     uint64_t since = MAX(sent_at, line->opened_at);
     uint64_t taken = now > since ? MIN(now - since, ROUND_TRIP_MAX_MS) : 0;
 
-    if (line->loaded_at >= sent_at)
-        kind = LINE_ANY;
-    if (line->round_trip > ROUND_TRIP_GOOD_MS)
-        line->slow_at = now;
-    else if (now > line->slow_at + RECOVERED_MS)
-        line->accepted = 0;
-    if (kind == LINE_TRIAL)
-        line->accepted = MAX(line->accepted, taken);
-    if (taken < line->round_trip || kind != LINE_ANY)
+    if (taken < line->round_trip || (is_prompt && line->loaded_at < sent_at))
         line->round_trip = taken;
 }
 
@@ -58,17 +49,9 @@ void line_note_part(struct line *line, uint64_t now) {
     line->download.moved = line->loaded_at = now;
 }
 
-static uint64_t allowance_for(uint64_t round_trip) {
-    /* Twice the excess, because a long round trip also varies more. */
-    return 2 * (MAX(round_trip, ROUND_TRIP_GOOD_MS) - ROUND_TRIP_GOOD_MS);
-}
-
 uint64_t line_allowance(const struct line *line) {
-    return allowance_for(line->round_trip);
-}
-
-uint64_t line_accepted_allowance(const struct line *line) {
-    return allowance_for(MIN(line->round_trip, line->accepted));
+    /* Twice the excess, because a long round trip also varies more. */
+    return 2 * (MAX(line->round_trip, ROUND_TRIP_GOOD_MS) - ROUND_TRIP_GOOD_MS);
 }
 
 uint64_t line_transfers_until(const struct line *line) {

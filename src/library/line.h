@@ -15,9 +15,6 @@ struct line_transfer {
 
 struct line {
     uint64_t round_trip;
-    uint64_t accepted;  /* the longest round trip at which no other node was faster */
-    uint64_t review_at; /* when comparison.c next resets `accepted`; 0: never */
-    uint64_t slow_at;   /* when round_trip was last longer than on a good line */
     uint64_t opened_at; /* when the connection was made, or its TLS handshake last advanced */
     uint64_t loaded_at; /* when a transfer last moved; it delays the answers behind it */
     struct line_transfer upload, download;
@@ -26,13 +23,9 @@ struct line {
 /* Notes that data of the TLS handshake has arrived. `is_first` is set for the node's first data. */
 void line_note_handshake(struct line *line, bool is_first, uint64_t now);
 
-enum line_answer {
-    LINE_ANY,    /* the node may have waited, so the answer can only lower the round trip */
-    LINE_PROMPT, /* the node has not waited, so the answer can also raise it */
-    LINE_TRIAL,  /* likewise, and the other nodes had the chance to answer first */
-};
-/* Notes the answer to a request. */
-void line_note_answer(struct line *line, uint64_t sent_at, enum line_answer kind, uint64_t now);
+/* Notes the answer to a request. If the node may have waited before it answered, the answer can
+ * only lower the round trip. If `is_prompt` is set, it can also raise it. */
+void line_note_answer(struct line *line, uint64_t sent_at, bool is_prompt, uint64_t now);
 /* Notes a receipt for a part of a request (proto/receipts.h). */
 void line_note_receipt(struct line *line, uint64_t now);
 /* Notes that a part of a response has arrived, and that more is to come. */
@@ -40,8 +33,6 @@ void line_note_part(struct line *line, uint64_t now);
 
 /* Returns what to add to a fixed deadline for one answer. */
 uint64_t line_allowance(const struct line *line);
-/* Likewise, but for at most the accepted round trip; see comparison.c. */
-uint64_t line_accepted_allowance(const struct line *line);
 /* Returns until when the line counts as carrying a large request or response, or 0. */
 uint64_t line_transfers_until(const struct line *line);
 /* Whether one request or response has been holding up the connection for a second or more. */

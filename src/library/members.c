@@ -42,7 +42,6 @@ static void change_cluster(struct connection *connection, uint64_t cluster_id) {
                 connection->address);
     client_fail_watches(connection->client, &failure);
     connection->client->was_restored = true;
-    connection->client->former = NULL;
     if (connection->client->cluster_id)
         connection->client->cluster_id = cluster_id;
     connection->client->configuration_index = 0;

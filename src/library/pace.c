@@ -38,6 +38,10 @@ enum { FIRST_DIAL_MS = 250, FURTHER_DIAL_MS = 100 };
  * silent again, and so will the others. */
 enum { AFTER_RECOVERY_MS = 8000 };
 
+/* The head start of the other members over one that has fallen silent. A new connection to that one
+ * could pass its test first and then fail again, as on a path that drops large packets. */
+enum { HEAD_START_MS = 1000 };
+
 struct unanswered {
     size_t count;
     uint64_t since; /* when the newest of the attempts started */
@@ -92,6 +96,7 @@ uint64_t pace_next_attempt_at(const struct candidate *candidate, enum pace pace)
                                        : client->current != NULL;
     const struct connection *connection;
     struct unanswered all = {0};
+    uint64_t earliest = 0;
     uint32_t delay;
 
     add_dials(&all, candidate);
@@ -104,7 +109,11 @@ uint64_t pace_next_attempt_at(const struct candidate *candidate, enum pace pace)
             return LOOP_NEVER;
         if (connection_is_attempt(connection))
             add(&all, MAX(connection->trial.started, is_one_node ? connection->heard : 0));
+        else if (connection->on_trial && is_one_node && candidates_count(client) > 1)
+            earliest = connection->trial.started + HEAD_START_MS;
     }
     delay = grow(is_one_node ? same_member : paces[pace].same_address, all.count);
-    return after(client, all.since, all.count < ATTEMPTS_MAX ? delay : MAX(delay, OVERDUE_MS));
+    if (all.count >= ATTEMPTS_MAX)
+        delay = MAX(delay, OVERDUE_MS);
+    return MAX(earliest, after(client, all.since, delay));
 }

@@ -82,10 +82,6 @@ static void on_dialled(struct dial *dial, int result) {
     struct connection *connection = NULL;
     struct failure failure = {0};
 
-    if (result >= 0 && comparison_rejects_dial(endpoint->client, loop_now() - dial->started)) {
-        close(result);
-        return;
-    }
     if (result < 0)
         failure_set(&failure, ERROR_UNAVAILABLE, "%s: %s.", endpoint->address, strerror(-result));
     else
@@ -135,10 +131,7 @@ static void attempt(struct candidate *candidate, uint64_t now) {
     struct raftkv_client *client = candidate->endpoint->client;
     struct connection *kept = find_kept(candidate, now);
 
-    /* A comparison keeps the order, so that the current node stays last for a failover. */
-    candidate->compared = client->comparison_started;
-    if (!client->comparison_started)
-        candidate->tried = candidates_next_number(client);
+    candidate->tried = candidates_next_number(client);
     client->jitter_percent = jitter(100);
     if (kept)
         trial_begin(kept);
@@ -155,8 +148,7 @@ static bool is_available(const struct candidate *candidate, enum pace pace, uint
 
     /* While the client has a current node, each other address is tried only once for each failed
      * leader check (health.c). */
-    if (endpoint->origin == ORIGIN_NONE || (client->current && candidate->failures > 0) ||
-        comparison_has_tried(candidate))
+    if (endpoint->origin == ORIGIN_NONE || (client->current && candidate->failures > 0))
         return false;
     if (!candidate_is_resolved(candidate) && endpoint->lookup)
         return candidate->failures == 0 && name_awaited_until(endpoint) > now;
@@ -203,9 +195,6 @@ void search_turn(struct raftkv_client *client, uint64_t now) {
         names_refresh(client, false, now);
     if ((client->preferred && !attempt_preferred(client, now)) || demand == DEMAND_NONE)
         return;
-    /* The slow node may be the only one that still serves, and may accept no new connection. */
-    if (client->former && !client->former->on_trial && !client->comparison_started)
-        trial_begin(client->former);
     trials_ask_again(client, now);
     if (!loop_is_due(&client->loop, client->attempt_at, now))
         return;

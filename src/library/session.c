@@ -32,11 +32,11 @@ struct raftkv_session {
     _Atomic enum raftkv_session_state state;
     enum raftkv_session_state told;
     _Atomic uint64_t confirmed_at; /* when the last successful grant or renewal was sent */
-    /* Set from the first renewal through the spare client until a renewal succeeds without that
-     * client. */
-    bool needs_spare;
-    struct raftkv_pending *spare_call, *former_call;
-    uint64_t renew_at, spare_at;
+    struct raftkv_pending *spare_call; /* the renewal in flight through the spare client */
+    uint64_t renew_at, spare_at;       /* when each of the two clients renews next */
+    uint64_t spare_started;            /* when the spare client was first asked for this renewal */
+    /* When the last success on the client's own connection was sent. */
+    uint64_t own_confirmed_at;
     /* How long the last grant or renewal took, or had run when its node gave up. The slow line may
      * lie between that node and the leader, where the connection cannot measure it. */
     uint64_t needed_ms;
@@ -176,14 +176,13 @@ static void set_state(struct raftkv_session *session, enum raftkv_session_state 
 
 static void leave_spare(struct raftkv_session *session) {
     session->spare_call = raftkv_pending_cancel(session->spare_call);
-    session->needs_spare = false;
+    session->spare_started = 0;
 }
 
 static void end(struct raftkv_session *session, const struct failure *failure) {
     struct raftkv_pending *call;
 
     session->call = raftkv_pending_cancel(session->call);
-    session->former_call = raftkv_pending_cancel(session->former_call);
     late_forget(&session->late);
     leave_spare(session);
     set_state(session, RAFTKV_SESSION_ENDED);
@@ -206,27 +205,42 @@ static uint64_t renewal_interval(const struct raftkv_session *session) {
     return session->ttl_ms / RENEWALS / (session->eager ? 2 : 1);
 }
 
-static void note_renewed(struct raftkv_session *session, uint64_t sent_at) {
+/* A renewal is late a sixth of the TTL after it was due. */
+static uint64_t patience(const struct raftkv_session *session) {
+    return session->ttl_ms / 6;
+}
+
+static uint64_t late_at(const struct raftkv_session *session) {
+    return session->own_confirmed_at + renewal_interval(session) + patience(session);
+}
+
+/* Any success counts from the time at which it was sent. */
+static void note_confirmed(struct raftkv_session *session, uint64_t sent_at) {
     /* The session may have become UNSURE just because time has passed. Record that state first,
      * because a lock may already have reported it. */
     set_state(session, (enum raftkv_session_state)raftkv_session_get_state(session));
-    session->needed_ms = loop_now() - sent_at;
-    if (sent_at > session->confirmed_at)
+    if (sent_at > session->confirmed_at) {
+        session->needed_ms = loop_now() - sent_at;
         session->confirmed_at = sent_at;
-    session->renew_at = session->confirmed_at + renewal_interval(session);
-    check_at(session, session->renew_at);
+    }
+    check_at(session, sent_at + renewal_interval(session));
     set_state(session,
               certain_until(session) > loop_now() ? RAFTKV_SESSION_ALIVE : RAFTKV_SESSION_UNSURE);
 }
 
-static void take_renewal(struct raftkv_session *session, const Raftkv__V1__Response *response,
-                         uint64_t sent_at) {
+/* Notes a success on the client's own connection. */
+static void note_renewed(struct raftkv_session *session, uint64_t sent_at) {
+    session->own_confirmed_at = MAX(session->own_confirmed_at, sent_at);
+    session->renew_at = session->own_confirmed_at + renewal_interval(session);
+    note_confirmed(session, sent_at);
+}
+
+/* Ends the session unless the response confirms its lease. */
+static bool is_confirmed(struct raftkv_session *session, const Raftkv__V1__Response *response) {
     struct failure ended = {0};
 
-    if (response->renew_leases->n_ended == 0) {
-        note_renewed(session, sent_at);
-        return;
-    }
+    if (response->renew_leases->n_ended == 0)
+        return true;
     if (response->renew_leases->n_refused > 0)
         failure_set(&ended, ERROR_SESSION_ENDED,
                     "The session's lease was not renewed: it has a key that you may not write, or "
@@ -234,6 +248,7 @@ static void take_renewal(struct raftkv_session *session, const Raftkv__V1__Respo
     else
         failure_set(&ended, ERROR_SESSION_ENDED, "The session's lease no longer exists.");
     end(session, &ended);
+    return false;
 }
 
 static uint32_t renewal_timeout(const struct raftkv_session *session) {
@@ -241,23 +256,6 @@ static uint32_t renewal_timeout(const struct raftkv_session *session) {
         MAX(renewal_interval(session), MIN(2 * session->needed_ms, session->ttl_ms / 2));
 
     return share < session->client->timeout_ms ? (uint32_t)share : session->client->timeout_ms;
-}
-
-static void reconnect_at_once(const struct raftkv_session *session, bool was_answered,
-                              const struct failure *failure) {
-    struct raftkv_client *client = session->client;
-    /* Whether the renewal was sent on the current connection. It was not if that connection began
-     * its login later. */
-    bool was_asked = client->current && client->current->login_started <= client->sent_at;
-
-    if (!client->reached_node)
-        candidates_forget_failures(client);
-    else if (!was_asked || loop_now() - client->sent_at < renewal_timeout(session) / 2)
-        return;
-    else if (!was_answered)
-        client_suspect(client->current, failure);
-    else
-        client_abandon(client->current, failure);
 }
 
 static void take_renewed(void *data, Raftkv__V1__Response **response,
@@ -268,33 +266,41 @@ static void take_renewed(void *data, Raftkv__V1__Response **response,
     if (failure) {
         session->renew_at = loop_now() + RENEW_AGAIN_MS;
         check_at(session, session->renew_at);
-        if (session->eager && loop_now() < certain_until(session))
-            reconnect_at_once(session, *response != NULL, failure);
         if (*response && failure->code == ERROR_TIMEOUT)
             session->needed_ms = loop_now() - session->client->sent_at;
         return;
     }
-    leave_spare(session);
     late_forget(&session->late);
-    take_renewal(session, *response, session->client->sent_at);
+    if (is_confirmed(session, *response))
+        note_renewed(session, session->client->sent_at);
 }
 
 /* A renewal counts from when it was sent, however late its answer is. */
 static void take_late_renewed(struct late_answer *late, struct connection *connection,
                               Raftkv__V1__Response *response) {
+    struct raftkv_session *session = container_of(late, struct raftkv_session, late);
+
     (void)connection;
-    if (!response->error && response_fits(RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, false, response))
-        take_renewal(container_of(late, struct raftkv_session, late), response, late->sent_at);
+    if (!response->error && response_fits(RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, false, response) &&
+        is_confirmed(session, response))
+        note_renewed(session, late->sent_at);
     response_release(response);
 }
 
 static void take_spare_renewed(void *data, Raftkv__V1__Response **response,
                                const struct failure *failure) {
     struct raftkv_session *session = data;
+    const uint64_t sent_at = session->client->spare.client->sent_at;
 
     session->spare_call = NULL;
-    if (!failure)
-        take_renewal(session, *response, session->client->spare->sent_at);
+    session->spare_at = loop_now() + RENEW_AGAIN_MS;
+    check_at(session, session->spare_at);
+    if (failure || !is_confirmed(session, *response))
+        return;
+    session->spare_started = 0;
+    if (loop_now() - sent_at < patience(session) / 2)
+        spare_note_quick(session->client);
+    note_confirmed(session, sent_at);
 }
 
 /* Ends a session whose lease could not be granted. The node's error message may mention the grant
@@ -362,32 +368,6 @@ static struct raftkv_pending *renew(struct raftkv_session *session, struct raftk
     return call;
 }
 
-static void take_former_renewed(void *data, Raftkv__V1__Response **response,
-                                const struct failure *failure) {
-    struct raftkv_session *session = data;
-
-    session->former_call = NULL;
-    /* Only the current node may end the session: this connection may have an outdated login. */
-    if (failure || (*response)->renew_leases->n_ended > 0)
-        return;
-    if (session->client->sent_at > session->confirmed_at)
-        note_renewed(session, session->client->sent_at);
-    check_at(session, session->renew_at);
-}
-
-/* The slow node that a comparison has left gets each renewal too. If the faster node fails, a new
- * connection over the slow line could take longer than the lease lasts. */
-static void renew_at_former(struct raftkv_session *session) {
-    Raftkv__V1__RenewLeasesRequest body = RAFTKV__V1__RENEW_LEASES_REQUEST__INIT;
-
-    body.leases = &session->lease;
-    body.n_leases = 1;
-    session->former_call =
-        connection_ask(session->client->former, REQUEST_OF(RENEW_LEASES, renew_leases, &body),
-                       session->client->timeout_ms,
-                       (struct receiver){.take = take_former_renewed, .data = session});
-}
-
 /* Revokes the session's lease. The request is repeated until the cluster answers it, or the client
  * is freed. It has no timeout, because a lease does not run out while the cluster is down. */
 static void revoke_lease(struct raftkv_session *session) {
@@ -435,21 +415,42 @@ static void end_outdated(struct raftkv_client *client) {
 
 /* ---- time ---- */
 
-static void check_time(struct raftkv_session *session, uint64_t now) {
-    if (!session->lease || session->state == RAFTKV_SESSION_ENDED)
-        return;
-    if (now >= certain_until(session))
-        set_state(session, RAFTKV_SESSION_UNSURE);
-    else
-        check_at(session, certain_until(session));
-    if (now < session->renew_at) {
-        check_at(session, session->renew_at);
-        return;
+static bool is_due(const struct raftkv_session *session, uint64_t when, uint64_t now) {
+    if (when > now)
+        check_at(session, when);
+    return when <= now;
+}
+
+/* While there is a spare client, it gets each renewal too. */
+static void renew_through_spare(struct raftkv_session *session, uint64_t now) {
+    struct raftkv_client *client = session->client;
+
+    if (is_due(session, late_at(session), now)) {
+        spare_need(client, session->ttl_ms);
+        check_at(session, now + RENEW_AGAIN_MS);
     }
-    if (!session->call)
+    if (!client->spare.client ||
+        !is_due(session, session->confirmed_at + renewal_interval(session), now))
+        return;
+    session->spare_started = session->spare_started ?: now;
+    if (!session->spare_call && is_due(session, session->spare_at, now))
+        session->spare_call = renew(session, client->spare.client, take_spare_renewed);
+    if (is_due(session, session->spare_started + patience(session), now))
+        spare_search_again(client, session->ttl_ms);
+}
+
+static bool has_lease(const struct raftkv_session *session) {
+    return session->lease && session->state != RAFTKV_SESSION_ENDED;
+}
+
+static void check_time(struct raftkv_session *session, uint64_t now) {
+    if (!has_lease(session))
+        return;
+    if (is_due(session, certain_until(session), now))
+        set_state(session, RAFTKV_SESSION_UNSURE);
+    if (is_due(session, session->renew_at, now) && !session->call)
         session->call = renew(session, session->client, take_renewed);
-    if (!session->former_call && session->client->former)
-        renew_at_former(session);
+    renew_through_spare(session, now);
 }
 
 /* Returns the first session whose state has not been reported to its callback, or NULL. Searches
@@ -495,43 +496,21 @@ bool sessions_any_alive(const struct raftkv_client *client) {
     return false;
 }
 
-/* ---- overdue renewals ---- */
-
-static bool is_overdue(const struct raftkv_session *session, uint64_t now) {
-    return session->lease && session->state != RAFTKV_SESSION_ENDED &&
-           now >= session->confirmed_at + session->ttl_ms / RENEWALS + session->ttl_ms / 12;
-}
-
-bool sessions_any_overdue(const struct raftkv_client *client, uint64_t now) {
+bool sessions_any_late(const struct raftkv_client *client, uint64_t now) {
     const struct raftkv_session *session;
 
     LIST_FOREACH (session, &client->sessions, entry) {
-        if (is_overdue(session, now))
+        if (has_lease(session) && now >= late_at(session))
             return true;
     }
     return false;
 }
 
-void sessions_renew_overdue(struct raftkv_client *client, uint64_t now) {
+void sessions_leave_spare(struct raftkv_client *client) {
     struct raftkv_session *session;
 
-    LIST_FOREACH (session, &client->sessions, entry) {
-        if (session->spare_call || now < session->spare_at || !is_overdue(session, now))
-            continue;
-        session->needs_spare = true;
-        session->spare_at = now + RENEW_AGAIN_MS;
-        session->spare_call = renew(session, client->spare, take_spare_renewed);
-    }
-}
-
-bool sessions_need_spare(const struct raftkv_client *client) {
-    const struct raftkv_session *session;
-
-    LIST_FOREACH (session, &client->sessions, entry) {
-        if (session->needs_spare)
-            return true;
-    }
-    return false;
+    LIST_FOREACH (session, &client->sessions, entry)
+        leave_spare(session);
 }
 
 /* ---- lifetime ---- */

@@ -1,75 +1,103 @@
 /*
- * spare: renews sessions over a second connection while the first one has a backlog.
+ * spare: a second client, which repeats the lease renewals that are late.
  *
- * Answers arrive in order, so a renewal can wait behind minutes of watch events or other answers
- * that the program handles slowly. Reading ahead would need unbounded memory. Instead, an overdue
- * renewal is repeated through a spare client. That client never calls the program, so it can run
- * between any two callbacks.
+ * A renewal can be late although its connection works: the line has grown slow, a large transfer
+ * holds it up, or the program handles the responses before it slowly. Requests and watches stay on
+ * that connection, because another node may serve them worse. Only renewals go both ways, and the
+ * first success counts.
+ *
+ * The spare client tries all nodes nearly at once, and takes the first that confirms its leader. It
+ * never calls the program, so it can also run between two callbacks.
  */
+#include <sys/epoll.h>
 #include <sys/param.h>
 
 #include "library/client.h"
 
 enum { INTERVAL_MS = 5, WAIT_MAX_MS = 250 };
-enum { BACKLOG_MS = 50, BACKLOG_BYTES = 16 * 1024 };
+enum { KEPT_TTLS = 3 }; /* so that a line whose delay varies causes few handshakes */
+enum { PAUSE_MAX_TTLS = 16 };
 
-/* Creates the spare client for `client`. Returns NULL if no file descriptor is available. */
-static struct raftkv_client *spare_new(const struct raftkv_client *client) {
-    const struct secure_files *files = &client->files;
+static void on_ready(struct source *source, uint32_t events) {
+    (void)events;
+    raftkv_client_process(container_of(source, struct spare, source)->client);
+}
+
+/* Does nothing if no file descriptor is available. */
+static void open_spare(struct raftkv_client *client) {
     struct raftkv_client *spare;
 
-    if (raftkv_client_new(&spare, TAILQ_FIRST(&client->endpoints)->address) < 0)
-        return NULL;
-    endpoints_copy(spare, client);
-    raftkv_client_set_follow_members(spare, false);
+    if (client_new_for_renewals(&spare, client) < 0)
+        return;
     spare->replaced = client->replaced;
-    spare->files.choice = files->choice;
-    if (files->given)
-        raftkv_client_set_tls(spare, files->authority, files->certificate, files->key);
-    raftkv_client_set_user(spare, client->user, client->password);
-    return spare;
+    client->spare.source = (struct source){.fd = spare->loop.epoll, .ready = on_ready};
+    if (loop_add(&client->loop, &client->spare.source, EPOLLIN) < 0)
+        raftkv_client_free(spare);
+    else
+        client->spare.client = spare;
+}
+
+void spare_need(struct raftkv_client *client, uint64_t ttl_ms) {
+    uint64_t now = loop_now();
+
+    /* A client without a working node is searching already. */
+    if (!client->spare.client && client->current && !client->seeks_leader) {
+        open_spare(client);
+        client->spare.searched_at = now;
+        client->spare.pause_ttls = 2;
+    }
+    client->spare.needed_until = MAX(client->spare.needed_until, now + KEPT_TTLS * ttl_ms);
+}
+
+void spare_note_quick(struct raftkv_client *client) {
+    client->spare.pause_ttls = 0;
+}
+
+/* If all lines are slow, further handshakes only add to that. So the pause between searches doubles
+ * until one finds a quick node. */
+void spare_search_again(struct raftkv_client *client, uint64_t ttl_ms) {
+    static const struct failure slow = {.code = ERROR_TIMEOUT, .message = "The node is slow."};
+    struct raftkv_client *spare = client->spare.client;
+    const unsigned pause = client->spare.pause_ttls;
+
+    if (!spare->current || loop_now() < client->spare.searched_at + MAX(pause, 1) * ttl_ms)
+        return;
+    client->spare.searched_at = loop_now();
+    client->spare.pause_ttls = MIN(2 * MAX(pause, 1), PAUSE_MAX_TTLS);
+    client_suspect(spare->current, &slow);
+    candidates_forget_failures(spare);
+    loop_wake(&spare->loop, 0);
 }
 
 bool spare_is_due(struct raftkv_client *client) {
     uint64_t now = loop_now();
 
-    if (now < client->spare_at)
+    if (now < client->spare.check_at)
         return false;
-    client->spare_at = now + INTERVAL_MS;
-    if (sessions_any_overdue(client, now))
-        return true;
-    client->backlog_ms = 0;
-    return false;
-}
-
-/* Whether a backlog may be the reason for an overdue renewal. The reason may also be a slow change
- * of nodes, and then the handshakes of a spare connection would not help. */
-static bool may_have_backlog(const struct raftkv_client *client) {
-    return client->backlog_ms >= BACKLOG_MS ||
-           (client->current && client->current->received >= BACKLOG_BYTES);
+    client->spare.check_at = now + INTERVAL_MS;
+    return client->spare.client || sessions_any_late(client, now);
 }
 
 void spare_run(struct raftkv_client *client, uint64_t callback_started) {
-    uint64_t now = loop_now(), wait = (now - callback_started) / 4;
-    uint64_t until = now + (wait < WAIT_MAX_MS ? wait : WAIT_MAX_MS);
+    struct raftkv_client *spare = client->spare.client;
+    uint64_t now = loop_now(), until = now + MIN((now - callback_started) / 4, WAIT_MAX_MS);
 
-    client->backlog_ms += MAX(now - callback_started, INTERVAL_MS);
-    if (!client->spare && may_have_backlog(client))
-        client->spare = spare_new(client);
-    if (!client->spare)
-        return;
-    sessions_renew_overdue(client, now);
     /* Connecting and logging in take several round trips. If the spare client made only one of them
      * after each slow callback, the lease would expire first. So run it for a fraction of the time
      * that the callback took. */
-    do {
-        if (raftkv_client_wait(client->spare, (int)(until - now)) < 0)
-            return;
-        now = loop_now();
-    } while (client->spare->calls > 0 && now < until);
+    while (spare && spare->calls > 0 && raftkv_client_wait(spare, (int)(until - now)) == 0 &&
+           (now = loop_now()) < until)
+        continue;
 }
 
-void spare_trim(struct raftkv_client *client) {
-    if (client->spare && !sessions_need_spare(client))
-        client->spare = raftkv_client_free(client->spare);
+void spare_trim(struct raftkv_client *client, uint64_t now) {
+    struct spare *spare = &client->spare;
+
+    if (!spare->client ||
+        (!LIST_EMPTY(&client->sessions) && !loop_is_due(&client->loop, spare->needed_until, now)))
+        return;
+    sessions_leave_spare(client);
+    loop_remove(&client->loop, &spare->source);
+    raftkv_client_free(spare->client);
+    *spare = (struct spare){0};
 }

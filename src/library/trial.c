@@ -34,7 +34,6 @@ void trials_stop(struct raftkv_client *client) {
     struct connection *connection;
 
     client->seeks_leader = false;
-    client->comparison_started = 0;
     client->preferred = NULL;
     client->attempt_at = client->refresh_at = 0;
     CANDIDATES_EACH (candidate, client) {
@@ -55,10 +54,6 @@ static void adopt(struct connection *connection, bool is_good) {
         trials_stop(client);
     candidates_put_last(connection);
     client->current = connection;
-    if (client->former == connection) {
-        client->former = NULL;
-        connection->line.review_at = loop_now() + REVIEW_MS;
-    }
     connection->abandoned = false;
     connection->kept_until = 0;
     connection->checked_at = loop_now();
@@ -74,9 +69,7 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
     if (!connection->on_trial || !connection->trial.is_accepted)
         return;
     connection->trial.lacks_leader = failure != NULL;
-    if ((connection->trial.lacks_leader &&
-         (connection->client->current || connection->client->former == connection)) ||
-        comparison_holds_back(connection, failure))
+    if (connection->trial.lacks_leader && connection->client->current)
         return;
     connection->abandoned = false;
     client_evacuate(connection->client, line_allowance(&connection->line));
@@ -86,7 +79,7 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
 static bool needs_leader(const struct connection *connection) {
     const struct raftkv_client *client = connection->client;
 
-    return client->former == connection || (client->seeks_leader && candidates_count(client) > 1);
+    return client->seeks_leader && candidates_count(client) > 1;
 }
 
 static void ask_for_leader(struct connection *connection) {

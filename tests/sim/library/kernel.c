@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <linux/sockios.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
+#include <linux/tcp.h>
 #include <poll.h>
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
@@ -255,6 +255,7 @@ int fake_getsockopt(int fd, int level, int name, void *ret, const socklen_t *siz
     const struct tcp *tcp = file_of(fd)->tcp;
     const struct tcp_info info = {
         .tcpi_last_data_recv = (uint32_t)(world.now - tcp->flows[TO_CLIENT].arrived_at),
+        .tcpi_bytes_acked = tcp->flows[TO_NODE].acknowledged,
     };
 
     if (level == SOL_SOCKET && name == SO_ERROR) {

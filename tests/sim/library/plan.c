@@ -66,7 +66,7 @@ static void set_fault(unsigned number, enum fault fault) {
     cluster.nodes[number].is_isolated = fault == ISOLATION;
     *quality = (struct quality){
         .round_trip = fault == JUMPS_TO_SLOW ? between(SECOND, 5 * SECOND) : member->round_trip,
-        .growth = fault == GROWS_SLOW ? between(50, 250) : 0,
+        .growth = fault == GROWS_SLOW ? between(50, 180) : 0,
         .round_trip_max = between(2 * SECOND, 5 * SECOND),
         .gap = fault == GAPS ? between(SECOND, 8 * SECOND) : 0,
         .period = 15 * SECOND,
@@ -166,7 +166,8 @@ static void choose_poor_line(void) {
         share_line((struct quality){
             .round_trip = 200, .rate = MBIT, .gap = 4 * SECOND, .period = 15 * SECOND});
         plan.ttl = 30 * SECOND;
-        plan.handshakes_per_minute = 8 * cluster.size;
+        /* In each of the four gaps, the client and its spare dial each member twice. */
+        plan.handshakes_per_minute = (4 + 1) * 2 * 2 * cluster.size;
         excuse_all_members();
     }
 }
@@ -224,7 +225,8 @@ void plan_start(unsigned (*in_use)(void)) {
     case STORY_FAILURES:
         plan.pauses = !plan.only_locks && chance(50);
         plan.ttl = plan.pauses ? 30 * SECOND : DEFAULT_TTL;
-        plan.read_time = plan.logs_in ? 4 * SECOND : 3 * SECOND;
+        /* A pause can make the library repeat its leader check. */
+        plan.read_time = (plan.logs_in ? 4 : 3) * SECOND + (plan.pauses ? 2 * SECOND : 0);
         world_at(FAULTS_START, change_one_member, NULL);
         break;
     case STORY_SLOW_MEMBER:

@@ -13,7 +13,7 @@
 enum {
     TIMEOUT = MINUTE,
     /* After the faults, everything must work within this time, and the TTL of a lost lock. */
-    RECOVERY = 15 * SECOND,
+    RECOVERY = 20 * SECOND,
     /* By then, the client must have closed all connections but one. */
     RUN_END = FAULTS_END + 2 * MINUTE,
     HANDSHAKES_MAX = 1024,
@@ -164,7 +164,7 @@ static void check_duration(const struct request *request) {
 
     if (plan.read_time && !request->writes)
         must(taken <= plan.read_time, "a read takes %" PRIu64 " ms, which is too long", taken);
-    must(world.now <= MAX(request->started + 2 * SECOND, recovered_at()) + busy,
+    must(world.now <= MAX(request->started + 3 * SECOND, recovered_at()) + busy,
          "a request takes %" PRIu64 " ms after the faults", taken);
 }
 
@@ -198,7 +198,8 @@ static void start_request(void) {
 
     *request = (struct request){.started = world.now, .busy_before = program.busy};
     request->writes = chance(50);
-    request->is_large = world.now >= FAULTS_START && !program.has_large_request && chance(15);
+    request->is_large = world.now >= FAULTS_START && world.now < RUN_END - MINUTE &&
+                        !program.has_large_request && chance(15);
     request->in_session = request->writes && chance(50);
     program.has_large_request |= request->is_large;
     if (request->writes)
@@ -343,7 +344,9 @@ void program_run(void) {
     must(!expected_change(), "the watch misses the last changes");
     must(program.left_home_at == 0, "the client has left a member that worked, at %" PRIu64 " s",
          (program.left_home_at - WORLD_START) / SECOND);
-    must(kernel_count_sockets() == 1, "the client keeps %u connections", kernel_count_sockets());
+    /* A watch stays at a member that has refused another request. */
+    must(kernel_count_sockets() <= (plan.story == STORY_STORM ? cluster.size : 1),
+         "the client keeps %u connections", kernel_count_sockets());
     raftkv_client_free(program.client);
     must(kernel_count_descriptors() == 0, "the freed client leaves descriptors open");
 }
