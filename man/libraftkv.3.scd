@@ -63,8 +63,10 @@ a node refused for a temporary reason. At a limit of leases, a grant or a new se
 With _outcome_unknown_, the code is Timeout, Unavailable, Internal or SessionEnded. If the retry of such a write is refused, for example
 with NoLeader or NoSpace, the outcome stays unknown: the code is Unavailable, and the message names the refusal.
 
-If no endpoint can be reached, requests fail immediately, unless *raftkv_client_set_wait_for_nodes*() was called. Watches, mirrors,
-sessions and locks that have already started wait until a node is back.
+If no endpoint can be reached, requests fail immediately. Watches, mirrors, sessions and locks that have already started wait until a
+node is back. A service that may start before its cluster calls *raftkv_client_set_wait_for_nodes*(): its requests then wait until
+their timeout, and its new sessions, locks, registrations, mirrors and watches wait without a limit. *raftkv_mirror_new_stale*() gives
+it the keys of a node that has no leader yet. See _/usr/share/doc/libraftkv-dev/examples/service.c_.
 
 If a node is too old for an option of a request, the request fails with Unsupported and changes nothing.
 
@@ -94,16 +96,12 @@ When a client that follows the members moves to another cluster, its watches fai
 If a request is unanswered for 0.5 s, or a watch is silent for 1.5 s, the client asks the node to confirm that it has a leader. If the
 node does not confirm that within 1 s, the client moves to a node that does. A write without a session cannot be sent again to the new
 node, and fails soon afterwards with Timeout and _outcome_unknown_. A round trip above 0.3 s extends these times, but not the
-request's timeout. If the round trip grows beyond 2 s and the node is silent for that long, the client tries the others once, and moves
-if one is much faster. Frequent events of a watch can therefore keep it on a slow node. The new node may be behind, as after any move,
-or its line may have gaps. So the client keeps the old connection: it renews its sessions over both, and can fall back on the old one.
-It keeps only one such connection, the oldest. After a fallback, it tries the others every 15 s while the line stays that slow.
-Choose the TTL of a lock for the worst line to any of the nodes.
-The client stays with a slow node that it has chosen, even if a faster one returns. It also
-stays if it is idle at that moment, with no request, watch or session, or if a write without a session is in flight. The same holds
-if it uses a password without TLS, if the other node confirms its leader only after a login (_EtcdAccessRules_=yes), or if a load
-balancer leads it to the same node again.
-The client does not leave a node during a large request or response.
+request's timeout. The client does not leave a node during a large request or response.
+
+Requests and watches move only after such a failure, or when their connection closes. So a client on a slow line stays there, even
+if another node is faster. Its locks do not depend on that line: a renewal that is a sixth of the TTL late is repeated over a second
+connection, to whichever node with a leader answers first, and the first success counts. That connection closes when renewals have
+been on time for three TTLs.
 
 For a program that must also start after the original machines are gone, pass NULL as the endpoints. The list then has 127.0.0.1:4711,
 followed by the addresses that *raftkvctl*(1) keeps current in _client.conf_ or _members_, next to the client's _ca.crt_; see
@@ -210,10 +208,10 @@ released or lost a lock ends in any case, because the restored data may still co
 waiters. After the restore of an archive, a session ends at its next write. Free the ended session and its locks, and start a new
 session.
 
-Sessions are renewed only while the program is inside the library. Keep each callback, and each pause between calls of
+Sessions are renewed while the program is inside the library. Except with a lock that has no callback, keep each callback, and each pause between calls of
 *raftkv_client_process*(), well below a third of the TTL.
 
-A backlog of events or answers does not endanger a session: the library repeats an overdue renewal over a second connection,
+A backlog of events or answers does not endanger a session, because the second connection for late renewals also runs
 between callbacks. This can delay the next callback by a quarter of the previous one's duration, but at most by 250 ms.
 If the renewal fails, the callbacks of the session and its locks run ahead of the backlog.
 
@@ -230,47 +228,37 @@ A session can hold or wait for any number of locks. A lock is held until it is f
 order of arrival. The lock "locks/printer" is the one that *raftkvctl lock printer* takes. Names form no hierarchy: "locks/db" and
 "locks/db/users" are independent.
 
-The session is renewed only inside the library. So this program does its blocking work in a second thread, and exits as soon as
-the lock's state is no longer _RAFTKV_LOCK_HELD_:
+If the lock or its session has a callback, the program must stop its work when that reports any state but _RAFTKV_LOCK_HELD_.
+Without one, the program can simply do its work:
 
 ```
-#include <pthread.h>
 #include <raftkv.h>
-#include <stdatomic.h>
 #include <stdio.h>
-#include <unistd.h>
 
 void print_with(uint64_t token); /* the work; it may take any time */
-static atomic_int done;
-
-static void *work(void *token) {
-	print_with(*(uint64_t *)token);
-	done = 1;
-	return NULL;
-}
 
 int main(void) {
 	struct raftkv_client *client;
-	pthread_t worker;
 
 	if (raftkv_client_new(&client, NULL) < 0)
 		return 1;
 	struct raftkv_session *session = raftkv_session_new(client, 10000, NULL, NULL);
 	struct raftkv_lock *lock = raftkv_lock_new(session, "locks/printer", raftkv_text("me"), NULL, NULL);
-	uint64_t token = raftkv_lock_wait(lock, -1) == 0 ? raftkv_lock_token(lock) : 0;
+	int r = raftkv_lock_wait(lock, -1);
 
-	if (!token) {
+	if (r == 0)
+		print_with(raftkv_lock_token(lock));
+	else
 		fprintf(stderr, "%s\\n", raftkv_client_failure(client)->message);
-	} else if (pthread_create(&worker, NULL, work, &token) == 0) {
-		while (!done)
-			if (raftkv_client_wait(client, 100) < 0 || raftkv_lock_get_state(lock) != RAFTKV_LOCK_HELD)
-				_exit(1); /* another program may get the lock */
-		pthread_join(worker, NULL);
-	}
 	raftkv_client_free(client); /* releases the lock */
-	return !done;
+	return r != 0;
 }
 ```
+
+A thread of the library then renews the lease while the program is outside the library, over a connection of its own. If the lock is
+in doubt or lost, the program has a twelfth of the TTL to ask for the lock's state, or to process the client's events. Otherwise the
+thread prints the reason and ends the process with status 75, before the lease can expire. No exit handler runs. After *fork*(2), a
+child that takes over the client has the thread once it has processed the client's events.
 
 Each holder has a higher fencing token than
 the previous one. A store that refuses tokens lower than the highest it has seen is safe even from a holder that was suspended.

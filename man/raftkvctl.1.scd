@@ -773,6 +773,10 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 		The command of *--prepare*= reads the new files only through its working directory, so it may run without that namespace,
 		as in most containers.
 
+	*--stale*
+		Start with the keys that the node has, even without a leader. They may be older than the files in _DIRECTORY_. With
+		*--follow*, the files follow the cluster once it is back.
+
 	*--follow*
 		Keep running until SIGINT or SIGTERM, also through outages and a restore of the cluster. Changes are combined until
 		there is a pause of 0.1 s, for at most 2 s. A failed step is repeated after 1 s, and then less often, down to once a minute.
@@ -913,7 +917,7 @@ Access control is off until the first role is created. After that, a request mus
 
 ## Locks and elections
 
-These commands work only over TCP, except *elect --show*. _NAME_ must not contain "/".
+These commands work only over TCP, except *elect --show*. Names form no hierarchy: _db_ and _db/users_ are independent.
 
 *lock* _NAME_ -- _COMMAND_...
 	Acquires the lock _NAME_, runs the command, and releases the lock. The exit status is that of the command, or 128 plus the

@@ -1,11 +1,9 @@
 #include "base/resolver.h"
 
-#include <pthread.h>
-#include <signal.h>
-
 #include "base/address.h"
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/thread.h"
 
 static bool contains(const struct host_addresses *all, const struct sockaddr_storage *address) {
     for (size_t i = 0; i < all->count; i++)
@@ -78,22 +76,16 @@ static void *run_query(void *data) {
 
 static int start_query(struct query asked) {
     struct query *query = xmalloc(sizeof *query);
-    pthread_attr_t attributes;
-    sigset_t all, before;
     pthread_t thread;
     int r;
 
     *query = asked;
-    check(pthread_attr_init(&attributes) == 0);
-    check(pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED) == 0);
-    sigfillset(&all);
-    check(pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
-    r = pthread_create(&thread, &attributes, run_query, query);
-    check(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
-    pthread_attr_destroy(&attributes);
-    if (r != 0)
+    r = thread_start(&thread, run_query, query);
+    if (r < 0)
         query_free(query);
-    return -r;
+    else
+        pthread_detach(thread);
+    return r;
 }
 
 int resolver_start(const char *host, resolver_cb done, void *data) {

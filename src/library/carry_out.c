@@ -3,7 +3,7 @@
 
 #include "base/version.h"
 #include "library/request.h"
-#include "library/client.h"
+#include "library/connection.h"
 
 static const Raftkv__V1__Request *message_of(const struct raftkv_request *request) {
     return request->encoded ? request->encoded : &request->message;
@@ -20,6 +20,9 @@ static struct raftkv_pending *begin(struct raftkv_client *client, struct raftkv_
     uint32_t timeout_ms = request->timeout_ms;
     struct raftkv_pending *call;
 
+    /* The operations of an oversized transaction have lost their data; see request_adopt(). */
+    if (request->wrong && request->message.body_case == RAFTKV__V1__REQUEST__BODY_TRANSACTION)
+        raftkv__v1__transaction_request__init(&request->body.transaction);
     if (timeout_ms == 0)
         timeout_ms = watches ? CALL_WITHOUT_TIMEOUT : client->timeout_ms;
     call = client_call_new(client, message_of(request), timeout_ms, receiver);

@@ -4,7 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "library/client.h"
+#include "library/keeper.h"
+#include "library/nodes/nodes.h"
 
 enum { TIMEOUT_DEFAULT_MS = 20000 };
 
@@ -102,6 +103,7 @@ static void on_turned(struct loop *loop) {
     uint64_t now = loop_now();
 
     note_process(client);
+    keeper_turn(client, now);
     do {
         calls_deliver(client);
         watches_turn(client, now);
@@ -203,6 +205,7 @@ static void drop(struct raftkv_client *client) {
     trials_stop(client);
     mirrors_drop(client);
     locks_drop(client);
+    keeper_stop(client);
     registrations_drop(client);
     end_sessions(client);
     spare_trim(client, LOOP_NEVER);

@@ -6,7 +6,7 @@
 #include "base/file.h"
 #include "config/client_options.h"
 #include "config/local_nodes.h"
-#include "library/client.h"
+#include "library/nodes/nodes.h"
 #include "tls/contents.h"
 
 enum { PASSWORD_FILE_SIZE_MAX = 64 * 1024 };

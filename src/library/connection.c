@@ -9,7 +9,7 @@
 
 #include "base/limits.h"
 #include "base/varint.h"
-#include "library/client.h"
+#include "library/nodes/nodes.h"
 #include "proto/receipts.h"
 
 enum {

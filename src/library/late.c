@@ -4,7 +4,7 @@
  * The client cannot tell a slow line from a hung node, so it tries another node early. If the first
  * node answers after all, that answer is as good as any, and comes sooner.
  */
-#include "library/client.h"
+#include "library/connection.h"
 
 static struct late_answer *late_of(struct list *link) {
     return container_of(link, struct late_answer, link);

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "library/keeper.h"
 #include "library/ordered.h"
 #include "library/client.h"
 #include "proto/bytes.h"
@@ -43,6 +44,7 @@ struct raftkv_lock {
 
     struct raftkv_pending *call; /* the put, list or delete in flight */
     struct raftkv_pending *watch;
+    struct kept_lock *kept; /* set once a lock without a callback has been held */
 };
 
 static void set_bytes(ProtobufCBinaryData *bytes, ProtobufCBinaryData from) {
@@ -65,6 +67,7 @@ static void make_due(struct raftkv_lock *lock) {
 }
 
 static void destroy(struct raftkv_lock *lock) {
+    keeper_remove(lock->kept);
     list_remove(&lock->due);
     if (lock->key)
         tdelete(lock, &lock->client->started_locks, compare);
@@ -138,6 +141,7 @@ static void leave(struct raftkv_lock *lock) {
 static void lose(struct raftkv_lock *lock, const struct failure *failure) {
     lock->failure = *failure;
     lock->explained = failure_for_program(&lock->failure);
+    keeper_note_lost(lock->kept);
     make_due(lock);
     leave(lock);
 }
@@ -146,11 +150,14 @@ static void lose(struct raftkv_lock *lock, const struct failure *failure) {
 
 static void find_place(struct raftkv_lock *lock);
 
-static void lose_key(struct raftkv_lock *lock) {
+static void lose_key(struct raftkv_lock *lock, bool lease_has_ended) {
     struct failure deleted;
 
     lock->created = 0;
-    failure_set(&deleted, ERROR_NOT_FOUND, "The key %s was deleted.", lock->key);
+    if (lease_has_ended)
+        failure_set(&deleted, ERROR_NOT_FOUND, LEASE_HAS_ENDED);
+    else
+        failure_set(&deleted, ERROR_NOT_FOUND, "The key %s was deleted.", lock->key);
     lose(lock, &deleted);
 }
 
@@ -180,7 +187,7 @@ static void take_deletes(void *data, Response **response, const struct failure *
     }
     for (size_t i = 0; i < changes->n_events; i++) {
         if (keys_compare(bytes_of_field(changes->events[i]->item->key), own) == 0) {
-            lose_key(lock);
+            lose_key(lock, changes->events[i]->ended_lease != 0);
             return;
         }
     }
@@ -250,7 +257,7 @@ static void take_page(void *data, Response **response, const struct failure *fai
         make_due(lock);
         watch_keys(lock);
     } else {
-        lose_key(lock);
+        lose_key(lock, raftkv_session_get_state(lock->session) != RAFTKV_SESSION_ALIVE);
     }
 }
 
@@ -334,19 +341,51 @@ static int check_session(struct raftkv_lock *lock, struct failure *failure) {
     return 0;
 }
 
-/* ---- the public interface ---- */
+/* ---- the state ---- */
 
-const struct raftkv_failure *raftkv_lock_failure(const struct raftkv_lock *lock) {
+static const struct raftkv_failure *failure_of_lock(const struct raftkv_lock *lock) {
     return lock->failure.code ? &lock->explained : raftkv_session_failure(lock->session);
 }
 
-int raftkv_lock_get_state(const struct raftkv_lock *lock) {
-    if (raftkv_lock_failure(lock))
+static int state_of(const struct raftkv_lock *lock) {
+    if (failure_of_lock(lock))
         return RAFTKV_LOCK_LOST;
     if (lock->token == 0)
         return RAFTKV_LOCK_WAITS;
     return raftkv_session_get_state(lock->session) == RAFTKV_SESSION_ALIVE ? RAFTKV_LOCK_HELD
                                                                            : RAFTKV_LOCK_UNSURE;
+}
+
+/* Gives a held lock to the keeper if no callback would tell the program of its loss. Returns 0 or
+ * an error code. */
+static int keep(struct raftkv_lock *lock, struct failure *failure) {
+    int r;
+
+    if (lock->callback || session_has_callback(lock->session) || lock->token == 0 ||
+        keeper_has(lock->kept, lock->client))
+        return 0;
+    r = keeper_add(lock->session, lock->key, lock->token, &lock->kept);
+    if (r < 0)
+        return failure_set(failure, ERROR_INTERNAL,
+                           "A lock without a callback needs a thread, which cannot start: %s.",
+                           strerror(-r));
+    return 0;
+}
+
+/* ---- the public interface ---- */
+
+const struct raftkv_failure *raftkv_lock_failure(const struct raftkv_lock *lock) {
+    if (failure_of_lock(lock))
+        keeper_note_seen(lock->kept);
+    return failure_of_lock(lock);
+}
+
+int raftkv_lock_get_state(const struct raftkv_lock *lock) {
+    const int state = state_of(lock);
+
+    if (state != RAFTKV_LOCK_HELD)
+        keeper_note_seen(lock->kept);
+    return state;
 }
 
 int raftkv_lock_is_contended(const struct raftkv_lock *lock) {
@@ -381,13 +420,13 @@ void locks_turn(struct raftkv_client *client) {
 
         if (lock->freed)
             continue;
-        if (check_session(lock, &failure) != 0) {
+        if (check_session(lock, &failure) != 0 || keep(lock, &failure) != 0) {
             lose(lock, &failure); /* this puts the lock on the list of due locks again */
             continue;
         }
-        if (lock->told == raftkv_lock_get_state(lock))
+        if (lock->told == state_of(lock))
             continue;
-        lock->told = raftkv_lock_get_state(lock);
+        lock->told = state_of(lock);
         if (lock->callback)
             lock->callback(lock->data, lock, lock->told);
     }
@@ -418,8 +457,18 @@ struct raftkv_lock *raftkv_lock_free(struct raftkv_lock *lock) {
         return NULL;
     client_forget(lock->client, lock);
     lock->freed = true;
+    lock->kept = keeper_remove(lock->kept);
     leave(lock);
     return NULL;
+}
+
+void locks_give_up(const struct raftkv_session *session) {
+    struct raftkv_lock *lock;
+
+    TAILQ_FOREACH (lock, &session_client(session)->locks, entry) {
+        if (lock->session == session)
+            lock->kept = keeper_remove(lock->kept);
+    }
 }
 
 void locks_drop(struct raftkv_client *client) {

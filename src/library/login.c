@@ -17,7 +17,7 @@
 #include "base/token.h"
 #include "base/utf8.h"
 #include "base/without_const.h"
-#include "library/client.h"
+#include "library/nodes/nodes.h"
 
 enum {
     /* The longest pause after failed logins; each login costs a node about 100 ms. */

@@ -262,6 +262,9 @@ static void take_page(void *data, Raftkv__V1__Response **response, const struct 
     begin_work(mirror);
     mirror->listing = NULL;
     mirror->begun |= !failure;
+    /* The next page of a stale list may come from another node, which must not be behind. */
+    if (page && mirror->list->body.list.stale)
+        mirror->list->body.list.min_revision = page->revision;
     if (failure)
         stop(mirror, failure);
     for (size_t i = 0; page && i < page->n_items && !mirror->freed; i++)
@@ -283,6 +286,9 @@ static void take_page(void *data, Raftkv__V1__Response **response, const struct 
 
 static void begin_list(struct raftkv_mirror *mirror) {
     raftkv_pending_cancel(mirror->listing);
+    /* A reload must not go back in time. */
+    mirror->list->body.list.stale = mirror->options.starts_stale && mirror->round == 0;
+    mirror->list->body.list.min_revision = 0;
     mirror->round++;
     mirror->listed = false;
     mirror->revision = mirror->applying = 0;
@@ -309,6 +315,12 @@ struct raftkv_mirror *mirror_new(struct raftkv_client *client, struct raftkv_ran
 struct raftkv_mirror *raftkv_mirror_new(struct raftkv_client *client, struct raftkv_range range,
                                         raftkv_mirror_callback callback, void *data) {
     return mirror_new(client, range, (struct mirror_options){0}, callback, data);
+}
+
+struct raftkv_mirror *raftkv_mirror_new_stale(struct raftkv_client *client,
+                                              struct raftkv_range range,
+                                              raftkv_mirror_callback callback, void *data) {
+    return mirror_new(client, range, (struct mirror_options){.starts_stale = true}, callback, data);
 }
 
 /* ---- accessors ---- */

@@ -155,8 +155,9 @@ void raftkv_client_set_tls(struct raftkv_client *client, const char *authority,
  */
 void raftkv_client_set_user(struct raftkv_client *client, const char *user, const char *password);
 /* Sets whether requests wait until their timeout if no node can be reached. By default (0), they
- * fail with RAFTKV_ERROR_UNAVAILABLE once all endpoints have been tried. A watch, mirror or lock
- * that has started always waits. */
+ * fail with RAFTKV_ERROR_UNAVAILABLE once all endpoints have been tried. With 1, the sessions,
+ * locks, registrations, mirrors and watches that are created afterwards wait for the cluster
+ * without a limit. Those that have started always wait. */
 void raftkv_client_set_wait_for_nodes(struct raftkv_client *client, int wait);
 /* Sets whether the client gives up if the nodes refuse its certificate, as when it has expired or
  * is revoked. By default (0), it waits for a new certificate. With 1, all calls and objects that
@@ -475,7 +476,8 @@ typedef void (*raftkv_session_callback)(void *data, struct raftkv_session *sessi
  * the client's events. Keys that are put with raftkv_session_lease() are deleted when it ends.
  * Writes in the session (raftkv_request_set_session()) take effect once, however often they are
  * retried. The session ends when it is freed, when it could not be renewed for its TTL (1000 ms to
- * 285 years), or if it cannot start within the client's timeout. A restore of the cluster can
+ * 285 years), or if it cannot start within the client's timeout (see
+ * raftkv_client_set_wait_for_nodes()). A restore of the cluster can
  * end it too; see libraftkv(3). `callback` may be NULL.
  */
 struct raftkv_session *raftkv_session_new(struct raftkv_client *client, uint64_t ttl_ms,
@@ -506,8 +508,8 @@ typedef void (*raftkv_registration_callback)(void *data, struct raftkv_registrat
 /*
  * Puts a key with a lease of its own, and keeps it there as long as the program processes the
  * client's events. If the lease expires or the key is deleted, the key is put again. Any error in
- * the first attempt makes the registration fail. After the first attempt, temporary errors are
- * retried, and only other errors make the registration fail. `callback` may be NULL.
+ * the first attempt makes the registration fail. After the first attempt, or with
+ * raftkv_client_set_wait_for_nodes(), temporary errors are retried, and only other errors make the registration fail. `callback` may be NULL.
  */
 struct raftkv_registration *raftkv_registration_new(struct raftkv_client *client,
                                                     struct raftkv_bytes key,
@@ -558,6 +560,10 @@ typedef void (*raftkv_lock_callback)(void *data, struct raftkv_lock *lock, int s
  * The protected resource may still get requests from an earlier holder that was suspended or
  * disconnected. To fence them off, send raftkv_lock_token() with each request, and make the
  * resource refuse a token that is lower than one it has already seen.
+ *
+ * If neither the lock nor its session has a callback, a thread keeps the lock while the program
+ * works outside the library. If the lock is lost then, the process ends with status 75; see
+ * libraftkv(3).
  */
 struct raftkv_lock *raftkv_lock_new(struct raftkv_session *session, const char *name,
                                     struct raftkv_bytes value, raftkv_lock_callback callback,
@@ -597,6 +603,11 @@ typedef void (*raftkv_mirror_callback)(void *data, const struct raftkv_item *bef
  */
 struct raftkv_mirror *raftkv_mirror_new(struct raftkv_client *client, struct raftkv_range range,
                                         raftkv_mirror_callback callback, void *data);
+/* The same, but the first copy is the node's own state, however old, so that it needs no leader.
+ * The copy follows the cluster once that has one. */
+struct raftkv_mirror *raftkv_mirror_new_stale(struct raftkv_client *client,
+                                              struct raftkv_range range,
+                                              raftkv_mirror_callback callback, void *data);
 /* Stops and frees the mirror. Takes NULL; returns NULL. */
 struct raftkv_mirror *raftkv_mirror_free(struct raftkv_mirror *mirror);
 /* Waits until the copy is complete, at most `milliseconds` (-1: no limit). Returns as raftkv_call()

@@ -23,7 +23,8 @@ struct raftkv_registration {
     uint64_t restart_at;
     struct raftkv_pending *call; /* the put, and then the watch */
     bool is_put;                 /* the key has been put in the current session */
-    bool has_started;            /* the key has been put at least once, in any session */
+    /* Temporary errors are retried: the key has been put before, or the client waits for nodes. */
+    bool persists;
     bool is_putting;             /* `call` is the put */
     bool needs_put;              /* no put of the latest value is in flight or has succeeded */
     /* A put may have taken effect since the registration was last current. */
@@ -65,7 +66,7 @@ static void take_failure(struct raftkv_registration *registration, const struct 
     struct failure final = *failure;
 
     registration->is_in_doubt |= registration->is_putting;
-    if (registration->has_started &&
+    if (registration->persists &&
         (raftkv_error_is_temporary((int)failure->code) || failure->code == ERROR_NOT_FOUND)) {
         restart(registration);
         return;
@@ -137,7 +138,7 @@ static void take_put(void *data, Response **response, const struct failure *fail
                         (struct receiver){.take = take_deletes, .data = registration});
     registration->call->give_up = GIVE_UP_AT_DEADLINE;
     watch_begin(registration->call);
-    registration->is_put = registration->has_started = true;
+    registration->is_put = registration->persists = true;
     report(registration);
 }
 
@@ -179,7 +180,7 @@ static void start(struct raftkv_registration *registration) {
     registration->restart_at = loop_now() + RESTART_MS;
     registration->session =
         raftkv_session_new(registration->client, registration->ttl_ms, on_session, registration);
-    if (registration->has_started)
+    if (registration->persists)
         session_set_give_up(registration->session, GIVE_UP_AT_DEADLINE);
 }
 
@@ -217,6 +218,7 @@ struct raftkv_registration *raftkv_registration_new(struct raftkv_client *client
     registration->key = copy(key);
     registration->value = copy(value);
     registration->ttl_ms = ttl_ms;
+    registration->persists = client->waits_for_nodes;
     registration->callback = callback;
     registration->data = data;
     list_append(&client->registrations, &registration->entry);

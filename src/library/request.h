@@ -25,6 +25,7 @@ struct raftkv_request {
     } body;
     Raftkv__V1__Request *encoded; /* from raftkv_encoded_request(); sent instead of `message` */
     uint32_t timeout_ms;          /* 0 to use the client's timeout */
+    size_t size;                  /* of the keys and values that the program has added */
     struct raftkv_session *session;
     struct failure *wrong; /* why the request is invalid (the first error), or NULL */
 

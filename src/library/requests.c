@@ -1,6 +1,8 @@
 /* Creates requests, and sets their fields. */
 #include <string.h>
+#include <sys/param.h>
 
+#include "base/limits.h"
 #include "library/request.h"
 #include "proto/bytes.h"
 
@@ -12,8 +14,20 @@ void *request_alloc(struct raftkv_request *request, size_t size) {
     return arena_take(&request->memory, size);
 }
 
+/* Adds bytes to the request's size. Refuses the request if they exceed the limit. */
+static bool has_room(struct raftkv_request *request, size_t size) {
+    request->size += MIN(size, SIZE_MAX - request->size);
+    if (request->size > REQUEST_SIZE_MAX && !request->wrong) {
+        request->wrong = xcalloc(1, sizeof *request->wrong);
+        failure_set(request->wrong, ERROR_TOO_LARGE,
+                    "The request has at least %zu bytes; at most %d are allowed, and %d in a value.",
+                    request->size, REQUEST_SIZE_MAX, VALUE_SIZE_MAX);
+    }
+    return request->size <= REQUEST_SIZE_MAX;
+}
+
 ProtobufCBinaryData request_copy(struct raftkv_request *request, struct raftkv_bytes bytes) {
-    if (bytes.size == 0)
+    if (bytes.size == 0 || !has_room(request, bytes.size))
         return (ProtobufCBinaryData){0};
     return bytes_field(memcpy(request_alloc(request, bytes.size), bytes.data, bytes.size),
                        bytes.size);
@@ -74,6 +88,11 @@ void request_adopt(struct raftkv_request *request, struct raftkv_request *operat
     request->operations = operation;
     if (!request->wrong)
         request->wrong = TAKE(operation->wrong);
+    /* A request that is too large is never sent, so the operation's data can go. */
+    if (!has_room(request, operation->size)) {
+        arena_deinit(&operation->memory);
+        arena_init(&operation->memory, operation->arena_memory, sizeof operation->arena_memory);
+    }
 }
 
 /* ---- requests ---- */
@@ -88,6 +107,7 @@ static struct raftkv_request *make(Raftkv__V1__Request__BodyCase kind,
     request->message.get = &request->body.get; /* all kinds share a union */
     request->encoded = NULL;
     request->timeout_ms = 0;
+    request->size = 0;
     request->session = NULL;
     request->wrong = NULL;
     request->operations = NULL;
@@ -221,6 +241,8 @@ struct raftkv_request *raftkv_encoded_request(struct raftkv_bytes message) {
     ProtobufCMessage *decoded = NULL;
     const char *reason = NULL;
 
+    if (!has_room(request, message.size))
+        return request;
     if (unpack(&raftkv__v1__request__descriptor, message.data, message.size, &unpack_client_limits,
                &decoded, &reason) < 0) {
         request_refuse(request, reason);

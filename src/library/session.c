@@ -15,6 +15,7 @@ struct raftkv_session {
     LIST_ENTRY(raftkv_session) entry; /* in client->sessions until the program frees the session */
     bool freed;
     bool eager;       /* see session_set_eager() */
+    bool is_adopted;  /* see session_adopt() */
     bool refused;     /* a node has answered the grant with an error */
     bool unconfirmed; /* a node was reached, but has not confirmed the grant */
     unsigned users;   /* references from calls and locks */
@@ -27,8 +28,8 @@ struct raftkv_session {
 
     uint64_t ttl_ms;
     uint64_t lease;
-    /* Two fields are atomic, because the Python package polls the state of a held lock from a
-     * second thread. */
+    /* Two fields are atomic: the Python package polls the state of a held lock from a second
+     * thread, and keeper.c renews the lease in one. */
     _Atomic enum raftkv_session_state state;
     enum raftkv_session_state told;
     _Atomic uint64_t confirmed_at; /* when the last successful grant or renewal was sent */
@@ -192,11 +193,23 @@ static void end(struct raftkv_session *session, const struct failure *failure) {
         fail_write(session, call);
 }
 
-/* Returns the time until which the lease certainly exists. The lease lasts for its TTL from when
+/* Returns for how long a lease certainly exists. It lasts for its TTL from when
  * the last successful grant or renewal was sent. A sixth of the TTL is reserved for clock drift,
  * and for the program to stop its work. */
+static uint64_t certain_for(uint64_t ttl_ms) {
+    return ttl_ms - ttl_ms / 6;
+}
+
 static uint64_t certain_until(const struct raftkv_session *session) {
-    return session->confirmed_at + session->ttl_ms - session->ttl_ms / 6;
+    return session->confirmed_at + certain_for(session->ttl_ms);
+}
+
+uint64_t lease_certain_until(const struct lease_terms *terms) {
+    return *terms->confirmed_at + certain_for(terms->ttl_ms);
+}
+
+uint64_t lease_renewal_due(const struct lease_terms *terms) {
+    return *terms->confirmed_at + terms->ttl_ms / RENEWALS;
 }
 
 /* Returns the time between renewals: a third of the TTL, or a sixth for an eager session. In both
@@ -246,7 +259,8 @@ static bool is_confirmed(struct raftkv_session *session, const Raftkv__V1__Respo
                     "The session's lease was not renewed: it has a key that you may not write, or "
                     "belongs to another user.");
     else
-        failure_set(&ended, ERROR_SESSION_ENDED, "The session's lease no longer exists.");
+        failure_set(&ended, ERROR_SESSION_ENDED, 
+                    LEASE_HAS_ENDED);
     end(session, &ended);
     return false;
 }
@@ -348,7 +362,7 @@ static void take_granted(void *data, Raftkv__V1__Response **response,
 static void on_renewal_sending(struct raftkv_pending *call) {
     if (call->tries <= 1)
         call_set_deadline(call, loop_now() + renewal_timeout(call->receiver.data) +
-                                    line_allowance(&call->connection->line));
+                                    call_allowance(call));
 }
 
 static struct raftkv_pending *renew(struct raftkv_session *session, struct raftkv_client *through,
@@ -374,7 +388,8 @@ static void revoke_lease(struct raftkv_session *session) {
     Raftkv__V1__RevokeLeaseRequest body = RAFTKV__V1__REVOKE_LEASE_REQUEST__INIT;
     struct raftkv_pending *call;
 
-    if (!session->lease || (session->state == RAFTKV_SESSION_ENDED && !session->must_revoke))
+    if (!session->lease || session->is_adopted ||
+        (session->state == RAFTKV_SESSION_ENDED && !session->must_revoke))
         return;
     session->must_revoke = false;
     body.lease = session->lease;
@@ -515,18 +530,43 @@ void sessions_leave_spare(struct raftkv_client *client) {
 
 /* ---- lifetime ---- */
 
-static struct raftkv_session *start(struct raftkv_client *client,
-                                    Raftkv__V1__GrantLeaseRequest *grant) {
+static struct raftkv_session *create(struct raftkv_client *client, uint64_t ttl_ms) {
     struct raftkv_session *session = xcalloc(1, sizeof *session);
 
     session->client = client;
-    session->ttl_ms = grant->ttl_ms;
+    session->ttl_ms = ttl_ms;
     session->late.take = take_late_renewed;
     raftkv__v1__pending_grant__init(&session->pending);
     TAILQ_INIT(&session->waiting);
     LIST_INSERT_HEAD(&client->sessions, session, entry);
+    return session;
+}
+
+struct raftkv_session *session_adopt(struct raftkv_client *client, const struct lease_terms *terms) {
+    struct raftkv_session *session = create(client, terms->ttl_ms);
+
+    session->is_adopted = true;
+    session->lease = terms->lease;
+    note_renewed(session, *terms->confirmed_at);
+    loop_wake(&client->loop, 0);
+    return session;
+}
+
+struct lease_terms session_terms(struct raftkv_session *session) {
+    return (struct lease_terms){session->lease, session->ttl_ms, &session->confirmed_at};
+}
+
+bool session_has_callback(const struct raftkv_session *session) {
+    return session->callback != NULL;
+}
+
+static struct raftkv_session *start(struct raftkv_client *client,
+                                    Raftkv__V1__GrantLeaseRequest *grant) {
+    struct raftkv_session *session = create(client, grant->ttl_ms);
+
     session->call =
-        client_call_new(client, REQUEST_OF(GRANT_LEASE, grant_lease, grant), client->timeout_ms,
+        client_call_new(client, REQUEST_OF(GRANT_LEASE, grant_lease, grant),
+                        client->waits_for_nodes ? CALL_WITHOUT_TIMEOUT : client->timeout_ms,
                         (struct receiver){.take = take_granted, .data = session});
     session->call->retry = RETRY_ALWAYS;
     call_set_harmless(session->call);
@@ -599,6 +639,8 @@ struct raftkv_session *raftkv_session_free(struct raftkv_session *session) {
     if (!session)
         return NULL;
     revoke_lease(session);
+    if (session->client->keeper)
+        locks_give_up(session);
     failure_set(&freed, ERROR_SESSION_ENDED, "The program freed the session.");
     end(session, &freed);
     LIST_REMOVE(session, entry);

@@ -1,5 +1,5 @@
 /* The timers of calls: retries that become due, and deadlines with their errors. */
-#include "library/client.h"
+#include "library/nodes/nodes.h"
 
 /* Returns a connection under test (trial.c) that still awaits an answer from its node, or NULL. */
 static const struct connection *silent_trial(const struct raftkv_client *client) {

@@ -65,8 +65,7 @@ static bool session_is_decided(const void *data) {
 
 int raftkv_session_wait(struct raftkv_session *session) {
     struct raftkv_client *client = session_client(session);
-    int r = client_wait_until(client, session_is_decided, session,
-                              -1); /* at most the client's timeout */
+    int r = client_wait_until(client, session_is_decided, session, -1);
 
     return r != 0 ? r : client_note_failure(client, raftkv_session_failure(session));
 }

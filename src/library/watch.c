@@ -69,13 +69,9 @@ static uint64_t watch_revision(const struct raftkv_pending *call) {
 
 static void watch_end(struct raftkv_pending *call) {
     Raftkv__V1__UnwatchRequest body = RAFTKV__V1__UNWATCH_REQUEST__INIT;
-    struct connection *connection = call->connection;
 
-    if (!connection || connection->source.fd < 0)
-        return;
     body.watch = call->id;
-    connection_ask(connection, REQUEST_OF(UNWATCH, unwatch, &body), call->client->timeout_ms,
-                   (struct receiver){.take = call_ignore});
+    call_tell_node(call, REQUEST_OF(UNWATCH, unwatch, &body));
 }
 
 /* ---- progress marks ---- */
@@ -86,12 +82,11 @@ static void ask_for_progress(struct raftkv_pending *call) {
     Raftkv__V1__WatchProgressRequest body = RAFTKV__V1__WATCH_PROGRESS_REQUEST__INIT;
     const struct watch *watch = call->owner;
 
-    if (!watch->started || !call->connection || call->connection->source.fd < 0)
+    if (!watch->started)
         return;
     body.watch = call->id;
     body.min_revision = watch->progress_revision;
-    connection_ask(call->connection, REQUEST_OF(WATCH_PROGRESS, watch_progress, &body),
-                   call->client->timeout_ms, (struct receiver){.take = call_ignore});
+    call_tell_node(call, REQUEST_OF(WATCH_PROGRESS, watch_progress, &body));
 }
 
 int raftkv_pending_request_progress(struct raftkv_pending *pending, uint64_t min_revision) {
@@ -135,9 +130,8 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
 
     list_remove(&watch->unserved);
     watch->no_leader = changes->no_leader;
-    /* Start a leader check (health.c), which looks for a node that has a leader. */
-    if (watch->no_leader && candidates_count(call->client) > 1)
-        call->connection->check_due = true;
+    if (watch->no_leader)
+        call_doubt_node(call);
     call->tries = call->logins = 0;
     call->give_up = GIVE_UP_AT_DEADLINE;
     call->deadline = LOOP_NEVER; /* the timeout applied only to the first response */
@@ -194,30 +188,17 @@ static bool is_node_behind(const struct raftkv_pending *call, const Raftkv__V1__
     return (int)error->code == ERROR_INVALID_ARGUMENT && call->give_up == GIVE_UP_AT_DEADLINE &&
            (!*error->leader_name ||
             loop_now() - call->sent_at >=
-                REFUSED_AT_ONCE_MS + line_allowance(&call->connection->line));
-}
-
-/* Retries the watch on a new connection. The node has joined a cluster since the client asked for
- * its cluster ID, and the new connection finds out which one. */
-static void ask_again(struct raftkv_pending *call) {
-    struct failure failure = {0};
-
-    failure_set(&failure, ERROR_UNAVAILABLE, "%s is not known to be in the same cluster.",
-                call->connection->address);
-    watch_end(call);
-    client_release(call->connection);
-    call_lost(call, &failure, false);
+                REFUSED_AT_ONCE_MS + call_allowance(call));
 }
 
 static bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) {
-    struct connection *connection = call->connection;
     struct watch *watch = call->owner;
+    const char *leader_address = NULL;
     struct failure failure;
     /* Only a member of a cluster starts a watch, or judges its revision. */
     bool is_member = !response->error || (int)response->error->code == ERROR_INVALID_ARGUMENT;
 
-    if (is_member && connection->in_no_cluster && call->client->cluster_id) {
-        ask_again(call);
+    if (is_member && call_recheck_cluster(call)) {
         response_release(response);
         return true;
     }
@@ -230,7 +211,7 @@ static bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *re
     position_skip(&watch->position, response->error->resume_revision);
     if (is_node_behind(call, response->error)) {
         failure.code = *response->error->leader_name ? ERROR_UNAVAILABLE : ERROR_NO_LEADER;
-        leader_follow(connection, response->error->leader_address);
+        leader_address = response->error->leader_address;
     }
     switch ((int)failure.code) {
     case ERROR_COMPACTED: /* another node may retain more */
@@ -245,8 +226,7 @@ static bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *re
     default:
         return false;
     }
-    client_leave(connection);
-    call_lost(call, &failure, false);
+    call_try_elsewhere(call, &failure, leader_address);
     if (failure.code == ERROR_NO_LEADER)
         report_no_leader(call);
     response_release(response);
@@ -263,7 +243,7 @@ static bool watch_missed(struct raftkv_pending *call) {
     note_unserved(watch);
     if (watch->limit_ms > 0 && call->deadline == LOOP_NEVER)
         call_set_deadline(call, loop_now() + watch->limit_ms);
-    if (++watch->missed < candidates_count(call->client) || !watch->compacted.code)
+    if (++watch->missed < client_count_addresses(call->client) || !watch->compacted.code)
         return false;
     call->reached_node = true;
     client_call_fail(call, &watch->compacted);

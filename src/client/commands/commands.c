@@ -208,7 +208,7 @@ const struct command commands[] = {
      "With --one-at-a-time, a failure puts the previous files back, and a failure of an untried "
      "version stops the rollout. "
      "raftkv-pull@.service runs pull as a service.",
-     OPTIONS(OPTION_FOLLOW, OPTION_PREPARE, OPTION_PREPARE_IS_RELATIVE, OPTION_SETTINGS, OPTION_ONE_AT_A_TIME, OPTION_COMMAND_TIMEOUT), 2, INT_MAX, run_pull, GROUP_KEYS,
+     OPTIONS(OPTION_FOLLOW, OPTION_PREPARE, OPTION_PREPARE_IS_RELATIVE, OPTION_STALE, OPTION_SETTINGS, OPTION_ONE_AT_A_TIME, OPTION_COMMAND_TIMEOUT), 2, INT_MAX, run_pull, GROUP_KEYS,
      .examples = "raftkvctl pull nginx/ ./copy\n"
                  "raftkvctl pull nginx/ /etc/nginx/shared --prepare='nginx -t' -- nginx -s reload",
      .flags = COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP | COMMAND_DEPLOYS | COMMAND_HASHES,

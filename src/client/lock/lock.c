@@ -180,8 +180,6 @@ static const char *wrong_name(const struct arguments *arguments) {
         return "expected exactly one NAME; put \"--\" between it and the command.";
     if (!*name)
         return "NAME must not be empty.";
-    if (strchr(name, '/'))
-        return "NAME must not contain \"/\".";
     if (arguments->bus && (arguments->flags & COMMAND_NEEDS_TCP))
         return "locks and elections work only over TCP; remove --bus=.";
     return NULL;

@@ -60,13 +60,17 @@ static void take_change(void *data, const struct raftkv_item *before,
 static void take_revision(void *data, uint64_t revision) {
     struct pull *pull = data;
 
+    pull->has_read = true;
     if (pull->revision == 0)
         pull->revision = revision;
 }
 
 void pull_start_mirror(struct pull *pull) {
-    const struct mirror_options options = {.limit_ms = pull->invocation->arguments->timeout_ms,
-                                           .exact = take_revision};
+    const struct mirror_options options = {
+        .limit_ms = pull->invocation->arguments->timeout_ms,
+        .starts_stale = pull->invocation->arguments->stale && !pull->has_read,
+        .exact = take_revision,
+    };
 
     raftkv_mirror_free(pull->mirror);
     pull->modes.is_current = false;

@@ -27,6 +27,7 @@ struct pull {
     /* The revision of the mirror's last change. It is 0 while the mirror is still loading the keys,
      * or is in the middle of a change. */
     uint64_t revision;
+    bool has_read; /* a mirror has been complete; later ones ignore --stale, and so never go back */
     /* While keys keep changing, the update is delayed until this time at most. LOOP_NEVER if no
      * change is waiting to be installed. */
     uint64_t burst_end;

@@ -16,6 +16,13 @@ void turn_leave(struct rollout_turn *turn) {
     turn->token = 0;
 }
 
+/* With a callback, the library does not end the process. turn_verify() finds a loss. */
+static void ignore_state(void *data, struct raftkv_lock *lock, int state) {
+    (void)data;
+    (void)lock;
+    (void)state;
+}
+
 void turn_join_queue(struct rollout_turn *turn) {
     const struct reporter *reporter = turn->reporter;
     _cleanup_free_ char *name = rollout_key(reporter->prefix, ROLLOUT_QUEUE);
@@ -23,8 +30,8 @@ void turn_join_queue(struct rollout_turn *turn) {
     check(reporter->session);
     turn_leave(turn);
     turn->session_count = reporter->session_count;
-    turn->lock =
-        raftkv_lock_new(reporter->session, name, raftkv_text(reporter->report.host), NULL, NULL);
+    turn->lock = raftkv_lock_new(reporter->session, name, raftkv_text(reporter->report.host),
+                                 ignore_state, NULL);
 }
 
 bool turn_is_due(const struct rollout_turn *turn) {

@@ -8,7 +8,7 @@
  */
 #include <sys/param.h>
 
-#include "library/client.h"
+#include "library/nodes/nodes.h"
 
 /* The delay before a further attempt, in milliseconds: `first` after one unanswered attempt,
  * multiplied by `factor` for each further one, up to `max`. */

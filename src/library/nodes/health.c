@@ -9,7 +9,7 @@
 #include <sys/ioctl.h>
 #include <sys/param.h>
 
-#include "library/client.h"
+#include "library/nodes/nodes.h"
 
 enum {
     ANSWER_MS = 500,   /* a request triggers a leader check if unanswered for this long */

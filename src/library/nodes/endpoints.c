@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/environment.h"
 #include "base/saved_endpoints.h"
-#include "library/client.h"
+#include "library/nodes/nodes.h"
 #include "tls/user.h"
 
 #define DEFAULT_ENDPOINT "127.0.0.1:4711"

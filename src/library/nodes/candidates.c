@@ -4,7 +4,7 @@
  * given order, and then the learned ones in random order.
  */
 #include "base/saved_endpoints.h"
-#include "library/client.h"
+#include "library/nodes/nodes.h"
 
 /* A learned candidate starts with a random `tried` up to this value, which gives such candidates a
  * random order. */

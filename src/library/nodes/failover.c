@@ -1,7 +1,7 @@
 /* What happens to calls when a node cannot be reached, hangs or closes the connection. */
 #include <sys/param.h>
 
-#include "library/client.h"
+#include "library/nodes/nodes.h"
 
 enum {
     RETRY_DELAY_MAX_MS = 1000, /* the longest delay before a failed candidate is tried again */

@@ -13,7 +13,7 @@
 #include <inttypes.h>
 
 #include "base/saved_endpoints.h"
-#include "library/client.h"
+#include "library/nodes/nodes.h"
 #include "tls/user.h"
 
 /* Whether the directory of the TLS files is raftkv's own, so that records may be written there. A

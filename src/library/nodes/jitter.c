@@ -1,4 +1,4 @@
-#include "library/jitter.h"
+#include "library/nodes/jitter.h"
 
 #include <sys/param.h>
 #include <sys/random.h>

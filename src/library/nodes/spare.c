@@ -12,7 +12,7 @@
 #include <sys/epoll.h>
 #include <sys/param.h>
 
-#include "library/client.h"
+#include "library/nodes/nodes.h"
 
 enum { INTERVAL_MS = 5, WAIT_MAX_MS = 250 };
 enum { KEPT_TTLS = 3 }; /* so that a line whose delay varies causes few handshakes */

@@ -7,7 +7,7 @@
 
 #include "base/address.h"
 #include "base/saved_endpoints.h"
-#include "library/client.h"
+#include "library/nodes/nodes.h"
 
 enum { INTERVAL_MS = 1000, QUESTION_MS = 2000 };
 

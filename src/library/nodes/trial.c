@@ -13,7 +13,7 @@
  * If the client has only one address, the trial is just the TLS handshake, if any. Even such a
  * client runs the full trial once a node has been silent or a cluster has been replaced.
  */
-#include "library/client.h"
+#include "library/nodes/nodes.h"
 
 enum {
     QUESTION_INTERVAL_MS = 500,

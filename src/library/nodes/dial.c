@@ -1,4 +1,4 @@
-#include "library/dial.h"
+#include "library/nodes/dial.h"
 
 #include <errno.h>
 #include <netinet/tcp.h>

@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "library/client.h"
+#include "library/nodes/nodes.h"
 
 enum {
     PREFERRED_DELAY_MS = 750, /* how long only the preferred endpoint is tried */

@@ -1,7 +1,7 @@
 /* Finds the leader for raftkv_client_set_follow_leader(), by querying the current node's status and
  * then the members. This is repeated, because leadership can move. */
 
-#include "library/client.h"
+#include "library/nodes/nodes.h"
 
 enum { LOOK_AGAIN_MS = 5000, LOOK_MS = 2000 };
 

@@ -5,7 +5,7 @@
  */
 #include <sys/epoll.h>
 
-#include "library/client.h"
+#include "library/nodes/nodes.h"
 
 enum {
     /* The time from the end of one lookup to the start of the next. */

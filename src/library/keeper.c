@@ -1,0 +1,299 @@
+#include "library/keeper.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <sys/param.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "base/thread.h"
+
+struct kept_lease {
+    struct list entry;
+    unsigned locks;
+    struct lease_terms terms;
+    struct raftkv_session *adopted; /* in the thread's client; NULL while the program renews it */
+};
+
+struct kept_lock {
+    struct list entry;
+    struct keeper *keeper;
+    struct kept_lease *lease;
+    char *key;
+    uint64_t token;
+    struct raftkv_mirror *mirror; /* of the key, once the lease is adopted */
+    uint64_t doubted_at;          /* when the thread found the lock in doubt; 0: it is not */
+    bool is_removed;
+    atomic_bool is_lost, is_seen;
+};
+
+struct keeper {
+    pid_t process;
+    pthread_t thread;
+    struct raftkv_client *client; /* only the thread uses it */
+    int wakes_thread;
+    struct source wakes_program;
+    _Atomic uint64_t turned_at; /* when the program last ran its loop */
+
+    pthread_mutex_t mutex; /* guards the rest, and the items of both lists */
+    struct list leases, locks;
+    bool stops;
+};
+
+/* ---- the thread ---- */
+
+/* How long the program may take to react. A lock is in doubt for twice as long before it ends. */
+static uint64_t grace(const struct kept_lease *lease) {
+    return lease->terms.ttl_ms / 12;
+}
+
+static _Noreturn void end_process(const struct kept_lock *lock, const char *reason) {
+    struct pollfd errors = {.fd = STDERR_FILENO, .events = POLLOUT};
+
+    /* The program may hold the mutex of stderr, or have filled its pipe. */
+    if (poll(&errors, 1, 0) > 0)
+        dprintf(STDERR_FILENO, "raftkv: %.*s is lost. %s Ending the process.\n",
+                (int)MIN(strrchr(lock->key, '/') - lock->key, 1000), lock->key, reason);
+    _exit(EX_TEMPFAIL);
+}
+
+static void renew(struct keeper *keeper, struct kept_lease *lease, uint64_t now) {
+    const struct lease_terms *terms = &lease->terms;
+
+    if (lease->adopted)
+        *terms->confirmed_at = MAX(*terms->confirmed_at, session_confirmed_at(lease->adopted));
+    else if (loop_is_due(&keeper->client->loop,
+                         MAX(lease_renewal_due(terms), keeper->turned_at) + grace(lease), now))
+        lease->adopted = session_adopt(keeper->client, terms);
+}
+
+/* Returns why the program may no longer hold the lock, or NULL. */
+static const char *find_doubt(const struct kept_lock *lock, uint64_t now) {
+    const struct kept_lease *lease = lock->lease;
+
+    if (lock->is_lost || (lease->adopted && raftkv_session_failure(lease->adopted)))
+        return "Its key or its lease no longer exists.";
+    if (lock->mirror && raftkv_mirror_revision(lock->mirror) > 0) {
+        const struct raftkv_item *item = raftkv_mirror_get(lock->mirror, raftkv_text(lock->key));
+
+        if (!item || item->create_revision != lock->token)
+            return "Its key or its lease no longer exists.";
+    }
+    if (loop_is_due(&lock->keeper->client->loop, lease_certain_until(&lease->terms), now))
+        return "Its lease could not be renewed in time.";
+    return NULL;
+}
+
+static void guard(struct kept_lock *lock, uint64_t now) {
+    struct keeper *keeper = lock->keeper;
+    const char *doubt = find_doubt(lock, now);
+
+    if (lock->lease->adopted && !lock->mirror)
+        lock->mirror = raftkv_mirror_new(keeper->client, raftkv_prefix(lock->key), NULL, NULL);
+    if (!doubt) {
+        if (lock->doubted_at)
+            lock->is_seen = false;
+        lock->doubted_at = 0;
+        return;
+    }
+    lock->doubted_at = lock->doubted_at ?: now;
+    if (lock->is_seen) {
+        /* The program's own renewal may end the doubt. */
+        loop_wake(&keeper->client->loop, now + grace(lock->lease));
+        return;
+    }
+    if (loop_is_due(&keeper->client->loop,
+                    MAX(lock->doubted_at, keeper->turned_at) + grace(lock->lease), now))
+        end_process(lock, doubt);
+    eventfd_write(keeper->wakes_program.fd, 1);
+    loop_wake(&keeper->client->loop, now + grace(lock->lease) / 2);
+}
+
+static void drop_lock(struct kept_lock *lock) {
+    raftkv_mirror_free(lock->mirror);
+    list_remove(&lock->entry);
+    free(lock->key);
+    free(lock);
+}
+
+static void drop_lease(struct kept_lease *lease) {
+    raftkv_session_free(lease->adopted);
+    list_remove(&lease->entry);
+    free(lease);
+}
+
+/* Returns false if the thread is to end. */
+static bool look_after_all(struct keeper *keeper) {
+    const uint64_t now = loop_now();
+    bool goes_on;
+
+    pthread_mutex_lock(&keeper->mutex);
+    LIST_EACH (struct kept_lease, lease, &keeper->leases, entry) {
+        if (lease->locks == 0)
+            drop_lease(lease);
+        else
+            renew(keeper, lease, now);
+    }
+    LIST_EACH (struct kept_lock, lock, &keeper->locks, entry) {
+        if (lock->is_removed)
+            drop_lock(lock);
+        else
+            guard(lock, now);
+    }
+    goes_on = !keeper->stops;
+    pthread_mutex_unlock(&keeper->mutex);
+    return goes_on;
+}
+
+static void *run(void *data) {
+    struct keeper *keeper = data;
+    struct pollfd entries[] = {{.fd = raftkv_client_descriptor(keeper->client), .events = POLLIN},
+                               {.fd = keeper->wakes_thread, .events = POLLIN}};
+
+    while (look_after_all(keeper)) {
+        poll(entries, 2, -1);
+        eventfd_read(keeper->wakes_thread, &(eventfd_t){0});
+        raftkv_client_process(keeper->client);
+    }
+    return NULL;
+}
+
+/* ---- the program's side ---- */
+
+static void on_woken(struct source *source, uint32_t events) {
+    (void)events;
+    eventfd_read(source->fd, &(eventfd_t){0});
+}
+
+static void deinit(struct keeper *keeper, struct raftkv_client *client) {
+    raftkv_client_free(keeper->client);
+    loop_close(&client->loop, &keeper->wakes_program);
+    if (keeper->wakes_thread >= 0)
+        close(keeper->wakes_thread);
+    free(keeper);
+}
+
+static int start(struct raftkv_client *client) {
+    struct keeper *keeper = xmalloc(sizeof *keeper);
+    int r;
+
+    *keeper = (struct keeper){
+        .process = getpid(),
+        .wakes_thread = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
+        .wakes_program = {.fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), .ready = on_woken},
+        .turned_at = loop_now(),
+        .mutex = PTHREAD_MUTEX_INITIALIZER,
+    };
+    list_init(&keeper->leases);
+    list_init(&keeper->locks);
+    if (keeper->wakes_thread < 0 || keeper->wakes_program.fd < 0)
+        r = -errno;
+    else
+        r = loop_add(&client->loop, &keeper->wakes_program, EPOLLIN)
+                ?: client_new_for_renewals(&keeper->client, client);
+    if (r == 0) {
+        keeper->client->follow_members = client->follow_members;
+        r = thread_start(&keeper->thread, run, keeper);
+    }
+    if (r < 0)
+        deinit(keeper, client);
+    else
+        client->keeper = keeper;
+    return r;
+}
+
+/* A forked child leaves its parent's keeper alone, since the thread may have been changing it. */
+static void forget_inherited(struct raftkv_client *client, pid_t process) {
+    if (!client->keeper || client->keeper->process == process)
+        return;
+    client->keeper = NULL;
+    client->all_locks_due = true;
+}
+
+static struct kept_lease *find_lease(struct keeper *keeper, struct lease_terms terms) {
+    struct kept_lease *added;
+
+    LIST_EACH (struct kept_lease, lease, &keeper->leases, entry) {
+        if (lease->locks > 0 && lease->terms.confirmed_at == terms.confirmed_at)
+            return lease;
+    }
+    added = xcalloc(1, sizeof *added);
+    added->terms = terms;
+    list_append(&keeper->leases, &added->entry);
+    return added;
+}
+
+int keeper_add(struct raftkv_session *session, const char *key, uint64_t token,
+               struct kept_lock **ret) {
+    struct raftkv_client *client = session_client(session);
+    int r = client->keeper ? 0 : start(client);
+    struct keeper *keeper = client->keeper;
+    struct kept_lock *lock;
+
+    if (r < 0)
+        return r;
+    *ret = lock = xmalloc(sizeof *lock);
+    *lock = (struct kept_lock){.keeper = keeper, .key = xstrdup(key), .token = token};
+    pthread_mutex_lock(&keeper->mutex);
+    lock->lease = find_lease(keeper, session_terms(session));
+    if (lock->lease->locks++ == 0 || lock->lease->adopted)
+        eventfd_write(keeper->wakes_thread, 1);
+    list_append(&keeper->locks, &lock->entry);
+    pthread_mutex_unlock(&keeper->mutex);
+    return 0;
+}
+
+struct kept_lock *keeper_remove(struct kept_lock *lock) {
+    struct keeper *keeper = lock ? lock->keeper : NULL;
+
+    if (!keeper || keeper->process != getpid())
+        return NULL;
+    pthread_mutex_lock(&keeper->mutex);
+    lock->is_removed = true;
+    if (--lock->lease->locks == 0 || lock->mirror)
+        eventfd_write(keeper->wakes_thread, 1);
+    if (!lock->mirror)
+        drop_lock(lock);
+    pthread_mutex_unlock(&keeper->mutex);
+    return NULL;
+}
+
+bool keeper_has(const struct kept_lock *lock, const struct raftkv_client *client) {
+    return lock && lock->keeper == client->keeper;
+}
+
+void keeper_note_lost(struct kept_lock *lock) {
+    if (!lock)
+        return;
+    lock->is_lost = true;
+    eventfd_write(lock->keeper->wakes_thread, 1);
+}
+
+void keeper_note_seen(struct kept_lock *lock) {
+    if (lock)
+        lock->is_seen = true;
+}
+
+void keeper_turn(struct raftkv_client *client, uint64_t now) {
+    forget_inherited(client, client->process);
+    if (client->keeper)
+        client->keeper->turned_at = now;
+}
+
+void keeper_stop(struct raftkv_client *client) {
+    struct keeper *keeper;
+
+    forget_inherited(client, getpid());
+    if (!(keeper = TAKE(client->keeper)))
+        return;
+    pthread_mutex_lock(&keeper->mutex);
+    keeper->stops = true;
+    pthread_mutex_unlock(&keeper->mutex);
+    eventfd_write(keeper->wakes_thread, 1);
+    pthread_join(keeper->thread, NULL);
+    deinit(keeper, client);
+}
