@@ -13,9 +13,10 @@ from ._errors import (
     Busy, Closed, Compacted, CompareFailed, Error, InvalidArgument, LockLost, LockTaken, NoLeader, NoSpace,
     NotFound, PermissionDenied, SessionEnded, Timeout, TooLarge, Unauthenticated, Unavailable, Unsupported,
 )
+from ._lease import AsyncLease, Lease
 from ._lock import AsyncLock, Lock
 from ._mirror import AsyncMirror, Mirror
-from ._on_lost import END_PROCESS, FINISH_BLOCK, OnLost
+from ._on_lost import CANCEL_BLOCK, END_PROCESS, FINISH_BLOCK, OnLost
 from ._registration import AsyncRegistration, Registration
 from ._requests import (
     Condition, CreateRevision, Delete, DeletePrefix, Exists, Get, Missing, ModifyRevision, Operation, Put,
@@ -27,13 +28,13 @@ from ._watch import AsyncWatch, Watch
 __version__ = "0.13.0"
 
 __all__ = [
-    "AsyncClient", "AsyncLock", "AsyncMirror", "AsyncRegistration", "AsyncWatch", "Busy", "Client",
-    "Closed", "Compacted", "CompareFailed", "Condition", "CreateRevision", "Delete", "DeletePrefix",
-    "END_PROCESS", "Error", "Event", "Exists", "FINISH_BLOCK", "Get", "InvalidArgument", "Item", "Items",
-    "Lock", "LockLost", "LockTaken", "Mirror", "Missing", "ModifyRevision", "NoLeader", "NoSpace",
-    "NotFound", "OnLost", "Operation", "PermissionDenied", "Put", "Registration", "SessionEnded",
-    "Timeout", "TooLarge", "TransactionResult", "Unauthenticated", "Unavailable", "Unsupported", "Value",
-    "Version", "Watch",
+    "AsyncClient", "AsyncLease", "AsyncLock", "AsyncMirror", "AsyncRegistration", "AsyncWatch", "Busy",
+    "CANCEL_BLOCK", "Client", "Closed", "Compacted", "CompareFailed", "Condition", "CreateRevision", "Delete",
+    "DeletePrefix", "END_PROCESS", "Error", "Event", "Exists", "FINISH_BLOCK", "Get", "InvalidArgument",
+    "Item", "Items", "Lease", "Lock", "LockLost", "LockTaken", "Mirror", "Missing", "ModifyRevision",
+    "NoLeader", "NoSpace", "NotFound", "OnLost", "Operation", "PermissionDenied", "Put", "Registration",
+    "SessionEnded", "Timeout", "TooLarge", "TransactionResult", "Unauthenticated", "Unavailable",
+    "Unsupported", "Value", "Version", "Watch",
 ]
 
 # Make tracebacks and help() show the public names, and not those of the private modules.

@@ -7,11 +7,11 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Generic
 
-from ._driver import Driver, Handle, T
+from ._driver import Driver, Handle, T, guarded
 from ._errors import Busy, Closed, CompareFailed, Error, NoSpace, NotFound, SessionEnded, TooLarge, error_of
-from ._library import NO_CALLBACK, Callback, lib
-from ._requests import Conditions, Get, Operation, Page, Put, PutWithTtl, Request, RevokeLease, Transaction
-from ._requests import TransactionResult
+from ._library import Callback, lib
+from ._requests import Conditions, Count, Get, GetInView, Operation, Page, Put, PutWithTtl, Request
+from ._requests import RevokeLease, Transaction, TransactionResult, View
 from ._values import Data, Item, Items, encode, unsigned
 
 REVOKE_SECONDS = 5
@@ -24,7 +24,7 @@ def write_session(driver: Driver) -> int | None:
     if not driver.write_session or lib.raftkv_session_failure(driver.write_session):
         lib.raftkv_session_free(driver.write_session)
         ttl_ms = 3 * driver.timeout_ms + 1000
-        driver.write_session = lib.raftkv_session_new(driver.client, ttl_ms, NO_CALLBACK, None)
+        driver.write_session = driver.new_session(ttl_ms)
     return driver.write_session
 
 
@@ -53,6 +53,11 @@ class Call(Handle, Generic[T]):
             self.driver.write_session = lib.raftkv_session_free(self.session)
         super().end(error)
 
+    def error_for(self, exception: Exception) -> Error:
+        error = super().error_for(exception)
+        error.outcome_unknown = self.request._writes
+        return error
+
     def take(self, answer: int) -> None:
         self.pointer = None
         if failure := lib.raftkv_answer_failure(answer):
@@ -62,7 +67,7 @@ class Call(Handle, Generic[T]):
         self.set_ready()
 
 
-on_answer = Callback(Call.take)
+on_answer = Callback(guarded(Call.take))
 
 
 async def execute(driver: Driver, request: Request[T]) -> T:
@@ -80,9 +85,9 @@ async def execute(driver: Driver, request: Request[T]) -> T:
             in_session = isinstance(error, SessionEnded)
 
 
-async def get(driver: Driver, key: Data) -> Item | None:
+async def get(driver: Driver, key: Data, view: View | None = None) -> Item | None:
     try:
-        return await execute(driver, Get(key))
+        return await execute(driver, GetInView(key, view) if view else Get(key))
     except NotFound:
         return None
 
@@ -95,8 +100,13 @@ async def execute_if(driver: Driver, operation: Operation[T], only_if: Condition
     return result
 
 
-async def put(driver: Driver, key: Data, value: Data, ttl: float | None, only_if: Conditions | None) -> int:
-    return await execute_if(driver, Put(key, value) if ttl is None else PutWithTtl(key, value, ttl), only_if)
+async def put(
+    driver: Driver, key: Data, value: Data, ttl: float | None, lease: int, only_if: Conditions | None
+) -> int:
+    if ttl is not None and lease:
+        raise ValueError("ttl and lease cannot be given together")
+    operation = Put(key, value, lease=lease) if ttl is None else PutWithTtl(key, value, ttl)
+    return await execute_if(driver, operation, only_if)
 
 
 async def transact(driver: Driver, transaction: Transaction) -> TransactionResult:
@@ -106,13 +116,37 @@ async def transact(driver: Driver, transaction: Transaction) -> TransactionResul
         return TransactionResult(False, 0, [])
 
 
-async def list_prefix(driver: Driver, prefix: Data, limit: int | None) -> Items:
-    prefix, wanted = encode(prefix, "prefix"), sys.maxsize if limit is None else unsigned(limit, "limit", 1)
-    items, continuation = await execute(driver, Page(prefix, min(wanted, PAGE_ITEMS)))
-    while continuation and (size := min(wanted - len(items), PAGE_ITEMS)):
-        page, continuation = await execute(driver, Page(prefix, size, items.revision, continuation))
-        items += page
-    return items
+async def count(driver: Driver, prefix: Data, view: View) -> int:
+    prefix = encode(prefix, "prefix")
+    total, revision, continuation = await execute(driver, Count(prefix, view, b""))
+    view = View(view.stale, view.revision or revision)
+    while continuation:
+        more, _, continuation = await execute(driver, Count(prefix, view, continuation))
+        total += more
+    return total
+
+
+class Pages:
+    """Reads the keys with a prefix page by page, at the revision of the first page."""
+
+    def __init__(self, driver: Driver, prefix: Data, limit: int | None, view: View, keys_only: bool) -> None:
+        self.driver, self.prefix, self.view, self.keys_only = driver, encode(prefix, "prefix"), view, keys_only
+        self.left = sys.maxsize if limit is None else unsigned(limit, "limit", 1)
+        self.continuation = b""
+
+    async def next(self) -> Items:
+        """Call this only while `left` is not 0."""
+        page = Page(self.prefix, min(self.left, PAGE_ITEMS), self.view, self.keys_only, self.continuation)
+        items, self.continuation = await execute(self.driver, page)
+        self.view = View(self.view.stale, self.view.revision or items.revision)
+        self.left = self.left - len(items) if self.continuation else 0
+        return items
+
+    async def all(self) -> Items:
+        items = await self.next()
+        while self.left:
+            items += await self.next()
+        return items
 
 
 async def revoke(driver: Driver, lease: int) -> bool:

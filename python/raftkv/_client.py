@@ -2,18 +2,19 @@
 
 import sys
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Self
 
 from . import _calls
 from ._direct import Getter
 from ._driver import finish
 from ._drivers import Drivers
-from ._lock import Lock, blocking_lock, claim_of_election, claim_of_lock
+from ._lease import Lease, LeaseHandle
+from ._lock import Lock, claim_of_election, claim_of_lock
 from ._mirror import Mirror, MirrorHandle, find_leader
-from ._on_lost import OnLost
+from ._on_lost import REQUIRED, OnLost
 from ._registration import Registration, RegistrationHandle
-from ._requests import Conditions, Delete, DeletePrefix, Operations, Transaction, TransactionResult
+from ._requests import Conditions, Delete, DeletePrefix, Operations, Transaction, TransactionResult, View
 from ._settings import Endpoints, Path, Settings
 from ._thread_driver import ThreadDriver, check_epoll, warn_about_uwsgi
 from ._update import update
@@ -26,15 +27,19 @@ class Client:
 
     The arguments are those of raftkvctl's options, and their defaults come from its variables and files; see
     raftkv-client.conf(5). `timeout` limits each request with its retries. All times are in seconds.
+
+    With `wait_for_nodes`, a program can start before its cluster: requests wait until their timeout if no node
+    can be reached, and watches, mirrors, registrations, leases and locks wait without a limit.
     """
 
     def __init__(
         self, endpoints: Endpoints = None, *, config: Path = None, user: str | None = None,
-        password: str | None = None, timeout: float = TIMEOUT
+        password: str | None = None, timeout: float = TIMEOUT, wait_for_nodes: bool = False
     ) -> None:
         check_epoll()
         warn_about_uwsgi()
-        self._drivers = Drivers(ThreadDriver, Settings(endpoints, config, user, password, timeout))
+        settings = Settings(endpoints, config, user, password, timeout, wait_for_nodes)
+        self._drivers = Drivers(ThreadDriver, settings)
         self._getter = Getter(self._drivers)
         weakref.finalize(self, self._drivers.finalize)
         if (3, 12) <= sys.version_info < (3, 12, 3):
@@ -56,33 +61,58 @@ class Client:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def get(self, key: Data) -> str | None:
-        """Returns the value as text, or None if the key does not exist."""
-        item = self.get_item(key)
+    def get(self, key: Data, *, stale: bool = False, revision: int = 0) -> str | None:
+        """Returns the value as text, or None if the key does not exist.
+
+        All reads take two options. `stale` reads the node's own data, however old, and needs no leader.
+        `revision` reads the data as it was then.
+        """
+        item = self.get_item(key, stale=stale, revision=revision)
         return item.value if item else None
 
-    def get_bytes(self, key: Data) -> bytes | None:
+    def get_bytes(self, key: Data, *, stale: bool = False, revision: int = 0) -> bytes | None:
         """Returns the value, or None if the key does not exist."""
-        item = self.get_item(key)
+        item = self.get_item(key, stale=stale, revision=revision)
         return item.data if item else None
 
-    def get_item(self, key: Data) -> Item | None:
+    def get_item(self, key: Data, *, stale: bool = False, revision: int = 0) -> Item | None:
         """Returns the value with its revisions, or None if the key does not exist."""
+        if stale or revision:
+            return finish(_calls.get(self._driver, key, View(stale, revision)))
         return self._getter.get(key)
 
-    def list(self, prefix: Data = "", *, limit: int | None = None) -> Items:
-        """Returns the items whose keys have the prefix, at one revision: all, or the first `limit`."""
-        return finish(_calls.list_prefix(self._driver, prefix, limit))
+    def list(
+        self, prefix: Data = "", *, limit: int | None = None, keys_only: bool = False, stale: bool = False,
+        revision: int = 0
+    ) -> Items:
+        """Returns the items whose keys have the prefix, at one revision: all, or the first `limit`. With
+        `keys_only`, their values are empty."""
+        return finish(_calls.Pages(self._driver, prefix, limit, View(stale, revision), keys_only).all())
+
+    def scan(
+        self, prefix: Data = "", *, keys_only: bool = False, stale: bool = False, revision: int = 0
+    ) -> Iterator[Item]:
+        """Yields the items of list(), and holds only one page of them in memory. Raises Compacted if the loop
+        takes longer than the cluster keeps its history."""
+        pages = _calls.Pages(self._driver, prefix, None, View(stale, revision), keys_only)
+        while pages.left:
+            yield from finish(pages.next())
+
+    def count(self, prefix: Data = "", *, stale: bool = False, revision: int = 0) -> int:
+        """Returns the number of keys with the prefix."""
+        return finish(_calls.count(self._driver, prefix, View(stale, revision)))
 
     def put(
-        self, key: Data, value: Data, *, ttl: float | None = None, only_if: Conditions | None = None
+        self, key: Data, value: Data, *, ttl: float | None = None, lease: int = 0,
+        only_if: Conditions | None = None
     ) -> int:
         """Returns the revision of the write. Raises CompareFailed unless all conditions hold.
 
         With `ttl`, the key expires after that time unless it is put again, whether or not the program still
-        runs. Without `ttl`, the key becomes permanent, even if it was registered; see Registration.set().
+        runs. With `lease`, it is deleted when that lease ends. Otherwise the key becomes permanent, even if it
+        was registered; see Registration.set().
         """
-        return finish(_calls.put(self._driver, key, value, ttl, only_if))
+        return finish(_calls.put(self._driver, key, value, ttl, lease, only_if))
 
     def delete(self, key: Data, *, only_if: Conditions | None = None) -> bool:
         """Returns whether the key existed. Raises CompareFailed unless all conditions hold."""
@@ -126,9 +156,16 @@ class Client:
         finish(handle.start())
         return Watch(self, handle)
 
-    def mirror(self, prefix: Data) -> Mirror:
-        """Reads the keys with the prefix into memory, and keeps them current."""
-        return Mirror(self, finish(MirrorHandle(self._driver, prefix).load()))
+    def mirror(self, prefix: Data, *, stale: bool = False) -> Mirror:
+        """Reads the keys with the prefix into memory, and keeps them current. With `stale`, the first copy is
+        the node's own data, however old."""
+        return Mirror(self, finish(MirrorHandle(self._driver, prefix, stale).load(self._driver.start_seconds)))
+
+    def lease(self, *, ttl: float = TTL) -> Lease:
+        """Creates a lease for any number of keys. It expires `ttl` after the program dies or is cut off."""
+        handle = LeaseHandle(self._driver, ttl)
+        finish(handle.start())
+        return Lease(self, handle)
 
     def register(self, key: Data, value: Data, *, ttl: float = TTL) -> Registration:
         """Puts a key that expires `ttl` after the program dies or is cut off. If the key expires during an
@@ -138,7 +175,7 @@ class Client:
         return Registration(self, handle)
 
     def lock(
-        self, name: str, *, ttl: float = TTL, timeout: float | None = None, on_lost: OnLost = None
+        self, name: str, *, ttl: float = TTL, timeout: float | None = None, on_lost: OnLost = REQUIRED
     ) -> Lock:
         """Returns the same lock as "raftkvctl lock NAME". A with statement acquires it.
 
@@ -147,17 +184,17 @@ class Client:
 
         END_PROCESS   The process prints the reason and exits with status 75, without any clean-up.
         FINISH_BLOCK  The block continues, and LockLost is raised at its end. See Lock.wait_lost().
-        a function    It is called in another thread, and LockLost is raised at the end of the block.
-        None          Deprecated: an exception interrupts the block at an arbitrary point.
+        a function    It is called in another thread, and LockLost is raised at the end of the block. If it
+                      raises an exception, the process ends.
         """
-        return blocking_lock(self, self._drivers, claim_of_lock(name, ttl), timeout, on_lost)
+        return Lock(self, self._drivers, claim_of_lock(name, ttl), timeout, on_lost)
 
     def elect(
         self, name: str, value: Data, *, ttl: float = TTL, timeout: float | None = None,
-        on_lost: OnLost = None
+        on_lost: OnLost = REQUIRED
     ) -> Lock:
         """Like lock(), for the election of "raftkvctl elect NAME". `value` identifies the candidate."""
-        return blocking_lock(self, self._drivers, claim_of_election(name, value, ttl), timeout, on_lost)
+        return Lock(self, self._drivers, claim_of_election(name, value, ttl), timeout, on_lost)
 
     def leader(self, name: str) -> Item | None:
         """Returns the item of the elected candidate, or None. Its create_revision is the fencing token."""

@@ -10,11 +10,12 @@ the task. With a ThreadDriver, it blocks, so the coroutine finishes in its first
 import copy
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterator
+from contextlib import contextmanager
 from typing import Any, TypeVar
 
 from ._errors import Closed, Compacted, CompareFailed, Error, NoLeader, NoSpace, NotFound, PermissionDenied
-from ._library import check_errno, lib
+from ._library import NO_CALLBACK, check_errno, lib
 from ._settings import Settings
 
 T = TypeVar("T")
@@ -69,6 +70,9 @@ class Handle:
         self.driver.handles.discard(self)
         self.notify()
 
+    def error_for(self, exception: Exception) -> Error:
+        return Error(f"The client has failed in this process: {exception!r}")
+
     def close(self) -> None:
         """Ends the handle, without waiting. Safe to call from any thread, finalizer or signal handler."""
         self.driver.post(lambda: self.end(Closed("The object was closed.")))
@@ -86,7 +90,7 @@ class Handle:
         except Exception:
             self.driver.handles.discard(self)
             raise
-        self.driver.post(self.open)
+        self.driver.post(lambda: guarded(type(self).open)(self))
 
     async def start(self, timeout: float | None = None) -> None:
         """Opens the handle, and waits until it is ready or the time is over."""
@@ -100,9 +104,22 @@ class Handle:
             self.check()
 
 
+def guarded(method: Callable[..., None]) -> Callable[..., None]:
+    """Makes an exception in a method end the handle. The caller of that method, a C function or the driver's
+    loop, would leave the program waiting for ever."""
+
+    def call(handle: Handle, *arguments: object) -> None:
+        try:
+            method(handle, *arguments)
+        except Exception as exception:
+            handle.end(handle.error_for(exception))
+
+    return call
+
+
 class Driver(ABC):
     def __init__(self, settings: Settings) -> None:
-        self.timeout_ms = settings.timeout_ms
+        self.timeout_ms, self.waits_for_nodes = settings.timeout_ms, settings.waits_for_nodes
         self.client = settings.new_client()
         self.descriptor: int = lib.raftkv_client_descriptor(self.client)
         self.write_session: int | None = None
@@ -147,6 +164,23 @@ class Driver(ABC):
         if not self.had_contact:
             self.had_contact = True
             lib.raftkv_client_set_wait_for_nodes(self.client, True)
+
+    @property
+    def start_seconds(self) -> float | None:
+        """How long a watch or mirror may take to start."""
+        return None if self.waits_for_nodes else self.timeout_ms / 1000
+
+    @contextmanager
+    def starting(self) -> Iterator[None]:
+        """A session or registration that is created in this block waits without a limit only if the program
+        has asked for that, and not because of note_contact()."""
+        lib.raftkv_client_set_wait_for_nodes(self.client, self.waits_for_nodes)
+        yield
+        lib.raftkv_client_set_wait_for_nodes(self.client, self.waits_for_nodes or self.had_contact)
+
+    def new_session(self, ttl_ms: int) -> int:
+        with self.starting():
+            return int(lib.raftkv_session_new(self.client, ttl_ms, NO_CALLBACK, None))
 
     def process(self) -> None:
         check_errno(lib.raftkv_client_process(self.client))

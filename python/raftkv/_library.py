@@ -8,7 +8,7 @@ from typing import Any
 
 SONAME = "libraftkv.so.0"
 LIBRARY_ADVICE = (
-    "raftkv needs the C library libraftkv 0.11.0 or later. Install the package libraftkv0; or install "
+    "raftkv needs the C library libraftkv 0.13.0 or later. Install the package libraftkv0; or install "
     "raftkv's wheel, which contains the library and is built by scripts/tarball; or build the library with "
     f'"meson setup -Dlibrary_only=true", and add the directory of {SONAME} to LD_LIBRARY_PATH.'
 )
@@ -18,7 +18,8 @@ WHEEL_ADVICE = (
     'the library with "meson setup -Dlibrary_only=true".'
 )
 
-PREVIOUS = 2
+STALE, PREVIOUS, KEYS_ONLY, COUNT_ONLY = 1, 2, 4, 8
+SESSION_ALIVE = 1
 EQUAL, NOT_EQUAL, LESS, GREATER = range(4)
 CREATE_REVISION, MODIFY_REVISION, KEY_VERSION = range(3)
 LOCK_HELD, LOCK_UNSURE = 1, 2
@@ -130,6 +131,7 @@ FUNCTIONS: dict[str, list[Any]] = {
     "raftkv_session_new": [c_void_p, c_void_p, c_uint64, StateCallback, c_void_p],
     "raftkv_session_free": [c_void_p, c_void_p],
     "raftkv_session_failure": [POINTER(Failure), c_void_p],
+    "raftkv_session_get_state": [c_int, c_void_p],
     "raftkv_session_lease": [c_uint64, c_void_p],
     "raftkv_registration_new": [
         c_void_p, c_void_p, BytesArgument, BytesArgument, c_uint64, Callback, py_object
@@ -148,6 +150,7 @@ FUNCTIONS: dict[str, list[Any]] = {
     "raftkv_lock_token": [c_uint64, c_void_p],
     "raftkv_lock_failure": [POINTER(Failure), c_void_p],
     "raftkv_mirror_new": [c_void_p, c_void_p, Range, MirrorCallback, py_object],
+    "raftkv_mirror_new_stale": [c_void_p, c_void_p, Range, MirrorCallback, py_object],
     "raftkv_mirror_free": [c_void_p, c_void_p],
     "raftkv_mirror_revision": [c_uint64, c_void_p],
     "raftkv_mirror_get": [POINTER(Item), c_void_p, BytesArgument],

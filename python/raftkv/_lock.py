@@ -1,27 +1,25 @@
 """Locks and elections. The library keeps the queue and the lease; this module reports a loss."""
 
 import asyncio
-import inspect
 import logging
 import os
 import sys
 import threading
 import time
-import warnings
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from queue import Empty, SimpleQueue
-from typing import Any, Self
+from typing import Any, ClassVar, Self
 
 from ._calls import Call, allows_waiting, release
-from ._driver import Driver, Handle, finish
+from ._driver import Driver, Handle, finish, guarded
 from ._drivers import Drivers
 from ._errors import Closed, CompareFailed, Error, LockLost, LockTaken, NotFound, Timeout, error_of
-from ._interrupt import Block, Interrupted, uninterrupted
-from ._library import LOCK_HELD, LOCK_UNSURE, NO_CALLBACK, StateCallback, argument, lib
-from ._on_lost import END_PROCESS, EXIT_STATUS, FINISH_BLOCK, OnLost, Reaction, end_process
+from ._library import LOCK_HELD, LOCK_UNSURE, StateCallback, argument, lib
+from ._on_lost import CANCEL_BLOCK, END_PROCESS, EXIT_STATUS, FINISH_BLOCK, OnLost, Reaction, check_choice
+from ._on_lost import end_process
 from ._requests import Condition, CreateRevision, Get
 from ._values import TTL_MAX, Data, c_string, encode, milliseconds, wait_limit
 
@@ -29,7 +27,7 @@ REJOIN_SECONDS = 0.5
 POLL_SECONDS = 0.005
 CONFIRM_SECONDS = 1  # after a timeout, how long the cluster has to confirm another holder
 SLOW_CONFIRM_SECONDS = 5  # the same on a slow line
-STOP_SECONDS = 1  # how long an interrupted block has to end before the loss is logged
+STOP_SECONDS = 1  # how long a cancelled block has to end before the loss is logged
 NOT_RENEWED = "Its lease could not be renewed in time. Check the cluster, and the line to it."
 
 logger = logging.getLogger("raftkv")
@@ -88,7 +86,7 @@ class LockHandle(Handle):
 
     def open(self) -> None:
         claim = self.claim
-        self.session = lib.raftkv_session_new(self.driver.client, claim.ttl_ms, NO_CALLBACK, None)
+        self.session = self.driver.new_session(claim.ttl_ms)
         self.pointer = lib.raftkv_lock_new(self.session, claim.name, argument(self.value), on_state, self)
 
     def free(self) -> None:
@@ -146,8 +144,7 @@ class LockHandle(Handle):
         return state == LOCK_HELD and not self.loss
 
     def log_if_entered(self) -> None:
-        """Logs the loss if the block is still running. The block may be in a long system call, or may have
-        caught the exception that was meant to interrupt it."""
+        """Logs the loss if the block is still running. It may have caught its cancellation."""
         if self.on_loss:
             logger.error("%s The with block is still running.", self.loss)
 
@@ -230,20 +227,17 @@ class LockHandle(Handle):
         return await self.wait_to_enter(on_loss, last_end, queues=False)
 
 
-on_state = StateCallback(LockHandle.take)
+on_state = StateCallback(guarded(LockHandle.take))
 
 
 class BaseLock:
     _handle: LockHandle  # from the first with statement
+    _reactions: ClassVar[list[Reaction]] = [END_PROCESS, FINISH_BLOCK]
 
     def __init__(
         self, client: object, drivers: Drivers[Driver], claim: Claim, timeout: float | None, on_lost: OnLost
     ) -> None:
-        is_function = callable(on_lost) and not inspect.iscoroutinefunction(on_lost)
-        if not (is_function or on_lost is None or isinstance(on_lost, Reaction)):
-            raise TypeError(
-                "on_lost must be raftkv.END_PROCESS, raftkv.FINISH_BLOCK or a function that is not async"
-            )
+        check_choice(on_lost, self._reactions)
         self._client, self._drivers, self._claim = client, drivers, claim
         self._timeout, self._on_lost = wait_limit(timeout), on_lost
         self._in_use = threading.Lock()
@@ -373,7 +367,10 @@ class Lock(BaseLock):
     def __enter__(self) -> Self:
         self._reserve()
         try:
-            finish(self._acquire_with_reaction())
+            if isinstance(self._on_lost, Reaction):
+                finish(self._acquire_with_reaction())
+            else:
+                finish(self._acquire(self._start_report))
         except BaseException:
             self._abandon()
             raise
@@ -383,70 +380,22 @@ class Lock(BaseLock):
         if loss := finish(self._release(exception)):
             self._end_lost_block(loss, exception)
 
-
-class InterruptingLock(Lock):
-    """A lock whose loss interrupts the block, unless the program's function handles the loss."""
-
-    def __enter__(self) -> Self:
-        self._reserve()
-        block = self._block = Block()
-        try:
-            finish(self._acquire(partial(self._start_report, block)))
-        except BaseException:
-            block.leave()
-            self._abandon()
-            raise
-        block.entered = True
-        return self
-
-    @uninterrupted
-    def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
-        block = self._block
-        block.leave()
-        loss = finish(self._release(exception))
-        is_own = block.raised and isinstance(exception, Interrupted)
-        if is_own or exception is None or isinstance(exception, Exception):
-            block.check_outer_blocks()
-            if loss:
-                raise error_of_loss(loss, exception) from exception
-
-    def _start_report(self, block: Block) -> None:
+    def _start_report(self) -> None:
         """Reports the loss in a new thread, because the driver's thread must not wait for the program."""
-        block.wanted = self._on_lost is None
         try:
-            threading.Thread(target=self._report, args=[block, self._handle], daemon=True).start()
+            threading.Thread(target=self._report, args=[self._handle], daemon=True).start()
         except RuntimeError:  # as when the interpreter exits
             self._handle.log_if_entered()
 
-    def _report(self, block: Block, handle: LockHandle) -> None:
-        if self._call_on_lost():
-            return
-        block.interrupt()
-        if not block.is_left_within(STOP_SECONDS):
-            handle.log_if_entered()
-        # The exception may have hit a wrapper such as ExitStack, which then never calls __exit__().
-        if not block.is_left_within(self._claim.ttl_ms / 1000):
-            block.leave()
-            handle.close()
-
-
-def blocking_lock(
-    client: object, drivers: Drivers[Driver], claim: Claim, timeout: float | None, on_lost: OnLost
-) -> Lock:
-    kind = Lock if isinstance(on_lost, Reaction) else InterruptingLock
-    lock = kind(client, drivers, claim, timeout, on_lost)
-    if on_lost is None:
-        warnings.warn(
-            "Without on_lost=, a lost lock interrupts its block at an arbitrary point, which is unsafe. "
-            "Pass on_lost=raftkv.END_PROCESS or on_lost=raftkv.FINISH_BLOCK.",
-            DeprecationWarning, stacklevel=3,
-        )
-    return lock
+    def _report(self, handle: LockHandle) -> None:
+        if not self._call_on_lost() and handle.on_loss:
+            end_process(str(handle.loss), self._claim.step_seconds)
 
 
 class AsyncLock(BaseLock):
     """A lock or a candidacy for an async with statement, from AsyncClient.lock() or elect()."""
 
+    _reactions: ClassVar[list[Reaction]] = [CANCEL_BLOCK, END_PROCESS, FINISH_BLOCK]
     _task: asyncio.Task[Any] | None = None  # while it is in the block
 
     async def wait_lost(self, timeout: float | None = None) -> bool:
@@ -456,7 +405,7 @@ class AsyncLock(BaseLock):
     async def __aenter__(self) -> Self:
         self._reserve()
         try:
-            if isinstance(self._on_lost, Reaction):
+            if self._on_lost in (END_PROCESS, FINISH_BLOCK):
                 await self._acquire_with_reaction()
             else:
                 await self._acquire(partial(asyncio.get_running_loop().call_soon, self._report))

@@ -4,21 +4,22 @@ import weakref
 from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
 from typing import Self
 
-from ._driver import Driver, Handle, T, finish
+from ._driver import Driver, Handle, T, finish, guarded
 from ._errors import Timeout, error_of
 from ._library import MirrorCallback, Range, argument, lib
 from ._values import Data, Item, Items, c_string, encode, item_of, wait_limit
 
 
 class MirrorHandle(Handle):
-    def __init__(self, driver: Driver, prefix: Data) -> None:
+    def __init__(self, driver: Driver, prefix: Data, stale: bool = False) -> None:
         super().__init__(driver)
+        self.create = lib.raftkv_mirror_new_stale if stale else lib.raftkv_mirror_new
         self.range = Range(argument(encode(prefix, "prefix")))
         self.changes = self.changes_seen = 0
         self.key_count = 0
 
     def open(self) -> None:
-        self.pointer = lib.raftkv_mirror_new(self.driver.client, self.range, on_change, self)
+        self.pointer = self.create(self.driver.client, self.range, on_change, self)
 
     def free(self) -> None:
         self.pointer = lib.raftkv_mirror_free(self.pointer)
@@ -31,8 +32,7 @@ class MirrorHandle(Handle):
             self.changes += self.ready
             self.set_ready()
 
-    async def load(self) -> Self:
-        timeout = self.driver.timeout_ms / 1000
+    async def load(self, timeout: float | None) -> Self:
         await self.start(timeout)
         if not self.ready:
             self.close()
@@ -54,7 +54,7 @@ class MirrorHandle(Handle):
         return self.changes > seen
 
 
-on_change = MirrorCallback(MirrorHandle.take)
+on_change = MirrorCallback(guarded(MirrorHandle.take))
 
 
 def copy_items(mirror: int) -> Items:
@@ -67,7 +67,8 @@ def copy_items(mirror: int) -> Items:
 
 
 async def find_leader(driver: Driver, name: str) -> Item | None:
-    handle = await MirrorHandle(driver, b"elections/" + c_string(name, "name") + b"/").load()
+    prefix = b"elections/" + c_string(name, "name") + b"/"
+    handle = await MirrorHandle(driver, prefix).load(driver.timeout_ms / 1000)
     try:
         return handle.read(lambda mirror: item_of(lib.raftkv_mirror_oldest(mirror)))
     finally:

@@ -2,11 +2,12 @@
 
 import _thread
 import enum
+import inspect
 import os
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 # Not raftkvctl's status 4: if a worker exits with 3 or 4, gunicorn stops the whole server.
 EXIT_STATUS = os.EX_TEMPFAIL
@@ -17,6 +18,7 @@ class Reaction(enum.Enum):
 
     END_PROCESS = enum.auto()
     FINISH_BLOCK = enum.auto()
+    CANCEL_BLOCK = enum.auto()
 
     def __repr__(self) -> str:
         return f"raftkv.{self.name}"
@@ -24,7 +26,18 @@ class Reaction(enum.Enum):
 
 END_PROCESS: Final = Reaction.END_PROCESS
 FINISH_BLOCK: Final = Reaction.FINISH_BLOCK
-OnLost: TypeAlias = Reaction | Callable[[], object] | None
+CANCEL_BLOCK: Final = Reaction.CANCEL_BLOCK
+OnLost: TypeAlias = Reaction | Callable[[], object]
+# The default of on_lost=. Python's own error for a missing argument would not list the choices.
+REQUIRED: Any = None
+
+
+def check_choice(on_lost: OnLost, reactions: list[Reaction]) -> None:
+    if on_lost not in reactions and (not callable(on_lost) or inspect.iscoroutinefunction(on_lost)):
+        raise TypeError(
+            f"on_lost= must say what happens if the lock is lost: {', '.join(map(repr, reactions))}, "
+            "or a function that is not async"
+        )
 
 
 def exit_after(seconds: float) -> None:

@@ -4,7 +4,7 @@ import logging
 from typing import Self
 
 from ._calls import allows_waiting, release
-from ._driver import Driver, Handle, finish
+from ._driver import Driver, Handle, finish, guarded
 from ._errors import Closed, Timeout, TooLarge, error_of
 from ._library import Callback, argument, lib
 from ._values import TTL_MAX, Data, encode, milliseconds
@@ -19,8 +19,10 @@ class RegistrationHandle(Handle):
         self.changes = self.changes_written = 0  # count the changes of the value
 
     def open(self) -> None:
-        client = self.driver.client
-        self.pointer = lib.raftkv_registration_new(client, self.key, self.value, self.ttl_ms, on_change, self)
+        with self.driver.starting():
+            self.pointer = lib.raftkv_registration_new(
+                self.driver.client, self.key, self.value, self.ttl_ms, on_change, self
+            )
 
     def free(self) -> None:
         self.pointer = lib.raftkv_registration_free(self.pointer)
@@ -69,7 +71,7 @@ class RegistrationHandle(Handle):
             self.check()
 
 
-on_change = Callback(RegistrationHandle.take)
+on_change = Callback(guarded(RegistrationHandle.take))
 
 
 class BaseRegistration:

@@ -187,21 +187,64 @@ class DeletePrefix(Operation[int]):
         return int(lib.raftkv_answer_count(answer))
 
 
+@dataclass(frozen=True)
+class View:
+    """Which data a read sees."""
+
+    stale: bool = False
+    revision: int = 0
+
+    def __post_init__(self) -> None:
+        unsigned(self.revision, "revision")
+
+    def apply(self, request: int, flags: int = 0) -> int:
+        lib.raftkv_request_set_flags(request, flags | (_library.STALE if self.stale else 0))
+        lib.raftkv_request_set_revision(request, self.revision)
+        return request
+
+
+class GetInView(Get):
+    def __init__(self, key: Data, view: View) -> None:
+        super().__init__(key)
+        self._view = view
+
+    def _build(self) -> Any:
+        return self._view.apply(super()._build())
+
+
+@dataclass
+class Count(Request[tuple[int, int, bytes]]):
+    """One page of a count: its number of keys, its revision and the continuation."""
+
+    prefix: bytes
+    view: View
+    continuation: bytes
+
+    def _build(self) -> Any:
+        request = lib.raftkv_list(Range(argument(self.prefix)))
+        lib.raftkv_request_set_continuation(request, argument(self.continuation))
+        return self.view.apply(request, _library.COUNT_ONLY)
+
+    def _read(self, answer: int) -> tuple[int, int, bytes]:
+        continuation = lib.raftkv_answer_continuation(answer).read()
+        return lib.raftkv_answer_count(answer), lib.raftkv_answer_revision(answer), continuation
+
+
 @dataclass
 class Page(Request[tuple[Items, bytes]]):
     """One page of a list, and the continuation."""
 
     prefix: bytes
     limit: int
-    revision: int = 0
-    continuation: bytes = b""
+    view: View
+    keys_only: bool
+    continuation: bytes
 
     def _build(self) -> Any:
         request = lib.raftkv_list(Range(argument(self.prefix)))
         lib.raftkv_request_set_limit(request, self.limit)
-        lib.raftkv_request_set_revision(request, self.revision)
         lib.raftkv_request_set_continuation(request, argument(self.continuation))
-        return request
+        return self.view.apply(request, _library.KEYS_ONLY if self.keys_only else 0)
 
     def _read(self, answer: int) -> tuple[Items, bytes]:
         items = Items()

@@ -21,10 +21,12 @@ class Settings:
     """Keeps the settings in a struct raftkv_client that never connects, and is freed with this object."""
 
     def __init__(
-        self, endpoints: Endpoints, config: Path, user: str | None, password: str | None, timeout: float
+        self, endpoints: Endpoints, config: Path, user: str | None, password: str | None, timeout: float,
+        wait_for_nodes: bool
     ) -> None:
         self.model, self.process_id = ctypes.c_void_p(), os.getpid()
         self.timeout_ms = milliseconds(timeout, "timeout", 0.001, TIMEOUT_MAX)
+        self.waits_for_nodes = bool(wait_for_nodes)
         if (user is None) != (password is None):
             raise ValueError("user and password must be given together")
         if endpoints is not None and not isinstance(endpoints, str):
@@ -41,6 +43,7 @@ class Settings:
         if lib.raftkv_client_configure(self.model, file) != 0:
             raise error_of(lib.raftkv_client_failure(self.model))
         lib.raftkv_client_set_timeout(self.model, self.timeout_ms)
+        lib.raftkv_client_set_wait_for_nodes(self.model, self.waits_for_nodes)
         lib.raftkv_client_set_fail_if_refused(self.model, True)
 
     def new_client(self) -> int | None:

@@ -23,9 +23,6 @@ from ._settings import Settings
 
 CALL: Callable[..., object] = operator.call
 
-# How to wake each thread that is in wait(), by its identifier.
-waiting_threads: dict[int, Callable[[], object]] = {}
-
 
 class ThreadState(threading.local):
     """Records whether this thread is running the library. The garbage collector can run a finalizer in any
@@ -161,17 +158,15 @@ class ThreadDriver(Driver):
     async def wait(self, handle: Handle, condition: Callable[[], object], timeout: float | None) -> None:
         end = None if timeout is None else time.monotonic() + timeout
         wakes: SimpleQueue[None] = SimpleQueue()
-        wake, thread = partial(wakes.put, None), threading.get_ident()
+        wake = partial(wakes.put, None)
         handle.waiters.append(wake)
         try:
-            waiting_threads[thread] = wake
             while not condition() and not handle.error:
                 wakes.get(True, None if end is None else max(end - time.monotonic(), 0))
         except Empty:
             pass
         finally:
             handle.waiters.remove(wake)
-            waiting_threads.pop(thread, None)
 
     def close(self) -> None:
         self.closed = True

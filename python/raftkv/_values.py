@@ -3,7 +3,10 @@
 import math
 from typing import Any, NamedTuple
 
+from ._errors import TooLarge
+
 Data = str | bytes
+REQUEST_BYTES_MAX = 8 << 20  # anything larger is refused before it is copied
 
 # The defaults and limits, in seconds.
 TIMEOUT, TIMEOUT_MAX = 20, 3600
@@ -11,11 +14,11 @@ TTL, TTL_MAX = 10, 285 * 365 * 86400
 
 
 def encode(data: Data, what: str) -> bytes:
-    if isinstance(data, str):
-        return data.encode("utf-8", "surrogateescape")
-    if isinstance(data, (bytes, bytearray, memoryview)):
-        return bytes(data)
-    raise TypeError(f"{what} must be str or bytes, not {type(data).__name__}")
+    if not isinstance(data, (str, bytes, bytearray, memoryview)):
+        raise TypeError(f"{what} must be str or bytes, not {type(data).__name__}")
+    if (size := data.nbytes if isinstance(data, memoryview) else len(data)) > REQUEST_BYTES_MAX:
+        raise TooLarge(f"The {what} has at least {size} bytes. A value may have 4 MiB, and a key 4 KiB.")
+    return data.encode("utf-8", "surrogateescape") if isinstance(data, str) else bytes(data)
 
 
 def decode(data: bytes, key: str) -> str:

@@ -6,7 +6,7 @@ from collections import deque
 from contextlib import suppress
 from typing import Self
 
-from ._driver import Driver, Handle, finish
+from ._driver import Driver, Handle, finish, guarded
 from ._errors import Closed, Timeout, error_of
 from ._library import PREVIOUS, Callback, Range, argument, lib
 from ._values import Data, Event, encode, event_of, unsigned, wait_limit
@@ -34,14 +34,14 @@ class WatchHandle(Handle):
         self.paused = self.cancelled = self.stale = False
 
     def open(self) -> None:
-        request = lib.raftkv_watch_keys()
+        request, is_patient = lib.raftkv_watch_keys(), self.ready or self.driver.waits_for_nodes
         if self.exact:
             lib.raftkv_request_add_key(request, self.prefix)
         else:
             lib.raftkv_request_add_range(request, Range(self.prefix))
         lib.raftkv_request_set_flags(request, PREVIOUS if self.previous else 0)
         lib.raftkv_request_set_from_revision(request, self.from_revision)
-        lib.raftkv_request_set_timeout(request, 0 if self.ready else self.driver.timeout_ms)
+        lib.raftkv_request_set_timeout(request, 0 if is_patient else self.driver.timeout_ms)
         self.pointer = lib.raftkv_call_async(self.driver.client, request, on_answer, self)
 
     def free(self) -> None:
@@ -91,7 +91,7 @@ class WatchHandle(Handle):
             await self.driver.wait(self, lambda: self.events or self.paused, left)
 
 
-on_answer = Callback(WatchHandle.take)
+on_answer = Callback(guarded(WatchHandle.take))
 
 
 class BaseWatch:

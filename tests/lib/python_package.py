@@ -20,8 +20,7 @@ GUIDE = "docs/guide/python.md"
 IS_INSTALLED = bool(os.environ.get("RAFTKV_INSTALLED_PACKAGE"))
 OF_SOURCE = {"PYTHONPATH": str(REPOSITORY / "python"), "LD_LIBRARY_PATH": str(BUILD / "src/library")}
 VARIABLES = {} if IS_INSTALLED else OF_SOURCE
-# Warning filters: for locks without on_lost=, and for a fork beside threads in Python 3.12 and later.
-ALLOW_INTERRUPTION = "ignore:Without on_lost="
+# The warning filter for a fork beside threads in Python 3.12 and later.
 ALLOW_FORK = "ignore:This process"
 
 
@@ -49,7 +48,7 @@ def examples_of(guide):
 @contextmanager
 def program(text, address, **changes):
     """A running program that has imported raftkv. Its errors are part of its output."""
-    command = [sys.executable, "-u", "-Wdefault", f"-W{ALLOW_INTERRUPTION}", f"-W{ALLOW_FORK}"]
+    command = [sys.executable, "-u", "-Wdefault", f"-W{ALLOW_FORK}"]
     command += ["-c", "import raftkv\n" + textwrap.dedent(text)]
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
     variables = environment(**VARIABLES | changes, RAFTKV_ENDPOINTS=address)

@@ -92,7 +92,7 @@ unit_tests = [
   {
     'folder': 'library',
     'names': ['library', 'library_line', 'library_login', 'library_mirror'],
-    'link': [support['library_node'], lib_library, lib_tls, proto_libraries],
+    'link': [support['library_node'], lib_library, lib_config, lib_tls, proto_libraries],
   },
 
   {'folder': 'net', 'names': ['frame', 'send-queue'], 'link': net_libraries},

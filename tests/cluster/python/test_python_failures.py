@@ -7,95 +7,37 @@ import socket
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 
 import pytest
 
 from lib.ctl import over_tcp
 from lib.proxy import Proxy
-from lib.python_package import ALLOW_INTERRUPTION, endpoints, output_of, program
+from lib.python_package import endpoints, output_of, program
 from lib.relay import IGNORE, LOSE_REQUEST, PASS, Relay
 from lib.waiting import LIMIT, wait_until
 
-pytestmark = pytest.mark.filterwarnings(ALLOW_INTERRUPTION)
-
 # ---- lost locks ----
 
-HOLDER = """
-    import subprocess, sys, threading, time
-    def hold():
-        try:
-            with store.lock("{name}", ttl=600):
-                try:
-                    print("held")
-                    while True:
-                        try:
-                            {work}
-                        except Exception:
-                            pass
-                finally:
-                    print("cleaned up")
-        except raftkv.LockLost as error:
-            print("LockLost:", error)
-    store = raftkv.Client()
-    {start}
-"""
-IN_THREAD = "thread = threading.Thread(target=hold); thread.start(); thread.join()"
-WORK = {
-    "computing": ("sum(range(100))", "hold()"),
-    "sleeping": ("time.sleep(3600)", "hold()"),
-    "reading": ("sys.stdin.read()", "hold()"),
-    "thread-computing": ("sum(range(100))", IN_THREAD),
-    "thread-watching": ("store.watch('quiet').get()", IN_THREAD),
-}
 
-
-@pytest.mark.parametrize("name", WORK)
-def test_a_lost_lock_interrupts_its_block(store, address, name):
-    work, start = WORK[name]
-    with program(HOLDER.format(name=name, work=work, start=start), address) as holder:
-        assert holder.stdout.readline() == "held\n"
-        store.delete_prefix(f"locks/{name}/")
-        assert holder.wait(LIMIT) == 0
-        output = holder.stdout.read()
-    assert "cleaned up" in output and "LockLost:" in output and f"locks/{name} is lost. The key" in output
-
-
-def test_handling_the_loss_of_an_inner_lock_does_not_hide_that_of_the_outer(address):
-    text = """
-        import contextlib, time
-        store = raftkv.Client()
-        for prefix in ["locks/nested", "locks/nested-outer"] * 5:
-            try:
-                with store.lock("nested-outer", ttl=600):
-                    with contextlib.suppress(raftkv.LockLost), store.lock("nested-inner", ttl=600):
-                        store.delete_prefix(prefix)
-                        time.sleep(3600)
-                    time.sleep(3600)
-            except raftkv.LockLost as error:
-                print(str(error).split()[0])
-    """
-    assert output_of(text, address) == ["locks/nested-outer"] * 10
-
-
-def test_a_callback_replaces_the_interruption_unless_it_fails(raftkv, store):
-    lost, finished = threading.Event(), []
+def test_a_function_is_told_of_the_loss(raftkv, store):
+    lost = threading.Event()
     with pytest.raises(raftkv.LockLost), store.lock("callback", ttl=LIMIT, on_lost=lost.set) as lock:
         store.delete_prefix("locks/callback/")
-        finished += [lost.wait(LIMIT), lock.held]
-    with pytest.raises(raftkv.LockLost), store.lock("callback", ttl=LIMIT, on_lost=lambda: 1 / 0):
-        store.delete_prefix("locks/callback/")
-        store.watch("quiet").get()
-    assert finished == [True, False]
+        seen = [lost.wait(LIMIT), lock.held]
+    assert seen == [True, False]
 
 
-def test_a_block_that_ignores_its_interruption_is_logged(raftkv, store, caplog):
-    with pytest.raises(raftkv.LockLost), ExitStack() as stack:
-        stack.enter_context(store.lock("ignored", ttl=LIMIT))
-        with suppress(BaseException):
-            store.delete_prefix("locks/ignored/")
-            store.watch("quiet").get()
-        wait_until("it is logged", lambda: "locks/ignored is lost" in caplog.text)
+def test_a_function_that_fails_ends_the_process(address):
+    text = """
+        store = raftkv.Client()
+        with store.lock("failing", ttl=600, on_lost=lambda: 1 / 0):
+            store.delete_prefix("locks/failing/")
+            input()
+    """
+    with program(text, address) as holder:
+        assert holder.wait(LIMIT) == os.EX_TEMPFAIL
+        assert "ZeroDivisionError" in holder.stdout.read()
 
 
 def test_a_loss_may_coincide_with_the_end_of_the_block(address):
@@ -107,7 +49,7 @@ def test_a_loss_may_coincide_with_the_end_of_the_block(address):
         store = raftkv.Client(timeout=600)
         def hold(number):
             try:
-                with store.lock(f"race-{number}", ttl=600):
+                with store.lock(f"race-{number}", ttl=600, on_lost=lambda: None):
                     store.delete_prefix(f"locks/race-{number}/")
                     time.sleep(random.Random(number).random() / 100)
             except raftkv.LockLost:
@@ -117,67 +59,23 @@ def test_a_loss_may_coincide_with_the_end_of_the_block(address):
     assert output_of(text, address) == []
 
 
-def test_an_interruption_that_is_under_way_does_not_hit_the_code_after_the_block(address):
-    """Without the GIL, the block can end at any point between the decision and the interruption."""
-    text = """
-        import ctypes, threading
-        store, decided, left, finished = raftkv.Client(), *(threading.Event() for _ in range(3))
-        set_exception = ctypes.pythonapi.PyThreadState_SetAsyncExc
-        def delayed(*arguments):
-            decided.set()
-            left.wait(1)
-            set_exception(*arguments)
-            finished.set()
-        ctypes.pythonapi.PyThreadState_SetAsyncExc = delayed
-        def hold():
-            try:
-                with store.lock("under-way", ttl=600):
-                    store.delete_prefix("locks/under-way/")
-                    decided.wait()
-            except raftkv.LockLost:
-                left.set()
-            finished.wait()
-            print(left.is_set())
-        thread = threading.Thread(target=hold)
-        thread.start()
-        thread.join()
-    """
-    assert output_of(text, address) == ["True"]
-
-
-def test_an_interruption_does_not_skip_the_release_of_a_lock(raftkv, store):
-    reader, writer = os.pipe()
-    outer = store.lock("loop-outer", ttl=3600)
-
-    def hold():
-        with open(reader, "rb") as lines, outer, store.lock("loop-inner", ttl=3600):
-            for _ in filter(bytes.isdigit, lines):
-                pass
-
-    with ThreadPoolExecutor() as pool, open(writer, "w") as pipe:
-        holder = pool.submit(hold)
-        pipe.write("." * 1_000_000)  # returns only when the thread reads
-        store.delete_prefix("locks/loop-outer/")
-        wait_until("it is interrupted", lambda: outer._block.raised)
-    assert isinstance(holder.exception(), raftkv.LockLost)
-    wait_until("both are released", lambda: not store.list("locks/loop-"))
-
-
 def test_a_lost_lock_cancels_its_block_but_not_the_task(raftkv, address):
+    cancel = {"on_lost": raftkv.CANCEL_BLOCK}
+
     async def main():
         async with raftkv.AsyncClient(address, timeout=LIMIT) as store:
             with pytest.raises(raftkv.LockLost, match="deleted"):
-                async with store.lock("task", ttl=LIMIT):
+                async with store.lock("task", ttl=LIMIT, **cancel):
                     await store.delete_prefix("locks/task/")
                     await asyncio.Event().wait()
             with pytest.raises(raftkv.LockLost, match="renewed"):
-                async with store.lock("task", ttl=1):
+                async with store.lock("task", ttl=1, **cancel):
                     time.sleep(1)  # blocks the loop
             assert asyncio.current_task().cancelling() == 0
-            async with store.lock("task", ttl=LIMIT):
+            async with store.lock("task", ttl=LIMIT, **cancel):
                 with pytest.raises(TimeoutError):
-                    await asyncio.wait_for(store.lock("task", ttl=3600).__aenter__(), 0.2)
-            async with store.lock("task", ttl=LIMIT, timeout=LIMIT):
+                    await asyncio.wait_for(store.lock("task", ttl=3600, **cancel).__aenter__(), 0.2)
+            async with store.lock("task", ttl=LIMIT, timeout=LIMIT, **cancel):
                 pass  # the cancelled waiter has left the queue
 
     asyncio.run(main())
@@ -188,15 +86,16 @@ def test_an_outage_stops_the_holder_while_the_waiter_and_the_registration_return
     held = threading.Event()
 
     def hold():
-        with store.lock("job", ttl=3):
+        with store.lock("job", ttl=3, on_lost=raftkv.FINISH_BLOCK) as lock:
             held.set()
-            quiet.get()
+            lock.wait_lost()
 
     with ThreadPoolExecutor() as pool, raftkv.Client(node.client_address, timeout=LIMIT) as store:
-        registration, quiet = store.register("here", "yes", ttl=3), store.watch("quiet")
+        registration = store.register("here", "yes", ttl=3)
         holder = pool.submit(hold)
         assert held.wait(LIMIT)
-        with program("with raftkv.Client().lock('job', ttl=3): print('held')", node.client_address) as waiter:
+        text = "with raftkv.Client().lock('job', ttl=3, on_lost=raftkv.END_PROCESS): print('held')"
+        with program(text, node.client_address) as waiter:
             wait_until("there is a waiter", lambda: len(store.list("locks/")) == 2 or holder.done())
             node.kill()
             assert isinstance(holder.exception(LIMIT), raftkv.LockLost)
@@ -206,7 +105,7 @@ def test_an_outage_stops_the_holder_while_the_waiter_and_the_registration_return
         wait_until("the registration is back", lambda: registration.active and store.get("here") == "yes")
 
 
-def test_a_program_continues_after_all_its_leases_have_ended(cluster, store, address):
+def test_a_program_continues_after_all_its_leases_have_ended(raftkv, cluster, store, address):
     text = """
         store = raftkv.Client(timeout=600)
         store.register("paused/here", "yes", ttl=3)
@@ -217,7 +116,7 @@ def test_a_program_continues_after_all_its_leases_have_ended(cluster, store, add
             input()
     """
     with ExitStack() as stack:
-        with store.lock("paused", ttl=3600):
+        with store.lock("paused", ttl=3600, on_lost=raftkv.FINISH_BLOCK):
             waiter = stack.enter_context(program(text, address))
             over_tcp(*cluster.nodes)("lease", "revoke", waiter.stdout.readline().strip())
             wait_until("it waits", lambda: len(store.list("locks/paused/")) == 2)
@@ -232,7 +131,7 @@ def test_a_program_continues_after_all_its_leases_have_ended(cluster, store, add
 # ---- signals ----
 
 
-def test_ctrl_c_interrupts_every_wait(store, address):
+def test_ctrl_c_interrupts_every_wait(raftkv, store, address):
     text = """
         import signal, socket, threading
         signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -240,9 +139,9 @@ def test_ctrl_c_interrupts_every_wait(store, address):
         silent = raftkv.Client("127.0.0.1:%d" % listener.getsockname()[1], timeout=3600)
         store = raftkv.Client()
         for wait in [
-            store.watch("quiet").get, store.mirror("quiet").wait, store.lock("taken", ttl=3600).__enter__,
+            store.watch("quiet").get, store.mirror("quiet").wait, store.lock("taken", ttl=3600, on_lost=raftkv.FINISH_BLOCK).__enter__,
             lambda: silent.get("a"), lambda: silent.put("a", ""), lambda: silent.watch("a"),
-            lambda: silent.mirror("a"), lambda: silent.register("a", ""), silent.lock("a").__enter__,
+            lambda: silent.mirror("a"), lambda: silent.register("a", ""), silent.lock("a", on_lost=raftkv.FINISH_BLOCK).__enter__,
         ]:
             try:
                 threading.Timer(0.1, signal.pthread_kill, [threading.get_ident(), signal.SIGINT]).start()
@@ -251,7 +150,7 @@ def test_ctrl_c_interrupts_every_wait(store, address):
                 print(store.get("quiet"))
         input()
     """
-    with store.lock("taken", ttl=3600), program(text, address) as process:
+    with store.lock("taken", ttl=3600, on_lost=raftkv.FINISH_BLOCK), program(text, address) as process:
         assert [process.stdout.readline() for _ in range(9)] == ["None\n"] * 9
         wait_until("the waiter has left", lambda: len(store.list("locks/taken/")) == 1)
 

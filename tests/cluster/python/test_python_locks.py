@@ -4,12 +4,12 @@ import asyncio
 import os
 import signal
 import threading
-import warnings
 from concurrent.futures import ThreadPoolExecutor
 from itertools import product
 
 import pytest
 
+from lib.ctl import ctl
 from lib.python_package import output_of, program
 from lib.waiting import LIMIT, wait_until
 
@@ -98,7 +98,6 @@ def test_a_block_finishes_without_a_signal_or_exception_and_another_thread_can_l
         assert waiter.result(LIMIT) and lock.wait_lost() and not lock.held
         with pytest.raises(raftkv.CompareFailed):
             store.update("finish", str, only_if=lock.condition)
-        assert not raftkv._interrupt.blocks
         assert isinstance(pool.submit(lock.__exit__, None, None, None).exception(), raftkv.LockLost)
     assert list(map(signal.getsignal, signal.valid_signals())) == handlers
     with lock:
@@ -173,14 +172,23 @@ def test_a_loss_does_not_hide_that_the_outcome_of_a_write_is_unknown(raftkv, sto
         assert caught.value.outcome_unknown == is_unknown and caught.value.__cause__ is error
 
 
-def test_only_a_blocking_lock_without_on_lost_is_deprecated(raftkv, store, address):
-    with pytest.warns(DeprecationWarning, match="raftkv.END_PROCESS.*raftkv.FINISH_BLOCK") as caught:
-        store.lock("name"), store.elect("name", "me")
-    assert [warning.filename for warning in caught] == [__file__] * 2
-    with warnings.catch_warnings(action="error"):
-        raftkv.AsyncClient(address).lock("name")
-        for on_lost in raftkv.END_PROCESS, raftkv.FINISH_BLOCK, print:
-            store.lock("name", on_lost=on_lost)
+def test_a_lock_needs_a_choice_of_what_happens_at_its_loss(raftkv, store, address):
+    tasks = raftkv.AsyncClient(address)
+    for client, choices in (store, "END_PROCESS, raftkv.FINISH_BLOCK, or"), (tasks, "CANCEL_BLOCK, raftkv.END"):
+        for options in {}, {"on_lost": None}, {"on_lost": asyncio.sleep}:
+            with pytest.raises(TypeError, match=choices):
+                client.lock("name", **options)
+            with pytest.raises(TypeError, match=choices):
+                client.elect("name", "me", **options)
+    with pytest.raises(TypeError):
+        store.lock("name", on_lost=raftkv.CANCEL_BLOCK)
+
+
+def test_a_name_with_a_slash_is_the_same_lock_in_raftkvctl(raftkv, cluster, store):
+    attempt = "--nonblock", "--", "true"
+    with store.lock("app/report", on_lost=raftkv.FINISH_BLOCK):
+        assert ctl(cluster.nodes[0], "lock", "app/report", *attempt).returncode == 5
+        assert ctl(cluster.nodes[0], "lock", "app", *attempt).returncode == 0
 
 
 # ---- timeouts ----

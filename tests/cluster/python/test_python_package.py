@@ -15,12 +15,10 @@ from documents import document
 
 from lib.cluster import free_port
 from lib.ctl import over_tcp
-from lib.python_package import ALLOW_INTERRUPTION, GUIDE, examples_of, output_of
+from lib.python_package import GUIDE, examples_of, output_of
 from lib.waiting import LIMIT, wait_until
 
 STATUS_HELD = 5  # the exit status of raftkvctl --nonblock if the lock is held
-
-pytestmark = pytest.mark.filterwarnings(ALLOW_INTERRUPTION)
 
 
 def test_the_examples_of_the_guide_work(address):
@@ -135,13 +133,13 @@ def test_wrong_arguments_are_explained(raftkv, store):
         (TypeError, "raftkv.END_PROCESS", lambda: store.lock("name", on_lost="exit")),
         (ValueError, "ttl must be from 1", lambda: store.put("key", "", ttl=0)),
         (ValueError, "limit must be from 1", lambda: store.list("key", limit=0)),
-        (ValueError, "NUL", lambda: store.lock("a\0b")),
-        (ValueError, "ttl must be from 1", lambda: store.lock("name", ttl=0.5)),
-        (ValueError, "timeout must be from", lambda: store.lock("name", timeout=float("nan"))),
+        (ValueError, "NUL", lambda: store.lock("a\0b", on_lost=raftkv.FINISH_BLOCK)),
+        (ValueError, "ttl must be from 1", lambda: store.lock("name", ttl=0.5, on_lost=raftkv.FINISH_BLOCK)),
+        (ValueError, "timeout must be from", lambda: store.lock("name", timeout=float("nan"), on_lost=raftkv.FINISH_BLOCK)),
         (ValueError, "from_revision must be from 0", lambda: store.watch("key", from_revision=-1)),
         (ValueError, "one of ==", lambda: raftkv.Version("key", ">=", 1)),
         (ValueError, "HOST:PORT", lambda: raftkv.Client("/etc/shop")),
-        (RuntimeError, "with statement", lambda: store.lock("name").token),
+        (RuntimeError, "with statement", lambda: store.lock("name", on_lost=raftkv.FINISH_BLOCK).token),
         (raftkv.InvalidArgument, "key", lambda: store.get("")),
         (raftkv.InvalidArgument, "key", lambda: store.register("", "")),
         (raftkv.TooLarge, "bytes", lambda: store.put("key", bytes(5 << 20))),
@@ -269,12 +267,12 @@ def test_a_registration_returns_after_a_delete_and_ends_with_its_block(store):
 
 def test_locks_and_elections_exclude_raftkvctl_and_other_threads(raftkv, cluster, store):
     ctl = over_tcp(*cluster.nodes)
-    with store.lock("job", ttl=LIMIT, timeout=0) as lock, store.elect("chief", "me", ttl=LIMIT) as elected:
+    with store.lock("job", ttl=LIMIT, timeout=0, on_lost=raftkv.FINISH_BLOCK) as lock, store.elect("chief", "me", ttl=LIMIT, on_lost=raftkv.FINISH_BLOCK) as elected:
         ctl("lock", "job", "--nonblock", "--", "true", status=STATUS_HELD)
         ctl("elect", "chief", "--value=you", "--nonblock", "--", "true", status=STATUS_HELD)
         assert store.leader("chief").value == "me" and store.leader("chief").create_revision == elected.token
         for timeout in 0, 0.05:
-            with pytest.raises(raftkv.Timeout), store.lock("job", timeout=timeout):
+            with pytest.raises(raftkv.Timeout), store.lock("job", timeout=timeout, on_lost=raftkv.FINISH_BLOCK):
                 pytest.fail("two holders")
         assert lock.held and store.put("fenced", "", only_if=lock.condition)
     ctl("lock", "job", "--", "true")
@@ -311,7 +309,7 @@ def test_the_operations_work_with_asyncio_and_without_a_thread(raftkv, address):
 
     async def increment():
         await store.update("aio/updated", lambda old: str(int(old or 0) + 1))
-        async with store.lock("aio", ttl=LIMIT):
+        async with store.lock("aio", ttl=LIMIT, on_lost=raftkv.CANCEL_BLOCK):
             await store.put("aio/locked", str(int(await store.get("aio/locked") or 0) + 1))
 
     async def main():
@@ -320,7 +318,7 @@ def test_the_operations_work_with_asyncio_and_without_a_thread(raftkv, address):
             assert [(await anext(watch)).value for _ in range(5)] == list("12345")
             while mirror != {"aio/locked": "5", "aio/updated": "5"}:
                 assert await mirror.wait(LIMIT)
-            async with await store.register("aio-here", "x", ttl=LIMIT), store.elect("aio", "me", ttl=LIMIT):
+            async with await store.register("aio-here", "x", ttl=LIMIT), store.elect("aio", "me", ttl=LIMIT, on_lost=raftkv.CANCEL_BLOCK):
                 assert await store.get_bytes("aio-here") == b"x" and (await store.leader("aio")).value == "me"
             async with await store.register("aio-set", "x", ttl=LIMIT) as registration:
                 await registration.set("y")

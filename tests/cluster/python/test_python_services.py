@@ -220,7 +220,7 @@ def test_a_task_that_need_not_wait_lets_other_tasks_run(raftkv, address, name):
         watch, quiet, mirror = await store.watch(name), await store.watch("quiet"), await store.mirror(name)
         await store.transaction(then=[raftkv.Put(f"{name}/{number}", "") for number in range(10)])
         await watch.get()
-        async with store.lock(name, ttl=LIMIT) as lock:
+        async with store.lock(name, ttl=LIMIT, on_lost=raftkv.CANCEL_BLOCK) as lock:
             pass
         step = {
             "iterate": watch.__anext__, "get": watch.get, "poll": lambda: quiet.get(0),

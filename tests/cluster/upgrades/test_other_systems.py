@@ -153,7 +153,7 @@ def mix(number):
         assert watch.get().key == key and mirror.wait() and mirror[key] == store.get(key) == "value"
     with store.lock(f"kept-{number}", ttl=600, on_lost=raftkv.END_PROCESS) as lock:
         assert lock.held
-    with suppress(raftkv.LockLost), store.lock(f"lost-{number}", ttl=600):
+    with suppress(raftkv.LockLost), store.lock(f"lost-{number}", ttl=600, on_lost=raftkv.FINISH_BLOCK):
         store.delete_prefix(f"locks/lost-{number}/")
 
 store.put("colour", "blue")

@@ -1,4 +1,4 @@
-/* Which answers make a client accept a slow line. */
+/* Which answers tell the round trip of a line. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -19,50 +19,33 @@ static int setup(void **fixture) {
     return 0;
 }
 
-static void answer(enum line_answer kind, uint64_t round_trip) {
+static void answer(bool is_prompt, uint64_t round_trip) {
     now += round_trip;
-    line_note_answer(&line, now - round_trip, kind, now);
+    line_note_answer(&line, now - round_trip, is_prompt, now);
 }
 
-static void a_line_that_grows_slow_is_not_accepted_by_itself(void **fixture) {
+static void only_a_prompt_answer_shows_that_a_line_is_slow(void **fixture) {
     (void)fixture;
-    answer(LINE_TRIAL, GOOD_MS);
-    answer(LINE_PROMPT, SLOW_MS);
+    answer(true, GOOD_MS);
+    answer(false, SLOW_MS);
+    assert_int_equal(line_allowance(&line), 0);
+    answer(true, SLOW_MS);
     assert_true(line_allowance(&line) > SLOW_MS);
-    assert_int_equal(line_accepted_allowance(&line), 0);
-    line.accepted = line.round_trip;
-    assert_int_equal(line_accepted_allowance(&line), line_allowance(&line));
 }
 
-static void a_line_that_varies_needs_only_one_slow_trial(void **fixture) {
-    (void)fixture;
-    answer(LINE_TRIAL, SLOW_MS);
-    for (unsigned i = 0; i < 100; i++) {
-        answer(i % 2 ? LINE_ANY : LINE_TRIAL, GOOD_MS);
-        assert_int_equal(line_accepted_allowance(&line), 0);
-        answer(LINE_PROMPT, SLOW_MS);
-        assert_true(line_accepted_allowance(&line) > SLOW_MS);
-    }
-}
-
-static void a_slow_handshake_is_forgotten_once_the_line_has_recovered(void **fixture) {
+static void any_answer_shows_that_a_line_has_recovered(void **fixture) {
     (void)fixture;
     now += SLOW_MS;
     line_note_handshake(&line, true, now);
-    now += 60 * SECOND;
-    answer(LINE_PROMPT, SLOW_MS);
-    assert_true(line_accepted_allowance(&line) > SLOW_MS);
-    answer(LINE_ANY, GOOD_MS);
-    now += 60 * SECOND;
-    answer(LINE_PROMPT, SLOW_MS);
-    assert_int_equal(line_accepted_allowance(&line), 0);
+    assert_true(line_allowance(&line) > SLOW_MS);
+    answer(false, GOOD_MS);
+    assert_int_equal(line_allowance(&line), 0);
 }
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(a_line_that_grows_slow_is_not_accepted_by_itself, setup),
-        cmocka_unit_test_setup(a_line_that_varies_needs_only_one_slow_trial, setup),
-        cmocka_unit_test_setup(a_slow_handshake_is_forgotten_once_the_line_has_recovered, setup),
+        cmocka_unit_test_setup(only_a_prompt_answer_shows_that_a_line_is_slow, setup),
+        cmocka_unit_test_setup(any_answer_shows_that_a_line_has_recovered, setup),
     };
 
     return cmocka_run_group_tests_name("library_line", tests, NULL, NULL);

@@ -1,0 +1,89 @@
+"""C programs whose lock has no callback, and the example of a service that starts before its cluster."""
+
+import os
+import signal
+
+import pytest
+
+from lib.cluster import RAFTKVCTL, run
+from lib.ctl import ctl
+from lib.locks import Program
+from lib.waiting import BUILD, LIMIT, wait_until
+
+HOLDER = BUILD / "tests/cluster/programs/blocking-holder"
+TTL = 6
+
+
+@pytest.fixture
+def node(make_cluster):
+    return make_cluster(1).nodes[0]
+
+
+def holder(node, directory, habit):
+    return Program(directory, habit, HOLDER, str(TTL), habit, RAFTKV_ENDPOINTS=node.client_address)
+
+
+@pytest.mark.parametrize("habit", ["works", "forks"])
+def test_blocking_work_keeps_the_lock(node, directory, habit):
+    with holder(node, directory, habit) as program:
+        worker = int(program.lines(1)[0])
+        assert ctl(node, "lock", "job", f"--timeout={TTL + 2}", "--", "true").returncode == 5
+        os.kill(worker, signal.SIGUSR1)
+        assert program.lines(2)[1] == "held"
+        assert ctl(node, "lock", "job", f"--timeout={LIMIT}", "--", "true").returncode == 0
+
+
+@pytest.mark.parametrize("loss", ["outage", "deleted key"])
+def test_a_loss_during_the_work_ends_the_process(node, directory, loss):
+    with holder(node, directory, "works") as program:
+        program.lines(1)
+        if loss == "outage":
+            node.kill()
+        else:
+            ctl(node, "delete", "--prefix=locks/", "--yes")
+        assert program.wait() == os.EX_TEMPFAIL
+        [line] = program.said().splitlines()
+        assert line.startswith("raftkv: locks/job is lost.") and ("renewed" in line) == (loss == "outage")
+
+
+@pytest.mark.parametrize("habit", ["polls", "loops"])
+def test_a_program_that_attends_to_the_library_is_not_ended(node, directory, habit):
+    with holder(node, directory, habit) as program:
+        worker = int(program.lines(1)[0])
+        node.kill()
+        run("sleep", str(TTL + 1))  # a process that is to be ended is gone after one TTL
+        os.kill(worker, signal.SIGUSR1)
+        assert program.wait() == 0 and program.lines(2)[1] == "not held"
+
+
+def test_an_expired_lock_says_so(node, directory):
+    words = f"--endpoints={node.client_address}", "lock", "job", "--ttl=1h", "--", "sh", "-c", "echo; sleep 600"
+    with Program(directory, "lock", RAFTKVCTL, *words) as program:
+        program.lines(1)
+        ctl(node, "lease", "revoke", ctl(node, "list", "locks/", "--keys-only").stdout.split("/")[-1].strip())
+        assert program.wait() != 0
+        assert "has expired or was revoked" in program.said() and "deleted" not in program.said()
+
+
+def test_the_example_of_a_service_and_pull_start_before_their_cluster(make_cluster, directory):
+    cluster = make_cluster(3)
+    node, *others = cluster.nodes
+    cluster.put(node, b"shop/settings/colour", b"blue")
+    cluster.wait_until_all_are_equal()
+    for each in cluster.nodes:
+        each.stop()
+    route, copy = {"RAFTKV_ENDPOINTS": node.client_address}, directory / "copy/colour"
+    with Program(directory, "service", BUILD / "examples/c/service", "web-1", "here", **route) as service:
+        node.start()
+        assert service.lines(2) == ["shop/settings/colour is blue", "configured"]
+        pull = "pull", "shop/settings/", copy.parent
+        assert ctl(node, *pull, "--timeout=1").returncode != 0 and not copy.exists()
+        with Program(directory, "pull", RAFTKVCTL, *pull, "--stale", "--follow", **route):
+            wait_until("it has pulled", lambda: copy.exists() and copy.read_text() == "blue")
+            for other in others:
+                other.start()
+            assert sorted(service.lines(4)[2:]) == ["leads", "registered"]
+            cluster.put(node, b"shop/settings/colour", b"red")
+            assert service.lines(5)[4] == "shop/settings/colour is red"
+            wait_until("it follows", lambda: copy.read_text() == "red")
+        assert service.end() == 0
