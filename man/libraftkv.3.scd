@@ -269,7 +269,7 @@ _/usr/share/doc/libraftkv-dev/examples/leader.c_.
 # OTHER REQUESTS
 
 *raftkv_encoded_request*() sends any request of the client protocol, including those that have no function of their own, such as
-membership changes, backups and statistics. Encode it with any protobuf library, using _/usr/share/libraftkv-dev/raftkv.proto_.
+membership changes, backups and statistics. Encode it with any protobuf library, using _/usr/share/raftkv-client/raftkv.proto_.
 
 # REPLACED CLUSTERS
 

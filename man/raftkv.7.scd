@@ -90,7 +90,7 @@ A node can be accessed with:
 - *busctl*(1) or any D-Bus library on the same machine, with the bus name _org.raftkv1.NAME_. See *org.raftkv1*(5).
 - *libraftkv*(3), for C programs.
 - Clients of etcd's v3 API, over gRPC or JSON, if _ListenEtcd_= is set.
-- A small protobuf protocol over TCP, defined in _/usr/share/raftkv/raftkv.proto_. It runs inside TLS 1.3 if the node has a certificate.
+- A small protobuf protocol over TCP, defined in _/usr/share/raftkv-client/raftkv.proto_. It runs inside TLS 1.3 if the node has a certificate.
 
 # FILES
 
@@ -107,9 +107,8 @@ _/usr/share/doc/raftkv/docs_
 	The manual. Read _guide/upgrades.md_ before you install a new release. The parent directory has an example configuration with all
 	keys and their defaults.
 
-_/usr/share/raftkv/raftkv.proto_
-	The client protocol, including all errors. _snapshot.proto_ in the same directory defines the contents of a backup. The
-	client package installs both in _/usr/share/raftkv-client_.
+_/usr/share/raftkv-client/raftkv.proto_
+	The client protocol, including all errors. _snapshot.proto_ in the same directory defines the contents of a backup.
 
 _/var/lib/raftkv/NAME_
 	A node's data directory.

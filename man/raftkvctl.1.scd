@@ -730,7 +730,7 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 	- The prefix has no key (NotFound). Once _DIRECTORY_ has received a key without a lease from this prefix, the prefix also counts
 	  as empty if only keys with a lease are left.
 	- A key cannot be a file (InvalidArgument): it is below another key, has a NUL byte, is more than 64 directories deep, or has a part
-	  that is empty, ".", "..", or longer than 255 bytes.
+	  that is empty, ".", "..", or longer than 255 bytes. An empty key that ends with "/", such as a folder from Consul, is ignored.
 	- *--prepare*= or a write fails, or _DIRECTORY_ has a file that *pull* has not written (exit status 1).
 
 	Files get the owner, group, mode, ACL and SELinux label of their directory, without the permission to execute. A file that

@@ -8,6 +8,8 @@ raftkvd - a node of a replicated key-value store
 
 *raftkvd* [_OPTION_...] _NAME_
 
+*raftkvd* *--temporary* [*--set*=_KEY_=_VALUE_...]
+
 *raftkvd* *--verify* _NAME_|_DATA-DIR_
 
 *raftkvd* *--restore*=_PATH_ [*--until*=_POINT_] [*--min-revision*=_N_] [*--continue-revisions*] [*--replaces*=_IDS_] _NAME_
@@ -26,7 +28,7 @@ Once a node has run with a configuration file, it refuses to start or reload wit
 run with only drop-ins refuses to start or reload without any configuration. To return to the defaults, leave an empty file.
 
 A mistyped name must not create a second node. So if the machine already has another node, a node that is in no cluster yet
-starts only if it has its own _NAME.conf_, or a drop-in that changes _ListenClients=_. This check ignores another configured
+starts only if it has its own _NAME.conf_, or a drop-in or *--set* that changes _ListenClients=_. This check ignores another configured
 node if that node is in no cluster and does not use port 4711.
 
 The node reports readiness to the service manager once it has recovered its data and is listening. It does not wait
@@ -60,6 +62,15 @@ terminal and as a service.
 	Read _FILE_ and _FILE.d/\*.conf_ instead of _/etc/raftkv/NAME.conf_ and its drop-ins. _NAME_ is then optional if
 	_Name_= is set.
 
+*--set*=_KEY_=_VALUE_
+	Set a key of *raftkv.conf*(5), without naming its section. This wins over the files, also after a reload, and may be
+	repeated. An unknown key is an error.
+
+*--temporary*
+	Run a cluster of one node for a test, on free ports of 127.0.0.1. Once it is ready, it prints
+	_RAFTKV_ENDPOINTS=HOST:PORT_ on standard output. It reads no configuration file, reserves no disk space, and uses no bus unless
+	*--bus* is given. Its data is in a new directory in *$TMPDIR* or /tmp, which it removes when SIGTERM or SIGINT stops it.
+
 *--bus*=_BUS_
 	Select the bus to connect to: _system_ (the default), _session_, a bus address, or _none_. In three cases, the node
 	serves TCP without the bus and keeps trying to connect: if the bus is unreachable at startup and this option was not
@@ -67,7 +78,7 @@ terminal and as a service.
 
 *--check-config*
 	Check the configuration and exit. If there are no errors,
-	each key is printed with its value and origin (file and line, or _default_), followed by a line that confirms
+	each key is printed with its value and origin (file and line, _--set_, or _default_), followed by a line that confirms
 	that the configuration is valid. The TLS files are checked too. A certificate that lacks an address which the node advertises
 	to clients causes a warning. A node without any configuration file fails the check, unless it has always run without one.
 

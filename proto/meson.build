@@ -43,7 +43,7 @@ if library_only
   subdir_done()
 endif
 
-install_data('raftkv.proto', 'snapshot.proto', install_dir: get_option('datadir') / 'raftkv')
+install_data('raftkv.proto', 'snapshot.proto', install_dir: get_option('datadir') / 'raftkv-client')
 
 subdir('dbus')
 subdir('etcd')

@@ -11,7 +11,7 @@ from ._client import Client
 
 
 @pytest.fixture
-def raftkv_store(monkeypatch: pytest.MonkeyPatch) -> Iterator[Client]:
+def store(monkeypatch: pytest.MonkeyPatch) -> Iterator[Client]:
     """A client of a new, empty node. Clients and programs that the test starts use that node too."""
     program = shutil.which("raftkvd", path=os.pathsep.join([*os.get_exec_path(), "/usr/sbin"]))
     if not program:

@@ -551,6 +551,8 @@ static void load(struct loading *loading, const char *name, const char *file,
         config_parse_drop_ins(&loading->parser, CONFIG_COMMON_STEM);
     if (config_parse_drop_ins(&loading->parser, file) && loading->options.source == SOURCE_NONE)
         loading->options.source = SOURCE_DROP_INS;
+    for (char *const *each = loading->options.overrides; each && *each; each++)
+        config_parse_assignment(&loading->parser, "--set", *each);
     settle_name(loading, name, file);
     if (!loading->options.clients_on_etcd_port)
         settle_advertised(loading, KEY_LISTEN_CLIENTS, KEY_ADVERTISE_CLIENTS, file);
@@ -578,7 +580,13 @@ void options_load_despite_errors(struct options *ret, const char *name, const ch
 
 int options_load_from(struct options *ret, const char *name, const char *file,
                       option_report report_to, void *data, option_origin origin) {
-    _cleanup_(loading_deinit) struct loading loading = {0};
+    return options_load_overridden(ret, name, file, NULL, report_to, data, origin);
+}
+
+int options_load_overridden(struct options *ret, const char *name, const char *file,
+                            char *const *overrides, option_report report_to, void *data,
+                            option_origin origin) {
+    _cleanup_(loading_deinit) struct loading loading = {.options.overrides = overrides};
 
     load(&loading, name, file, report_to, data);
     if (loading.parser.failed)

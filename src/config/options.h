@@ -31,6 +31,8 @@ enum snapshot_format { SNAPSHOT_FORMAT_RAFTKV, SNAPSHOT_FORMAT_ETCD };
 
 struct options {
     enum option_source source;
+    char *const *overrides; /* what options_load_overridden() was given */
+    bool is_temporary;      /* raftkvd --temporary */
     char name[MEMBER_NAME_MAX + 1];
     char listen_clients[OPTION_LISTEN_SIZE];
     char listen_peers[OPTION_LISTEN_SIZE];
@@ -278,6 +280,12 @@ typedef void (*option_origin)(void *data, const struct option_key *key,
 /* The same, and when nothing is wrong, origin() is called for each key. */
 int options_load_from(struct options *ret, const char *name, const char *file, option_report report,
                       void *data, option_origin origin);
+
+/* The same, but each KEY=VALUE in `overrides` wins over the files. That list ends with NULL, and
+ * must outlive *ret. It and origin() may be NULL. */
+int options_load_overridden(struct options *ret, const char *name, const char *file,
+                            char *const *overrides, option_report report, void *data,
+                            option_origin origin);
 
 /* Sets a shared key. Returns false, and changes nothing, if the key does not allow the value or the
  * other keys rule it out. */

@@ -198,7 +198,7 @@ static void set_key(struct config_parser *parser, const char *file, unsigned lin
                       shown, allowed);
         return;
     }
-    if (*value && place->file && strcmp(place->file, file) == 0)
+    if (*value && line && place->file && strcmp(place->file, file) == 0)
         config_report(parser, LOG_WARNING, file, line,
                       "%s= is also set in line %u; the later value is used", key.name, place->line);
     free(place->file);
@@ -219,6 +219,27 @@ static void take_key(struct config_parser *parser, const char *file, unsigned li
         refuse_key(parser, file, line, section, name, is_equals);
     else
         set_key(parser, file, line, index, text);
+}
+
+void config_parse_assignment(struct config_parser *parser, const char *origin, const char *text) {
+    _cleanup_free_ char *name = xstrdup(text);
+    char *value = strchr(name, '=');
+    struct config_key key;
+
+    if (!value) {
+        config_report(parser, LOG_ERR, origin, 0, "expected KEY=VALUE, not %.100s", text);
+        return;
+    }
+    *value++ = 0;
+    key = similar_key(parser->schema, "", name);
+    if (!key.name)
+        config_report(parser, LOG_ERR, origin, 0, "unknown key %.100s=; --help lists the keys",
+                      name);
+    else if (strcmp(key.name, name) != 0)
+        config_report(parser, LOG_ERR, origin, 0, "unknown key %.100s=; did you mean %s=?", name,
+                      key.name);
+    else
+        set_key(parser, origin, 0, find_key(parser->schema, key.section, name), value);
 }
 
 /* ---- lines ---- */

@@ -80,6 +80,9 @@ void config_parser_deinit(struct config_parser *parser);
 void config_parse_file(struct config_parser *parser, const char *file);
 /* Reads the configuration files in FILE.d, if that exists. Returns whether there are any. */
 bool config_parse_drop_ins(struct config_parser *parser, const char *file);
+/* Takes KEY=VALUE from a command line, like a line in the key's section. Reports name `origin`
+ * instead of a file. An unknown key is an error, because no newer release has written it. */
+void config_parse_assignment(struct config_parser *parser, const char *origin, const char *text);
 /* Like scandir(3), for the names that end in ".conf", sorted. Returns their number, or a negative
  * errno. */
 int config_list_files(const char *directory, struct dirent ***ret);

@@ -19,6 +19,8 @@
 
 enum {
     CONFIG,
+    SET,
+    TEMPORARY,
     BUS,
     CHECK_CONFIG,
     CHECK_RESTART,
@@ -41,6 +43,12 @@ static const struct command_option options[OPTIONS_COUNT] = {
                 .help = "Read FILE and FILE.d/*.conf instead of /etc/raftkv/NAME.conf and its "
                         "drop-ins. NAME is then optional if Name= is set",
                 .repeat = REPEAT_OVERRIDES},
+    [SET] = {"set", "KEY=VALUE",
+             .help = "Set a configuration key, whatever the files say. May be repeated",
+             .repeat = REPEAT_ADDS, .exact = true},
+    [TEMPORARY] = {"temporary",
+                   .help = "Run a cluster of one node on free ports, print its address, and delete "
+                           "its data when it stops. NAME is then optional"},
     [BUS] = {"bus", "BUS",
              .help = "D-Bus to connect to: system (default), session, an address, or none",
              .repeat = REPEAT_OVERRIDES},
@@ -77,6 +85,7 @@ static const struct command_option options[OPTIONS_COUNT] = {
 
 static int help(void) {
     puts("Usage: raftkvd [OPTION...] NAME\n"
+         "       raftkvd --temporary [--set=KEY=VALUE...]\n"
          "       raftkvd --verify|--salvage=FILE DATA-DIR\n\n"
          "Runs the node NAME of a replicated key-value store. DATA-DIR is a path with a slash:\n"
          "the data directory of a node, or that of raftkv-etcd.\n");
@@ -136,6 +145,14 @@ static int bus_parse(struct arguments *arguments, const char *bus) {
     arguments->bus = strcmp(bus, "none") == 0 ? NULL : bus;
     arguments->bus_required = true;
     return -1;
+}
+
+static void add_override(struct arguments *arguments, char *text) {
+    const size_t count = ++arguments->overrides_count;
+
+    arguments->overrides = xrealloc(arguments->overrides, (count + 1) * sizeof(char *));
+    arguments->overrides[count - 1] = text;
+    arguments->overrides[count] = NULL;
 }
 
 static int name_parse(struct arguments *arguments, const char *name) {
@@ -218,6 +235,10 @@ static int check(const struct arguments *arguments) {
     if (arguments->bus_required && arguments->bus && arguments->work != WORK_RUN &&
         arguments->work != WORK_CHECK_CONFIG && arguments->work != WORK_CHECK_RESTART)
         fputs("raftkvd: warning: --bus has no effect unless the node is started.\n", stderr);
+    if (arguments->temporary && (arguments->work != WORK_RUN || arguments->config))
+        return wrong("--temporary runs a new node, and takes only --set= and --bus=", NULL);
+    if (arguments->overrides && arguments->directory)
+        return wrong("--set= requires the NAME of a node, not a directory", NULL);
     if (!arguments->name && !arguments->config && !arguments->directory)
         return wrong("the NAME of the node is missing", NULL);
     if (arguments->name && !member_name_valid(arguments->name))
@@ -240,6 +261,12 @@ int arguments_parse(struct arguments *ret, int argc, char **argv) {
         case CONFIG:
             ret->config = value;
             status = *value ? -1 : wrong("--config= needs a file", NULL);
+            break;
+        case SET:
+            add_override(ret, value);
+            break;
+        case TEMPORARY:
+            ret->temporary = true;
             break;
         case BUS:
             status = bus_parse(ret, value);
@@ -291,5 +318,9 @@ int arguments_parse(struct arguments *ret, int argc, char **argv) {
     if ((ret->work == WORK_VERIFY || ret->work == WORK_SALVAGE) && !ret->config && ret->name &&
         strchr(ret->name, '/'))
         ret->directory = TAKE(ret->name);
+    if (ret->temporary) {
+        ret->name = ret->name ?: "temporary";
+        ret->bus = ret->bus_required ? ret->bus : NULL;
+    }
     return status < 0 ? check(ret) : status;
 }

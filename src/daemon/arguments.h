@@ -24,6 +24,9 @@ struct arguments {
     const char *config; /* NULL: /etc/raftkv/NAME.conf */
     const char *bus;    /* "system", "session" or an address; NULL: no bus */
     bool bus_required;  /* asked for with --bus= */
+    char **overrides;   /* of --set=; ends with NULL. NULL if there is none, else malloc'd */
+    size_t overrides_count;
+    bool temporary;
     enum work work;
     int running;           /* WORK_CHECK_RESTART: the process ID of the node */
     const char *directory; /* WORK_VERIFY, WORK_SALVAGE: instead of a name and a configuration */

@@ -283,6 +283,8 @@ static void report_ready(struct daemon *daemon) {
                  "%s is ready%s: clients on %s, peers on %s, data in %s", options->name,
                  options->etcd_lifecycle ? " to serve client requests" : "",
                  options->listen_clients, options->listen_peers, options->data_directory);
+    if (options->is_temporary)
+        dprintf(STDOUT_FILENO, "RAFTKV_ENDPOINTS=%s\n", options->advertise_clients);
     notify_ready(&daemon->notify);
 }
 

@@ -24,6 +24,7 @@
 #include "store/fs/sync.h"
 #include "daemon/tools/tools.h"
 #include "tls/usable.h"
+#include "daemon/temporary.h"
 
 /* The fields are those that systemd itself uses for its files. */
 static void report(void *data, int priority, const char *file, unsigned line, const char *message) {
@@ -47,10 +48,10 @@ static void print_value(void *data, const struct option_key *key, const struct o
     if (key == option_keys || strcmp(key->section, key[-1].section) != 0)
         printf("[%s]\n", key->section);
     printf("%s=%s", key->name, option_value(options, key, buffer));
-    if (file)
+    if (file && line)
         printf("  ; %s:%u\n", file, line);
     else
-        puts("  ; default");
+        printf("  ; %s\n", file ?: "default");
 }
 
 static int check_configuration(const struct arguments *arguments, const char *file) {
@@ -58,7 +59,7 @@ static int check_configuration(const struct arguments *arguments, const char *fi
     struct options options;
     bool in_doubt;
 
-    if (options_load_from(&options, arguments->name, file, report, NULL, print_value) != 0)
+    if (options_load_overridden(&options, arguments->name, file, arguments->overrides, report, NULL, print_value) != 0)
         return EX_CONFIG;
     if (source_record_check(&options, file, &in_doubt, &failure) != 0 ||
         certificates_check(&options, file, &failure) != 0) {
@@ -66,12 +67,14 @@ static int check_configuration(const struct arguments *arguments, const char *fi
         return EX_CONFIG;
     }
     /* The name may be misspelled. A node that has run without a file must pass, for its reloads. */
-    if (options.source == SOURCE_NONE && in_doubt) {
+    if (options.source == SOURCE_NONE && !options.overrides && in_doubt) {
         report(NULL, LOG_ERR, file, 0, "no such file, so there is nothing to check");
         return EX_CONFIG;
     }
     if (options.source == SOURCE_FILE)
         printf("%s: the configuration of %s is valid\n", file, options.name);
+    else if (options.overrides)
+        printf("The configuration of %s is valid\n", options.name);
     else
         printf("%s does not exist; %s uses %s\n", file, options.name,
                options.source == SOURCE_NONE ? "the defaults" : "its drop-ins, which have no errors");
@@ -171,9 +174,49 @@ static bool refuse_stray(const struct options *options, const char *file) {
     return true;
 }
 
+static int load(struct options *options, const struct arguments *arguments, const char *file) {
+    if (options_load_overridden(options, arguments->name, file, arguments->overrides, report, NULL,
+                                NULL) == 0)
+        return 0;
+    if (arguments->work == WORK_RUN)
+        notify_failed("Invalid configuration; see the journal", 0);
+    return EX_CONFIG;
+}
+
+static int run_node(struct options *options, const struct arguments *arguments, const char *file) {
+    log_sink_install(options->name);
+    journal_set_level((int)options->log_level);
+    return daemon_run(&(struct daemon_start){
+        .options = options,
+        .file = file,
+        .report = report,
+        .bus = arguments->bus,
+        .bus_required = arguments->bus_required,
+    });
+}
+
+static int run_temporary_node(struct options *options, const struct arguments *arguments) {
+    _cleanup_(temporary_remove) struct temporary temporary = TEMPORARY_NULL;
+    struct failure failure;
+
+    if (temporary_create(&temporary, &failure) != 0) {
+        journal(LOG_ERR, "%s", failure.message);
+        return EXIT_FAILURE;
+    }
+    if (load(options, arguments, temporary.file) != 0)
+        return EX_CONFIG;
+    if (strcmp(options->data_directory, temporary.data) != 0) {
+        report(NULL, LOG_ERR, "--set", 0,
+               "a temporary node has no DataDirectory=; set $TMPDIR to move its data");
+        return EX_CONFIG;
+    }
+    options->is_temporary = true;
+    return run_node(options, arguments, temporary.file);
+}
+
 int main(int argc, char **argv) {
     static struct options options;
-    struct arguments arguments;
+    static struct arguments arguments;
     _cleanup_free_ char *file = NULL;
     struct failure failure;
     int status;
@@ -195,6 +238,8 @@ int main(int argc, char **argv) {
         return run_tool_on_directory(&options, &arguments);
     if (arguments.work == WORK_RUN)
         log_sink_install(arguments.name);
+    if (arguments.temporary)
+        return run_temporary_node(&options, &arguments);
     file = arguments.config ? xstrdup(arguments.config)
                             : xasprintf(CONFIG_DIRECTORY "/%s.conf", arguments.name);
     if ((arguments.work == WORK_CHECK_CONFIG || arguments.work == WORK_CHECK_RESTART) &&
@@ -202,11 +247,8 @@ int main(int argc, char **argv) {
         return EXIT_SUCCESS;
     if (arguments.work == WORK_CHECK_CONFIG)
         return check_configuration(&arguments, file);
-    if (options_load(&options, arguments.name, file, report, NULL) != 0) {
-        if (arguments.work == WORK_RUN)
-            notify_failed("Invalid configuration; see the journal", 0);
+    if (load(&options, &arguments, file) != 0)
         return EX_CONFIG;
-    }
     if (arguments.work == WORK_CHECK_RESTART)
         return check_restart(&options, file, arguments.running);
     if (arguments.work != WORK_RUN && options.etcd_lifecycle)
@@ -215,15 +257,5 @@ int main(int argc, char **argv) {
         return run_tool(&options, &arguments);
     if (arguments.work != WORK_RUN)
         return run_writing_tool(&options, file, &arguments);
-    if (refuse_stray(&options, file))
-        return EX_CONFIG;
-    log_sink_install(options.name);
-    journal_set_level((int)options.log_level);
-    return daemon_run(&(struct daemon_start){
-        .options = &options,
-        .file = file,
-        .report = report,
-        .bus = arguments.bus,
-        .bus_required = arguments.bus_required,
-    });
+    return refuse_stray(&options, file) ? EX_CONFIG : run_node(&options, &arguments, file);
 }

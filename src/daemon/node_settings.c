@@ -37,6 +37,7 @@ struct node_options node_options(const struct options *options) {
         .quota_bytes = options->quota_bytes,
         .quota_spares_larger = options->etcd_lifecycle,
         .reserve_bytes = options->reserve_bytes,
+        .without_ballast = options->is_temporary,
         .scrub_ms = options->scrub_interval,
         .auto_promote_voters = (unsigned)options->auto_promote,
         .auto_promote_after = options->auto_promote_after,

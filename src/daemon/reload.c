@@ -29,7 +29,7 @@ bool reload_options(struct options *options, const char *file, option_report rep
     struct journal_event done = JOURNAL_EVENT(MESSAGE_NODE_RELOADED);
     struct journal_event refused = JOURNAL_EVENT(MESSAGE_NODE_NOT_RELOADED);
 
-    if (options_load(&newer, options->name, file, report, NULL) != 0) {
+    if (options_load_overridden(&newer, options->name, file, options->overrides, report, NULL, NULL) != 0) {
         journal_with(LOG_ERR, refused.fields,
                      "The configuration is invalid. The node keeps its current settings.");
         return false;

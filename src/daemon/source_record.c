@@ -84,8 +84,8 @@ static int write_records(const struct options *options, const char *file,
     _cleanup_free_ char *usual_file = xasprintf(CONFIG_DIRECTORY "/%s.conf", options->name);
     _cleanup_free_ char *usual = xasprintf(CONFIG_DATA_DIRECTORY "/%s", options->name);
 
-    if (strcmp(file, usual_file) == 0 && strcmp(options->data_directory, usual) != 0 &&
-        (mkdir(usual, 0700) == 0 || errno == EEXIST))
+    if (source != SOURCE_NONE && strcmp(file, usual_file) == 0 &&
+        strcmp(options->data_directory, usual) != 0 && (mkdir(usual, 0700) == 0 || errno == EEXIST))
         (void)write_record(usual, source);
     return write_record(options->data_directory, source);
 }

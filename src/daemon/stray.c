@@ -62,12 +62,14 @@ static char *find_waiting(const char *own_name) {
     return NULL;
 }
 
-/* Whether the node has a configuration of its own. Drop-ins count only if they change the client
- * address, because they may have been created under the same mistyped name. */
+/* Whether the node has a configuration of its own. Drop-ins and --set count only if they change
+ * the client address, because they may have been written for the same mistyped name. */
 static bool is_configured(const struct options *options) {
-    if (options->source == SOURCE_DROP_INS)
+    if (options->source == SOURCE_FILE)
+        return true;
+    if (options->source == SOURCE_DROP_INS || options->overrides)
         return strcmp(options->listen_clients, DEFAULT_ADDRESS) != 0;
-    return options->source == SOURCE_FILE;
+    return false;
 }
 
 int stray_check(const struct options *options, const char *file, struct failure *failure) {

@@ -65,6 +65,7 @@ struct node_options {
     uint64_t scrub_ms;            /* ScrubSec=; 0: never */
     size_t scrub_step_bytes;      /* read at a time; 0: the default */
     uint64_t reserve_bytes; /* of the disk, which writes that grow leave free; 0: the default */
+    bool without_ballast;         /* the data is not worth reserving space for */
 };
 
 /*

@@ -17,9 +17,20 @@ enum { NAMED_SIZE_MAX = 440 };
  * can notice if all such keys disappear. The file's content is the name of the prefix. */
 #define PUSHED "pushed"
 
-#define KEY_EACH(item, mirror)                                                                    \
-    for (const struct raftkv_item *(item) = raftkv_mirror_next(mirror, (struct raftkv_bytes){0}); \
-         (item); (item) = raftkv_mirror_next(mirror, (item)->key))
+/* Consul stores each folder as an empty key that ends with a slash. Such a key is no file. */
+static const struct raftkv_item *next_file(const struct raftkv_mirror *mirror,
+                                           struct raftkv_bytes after) {
+    const struct raftkv_item *item = raftkv_mirror_next(mirror, after);
+
+    while (item && item->value.size == 0 &&
+           ((const char *)item->key.data)[item->key.size - 1] == '/')
+        item = raftkv_mirror_next(mirror, item->key);
+    return item;
+}
+
+#define KEY_EACH(item, mirror)                                                                   \
+    for (const struct raftkv_item *(item) = next_file(mirror, (struct raftkv_bytes){0}); (item); \
+         (item) = next_file(mirror, (item)->key))
 
 /* Checks one component of a key, such as "b" in "a/b/c". Returns why it cannot be a file name, or
  * NULL if it can. */

@@ -2,7 +2,7 @@
 # bash completion for raftkvd. tests/unit/project/test_pages.py compares the options with those of --help.
 
 _raftkvd() {
-    local options='--config= --bus= --check-config --check-restart --verify --restore= --until= --recover --salvage= --min-revision= --continue-revisions --replaces= --yes --version --help'
+    local options='--config= --set= --temporary --bus= --check-config --check-restart --verify --restore= --until= --recover --salvage= --min-revision= --continue-revisions --replaces= --yes --version --help'
     local current=${COMP_WORDS[COMP_CWORD]} option=${COMP_WORDS[COMP_CWORD - 1]} file names=
 
     # bash makes "=" a word of its own.
@@ -17,7 +17,7 @@ _raftkvd() {
         mapfile -t COMPREPLY < <(compgen -f -- "$current")
         ;;
     --bus:*) mapfile -t COMPREPLY < <(compgen -W 'system session none' -- "$current") ;;
-    --min-revision:* | --replaces:* | --until:*) COMPREPLY=() ;;
+    --min-revision:* | --replaces:* | --set:* | --until:*) COMPREPLY=() ;;
     *:-*)
         mapfile -t COMPREPLY < <(compgen -W "$options" -- "$current")
         [[ ${COMPREPLY[0]} != *= ]] || compopt -o nospace

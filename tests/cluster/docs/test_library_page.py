@@ -1,5 +1,7 @@
 """The lock example of libraftkv(3), compiled as it is printed."""
 
+import os
+
 import pytest
 
 from documents import REPOSITORY, blocks, section
@@ -30,7 +32,7 @@ def start(cluster, directory):
     [example] = blocks(section("man/libraftkv.3.scd", "# LOCKS AND ELECTIONS"))
     assert f"(client, {TTL_MS}," in example
     source, library = example.replace("\\\\", "\\"), BUILD / "src/library"
-    (directory / "print.c").write_text(f"{source}#include <stdlib.h>\n{WORK}")
+    (directory / "print.c").write_text(f"{source}#include <stdlib.h>\n#include <unistd.h>\n{WORK}")
     flags = ["-Wall", "-Wextra", "-Werror", f"-I{REPOSITORY}/src/library", f"-L{library}", "-lraftkv"]
     compiled = run("cc", "print.c", "-o", "print", *flags, f"-Wl,-rpath,{library}", cwd=directory)
     assert compiled.returncode == 0, compiled.stderr
@@ -58,4 +60,4 @@ def test_the_work_ends_when_the_lock_is_lost(cluster, start):
     with start("holder") as holder:
         holder.lines(1)
         ask_cluster(cluster, "delete", "--prefix=locks/printer/")
-        assert holder.wait() == 1
+        assert holder.wait() == os.EX_TEMPFAIL

@@ -10,7 +10,7 @@ from lib.ctl import ctl
 from lib.locks import Program
 from lib.waiting import BUILD, LIMIT, wait_until
 
-HOLDER = BUILD / "tests/cluster/programs/blocking-holder"
+HOLDER = BUILD / "tests/lib/programs/blocking-holder"
 TTL = 6
 
 

@@ -148,14 +148,16 @@ def test_a_released_package_runs_its_guide_on_this_library(make_cluster, directo
     assert str((BUILD / "src/library/libraftkv.so.0").resolve()) in "".join(lines)
 
 
-@pytest.mark.parametrize("option, said", [("--bus=none", "1 passed"), ("--wrong", "Error: raftkvd has")])
-def test_the_fixture_of_the_guide_starts_a_node_or_fails(directory, option, said):
+@pytest.mark.parametrize("works, said", [(True, "1 passed"), (False, "--temporary has not started")])
+def test_the_fixture_of_the_guide_starts_a_node_or_fails(directory, works, said):
     [text] = blocks(section(GUIDE, "## Test your program"), "python")
-    (directory / "test_shop.py").write_text(text.replace("--bus=none", option))
-    variables = VARIABLES | {"PATH": f"{BUILD}/src/daemon:/usr/bin", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    result = run(sys.executable, "-m", "pytest", "--basetemp=temporary", cwd=directory, variables=variables)
+    (directory / "test_shop.py").write_text(text)
+    (directory / "raftkvd").symlink_to(BUILD / "src/daemon/raftkvd" if works else "/bin/false")
+    (temporary := directory / "temporary").mkdir()
+    variables = {"PATH": f"{directory}:/usr/bin", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "TMPDIR": temporary}
+    result = run(sys.executable, "-m", "pytest", cwd=directory, variables=VARIABLES | variables)
     assert said in result.stdout
-    assert run("pgrep", "-f", f"config={directory}/").stdout == ""
+    assert run("pgrep", "-f", f"{directory}/raftkvd").stdout == "" and not any(temporary.iterdir())
 
 
 def test_a_program_that_gevent_has_patched_is_told_so(raftkv, monkeypatch):

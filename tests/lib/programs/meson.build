@@ -18,6 +18,14 @@ executable(
   include_directories: include_directories('../../../src/library'),
 )
 
+# For test_blocking_holders.py.
+executable(
+  'blocking-holder',
+  'blocking_holder.c',
+  link_with: libraftkv,
+  include_directories: include_directories('../../../src/library'),
+)
+
 # For test_client_networks.py.
 executable(
   'library-resident',

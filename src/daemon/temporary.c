@@ -1,0 +1,71 @@
+#include "daemon/temporary.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/journal.h"
+#include "base/memory.h"
+#include "net/listen.h"
+#include "store/fs/files.h"
+
+/* Returns a free port, or a negative errno. The socket stays bound, so that the kernel gives the
+ * port to nobody else. It never listens, so the node can bind the same port with SO_REUSEADDR. */
+static int reserve_port(int *ret_socket) {
+    struct sockaddr_storage storage = {.ss_family = AF_INET};
+    struct sockaddr_in *address = (struct sockaddr_in *)&storage;
+    socklen_t size = sizeof storage;
+    int r;
+
+    address->sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    *ret_socket = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    r = *ret_socket < 0 ? -errno : listen_bind_socket(*ret_socket, &storage);
+    if (r < 0)
+        return r;
+    if (getsockname(*ret_socket, (struct sockaddr *)&storage, &size) < 0)
+        return -errno;
+    return ntohs(address->sin_port);
+}
+
+int temporary_create(struct temporary *temporary, struct failure *failure) {
+    const char *variable = getenv("TMPDIR"), *parent = variable && *variable ? variable : "/tmp";
+    _cleanup_free_ char *pattern = xasprintf("%s/raftkv-XXXXXX", parent), *text = NULL;
+    const int clients = reserve_port(&temporary->clients), peers = reserve_port(&temporary->peers);
+    int r;
+
+    if (clients < 0 || peers < 0)
+        return failure_set(failure, ERROR_UNAVAILABLE, "Cannot find a free port on 127.0.0.1: %s.",
+                           strerror(clients < 0 ? -clients : -peers));
+    if (!mkdtemp(pattern) || !(temporary->directory = realpath(pattern, NULL)))
+        return failure_set(failure, ERROR_UNAVAILABLE,
+                           "Cannot create a directory in %.200s: %s. Set $TMPDIR to another place.",
+                           parent, strerror(errno));
+    temporary->file = xasprintf("%s/node.conf", temporary->directory);
+    temporary->data = xasprintf("%s/data", temporary->directory);
+    text = xasprintf("[Node]\nDataDirectory=\"%s\"\nListenClients=127.0.0.1:%d\n"
+                     "ListenPeers=127.0.0.1:%d\nBootstrap=yes\nBootstrapWaitSec=0\n",
+                     temporary->data, clients, peers);
+    r = file_save(temporary->file, text_bytes(text), &(struct file_options){.mode = 0600});
+    if (r < 0)
+        return failure_set(failure, ERROR_UNAVAILABLE, "Cannot write %.200s: %s.", temporary->file,
+                           strerror(-r));
+    return 0;
+}
+
+void temporary_remove(struct temporary *temporary) {
+    int r = temporary->directory ? store_remove_tree(temporary->directory) : 0;
+
+    if (r < 0)
+        journal(LOG_WARNING, "Cannot remove %s: %s.", temporary->directory, strerror(-r));
+    if (temporary->clients >= 0)
+        close(temporary->clients);
+    if (temporary->peers >= 0)
+        close(temporary->peers);
+    free(temporary->directory);
+    free(temporary->file);
+    free(temporary->data);
+}

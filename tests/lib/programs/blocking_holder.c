@@ -1,0 +1,62 @@
+/* Takes "locks/job" without a callback, prints the ID of the process that works, and works until
+ * SIGUSR1. It then prints "held" or "not held".
+ *
+ * Usage: blocking-holder TTL_SECONDS works|forks|polls|loops */
+#include <poll.h>
+#include <raftkv.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { STEP_MS = 20 };
+
+static volatile sig_atomic_t is_done;
+
+static void finish(int number) {
+    (void)number;
+    is_done = 1;
+}
+
+/* The parent leaves the client to the child, as a daemon does, and only waits for it. */
+static void continue_in_child(struct raftkv_client *client) {
+    int status = 1;
+
+    if (fork() == 0) {
+        raftkv_client_process(client);
+        return;
+    }
+    wait(&status);
+    _exit(status != 0);
+}
+
+int main(int argc, char **argv) {
+    struct raftkv_client *client;
+    struct raftkv_session *session;
+    struct raftkv_lock *lock;
+
+    if (argc != 3 || raftkv_client_new(&client, NULL) < 0)
+        return 2;
+    session = raftkv_session_new(client, 1000 * strtoul(argv[1], NULL, 10), NULL, NULL);
+    lock = raftkv_lock_new(session, "locks/job", raftkv_text(""), NULL, NULL);
+    if (raftkv_lock_wait(lock, -1) != 0)
+        return 1;
+    if (strcmp(argv[2], "forks") == 0)
+        continue_in_child(client);
+    signal(SIGUSR1, finish);
+    dprintf(STDOUT_FILENO, "%d\n", (int)getpid());
+    while (!is_done) {
+        if (strcmp(argv[2], "loops") == 0)
+            raftkv_client_wait(client, STEP_MS);
+        else
+            poll(NULL, 0, STEP_MS);
+        if (strcmp(argv[2], "polls") == 0)
+            raftkv_lock_get_state(lock);
+    }
+    dprintf(STDOUT_FILENO, "%s\n",
+            raftkv_lock_get_state(lock) == RAFTKV_LOCK_HELD ? "held" : "not held");
+    raftkv_client_free(client);
+    return 0;
+}
