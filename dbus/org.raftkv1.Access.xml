@@ -23,6 +23,7 @@
     <!--
         SetRole:
         @role: name (s): 1 to 64 letters, digits and the characters . _ - @ +; administer (b): allow everything;
+            inspect (b): allow reading everything, including backups;
             permissions (aa{sv}): up to 64 permissions, each with read (b), write (b) and range (a{sv}, as for
             DeleteRange; all keys if omitted)
         @options: none are defined

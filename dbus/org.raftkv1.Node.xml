@@ -38,7 +38,8 @@
         GetStatusWithOptions:
         @options: cluster (b): also query the other members
         @results: self (a{sv}): the status of this node; protocol (u): its protocol version; members (aa{sv}): with
-            "cluster", the status of each member; health (a{sv}): with "cluster", the results of GetHealth, and warnings (as)
+            "cluster", the status of each member; health (a{sv}): with "cluster", the results of GetHealth,
+            warnings (as), and slowness (s), which says why writes are slow if they are
 
         Returns the same status as over TCP. Each status has an entry for every field of MemberStatus in raftkv.proto, so
         later versions may add entries. Alarms are (ss): name and message. It has the limits of GetStatus.

@@ -400,11 +400,11 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 *AllowPlain*=
 	Without TLS, a node serves only its own machine, and there only root, its own account, and users who log in. It refuses to
 	start if its client, peer or etcd port would listen beyond loopback. To learn who owns a connection, it needs AF\_NETLINK and
-	the kernel module tcp\_diag.
+	the kernel module tcp\_diag. Default: no.
 
 	If _yes_, those rules do not apply: anyone who can reach the peer port can pose as a member, and gain full access. A node with
 	a certificate then also accepts and makes unencrypted connections, so that a running cluster can move to TLS. The node logs a
-	warning at each start if it listens beyond loopback, and *raftkvctl status* reports it. Default: _no_.
+	warning at each start if it listens beyond loopback, and *raftkvctl status* reports it.
 
 *Required*=
 	If _yes_, a node without a certificate refuses to start even on loopback. Default: _no_.

@@ -886,7 +886,8 @@ Access control is off until the first role is created. After that, a request mus
 
 *role* _ACTION_ [_ARGUMENT_...]
 	Manages roles. A role is a set of permissions. *read:*_PREFIX_, *write:*_PREFIX_ and *read-write:*_PREFIX_ apply to the keys
-	that start with _PREFIX_, or to all keys if it is empty; there are no wildcards. *administer* gives full access to keys, members, users and roles.
+	that start with _PREFIX_, or to all keys if it is empty; there are no wildcards. *inspect* allows reading everything, and no change: all
+	keys, *backup*, *archive*, *clients*, *verify* and the list of leases. *administer* gives full access to keys, members, users and roles.
 
 	A change that would leave no administrator fails with CompareFailed. So create the first administrator, with a password,
 	before you create that user's role. The actions are:
@@ -1038,6 +1039,10 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 	respond. The members follow, sorted by name and with their versions. If that table is wider than the terminal, each member
 	gets a paragraph instead.
 
+	On a terminal, two lines show the median of each member's last five syncs of its log, and its round trip from the leader. In JSON,
+	these are _sync\_microseconds_ and _round\_trip\_microseconds_. If they make a write take 100 ms or more, a sentence names the
+	disks and lines that decide that. In a pipe it goes to standard error, and in JSON it is _slowness_ in _health_.
+
 	A member with _Leadership=avoid_ is named below the table on a terminal, and has _"avoids\_leadership": true_ in
 	JSON.
 
@@ -1047,7 +1052,7 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 
 	In JSON, the object _health_ has _state_, _tolerated\_failures_ (how many voters may fail) and _problems_. The state is
 	_healthy_, _degraded_, _unavailable_ (writes fail) or _unknown_ (the node is not a current member, or too few members have
-	answered it). Finished repairs, the alarm _quota-near_ and differing shared settings are listed as _warnings_, and do not change
+	answered it). Finished repairs, the alarm _quota-near_, differing shared settings and a stuck turn to reboot are listed as _warnings_, and do not change
 	the state. In a pipe, the problems go to standard error if the state is unavailable or unknown. The exit status is still 0.
 	*status* also warns about members that other machines can reach without TLS; in JSON they have _"unprotected": true_.
 
@@ -1171,7 +1176,8 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 *usage* [_PREFIX_]
 	Shows how much space the keys below _PREFIX_ and their history take, like *du*(1). Keys form a group if they are equal up to the
 	first separator after _PREFIX_. A key without such a separator is a group of its own. The output has the largest groups and the
-	total. Sizes are those of keys and values, not of files. Without *--timeout*=, the scan may take an hour.
+	total. Sizes are those of keys and values, not of files. Whoever may read _PREFIX_ may run this, which is also the way to list
+	one level of keys. Without *--timeout*=, the scan may take an hour.
 
 	The JSON output has _groups_, _total_, _omitted_ and _revision_. A group has _prefix_, _keys_, _bytes_, _history\_versions_ and
 	_history\_bytes_.
@@ -1226,7 +1232,7 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 
 *clients*
 	Lists the node's TCP, etcd and D-Bus connections, and then the load that each user puts on the whole cluster. In both lists, the
-	user with the highest cost, which is an estimate of the nodes' work, comes first. Only administrators may run this command. The
+	user with the highest cost, which is an estimate of the nodes' work, comes first. This command needs the permission *inspect*. The
 	request rate of a connection covers the last 5 to 10 seconds. A lease counts for the connection that last created or renewed it.
 	The JSON output has _total_ and _clients_, each with _interface_, _address_, _user_, _connected_ms_, _requests_,
 	_requests_per_minute_, _received_bytes_, _sent_bytes_, _watches_ and _leases_.
@@ -1312,8 +1318,8 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 	restore its snapshot instead.
 
 	Keys, values and leases above raftkv's limits are listed, and the command fails with _TooLarge_. If etcd compacts the
-	revision, the copy starts again, for five attempts in all. The timeout applies to each request. The options
-	*--cacert*=, *--cert*= and *--key*= are for etcd's TLS; their environment variables are ignored.
+	revision, the copy starts again, for five attempts in all. The timeout applies to each request. The
+	options *--cacert*=, *--cert*= and *--key*= are for etcd's TLS; their environment variables are ignored.
 
 	The JSON output has _cluster\_id_, _revision_, _keys_, _bytes_, _size_, _leases_, _expired\_leases_, _latest\_revision_ and
 	_written\_meanwhile_.

@@ -50,6 +50,9 @@ starting. The unit and the boot then wait until you stop those nodes.
 *systemctl restart raftkv-restart@NAME* checks and restarts a running node, and returns when the node is back. With three or more voters,
 it first waits until all other voters are well and no other member restarts. Upgrades use this unit; see _reference/packages.md_.
 
+*systemctl start raftkv-reboot* reboots the machine by the same rules, and _raftkv-reboot.path_ does so whenever a package asks for a
+reboot. See _guide/reboots.md_.
+
 *systemctl clean --what=state raftkv@NAME* deletes that node's data directory. No *systemctl clean* deletes anything in _/etc/raftkv_.
 
 When started as root, *raftkvd* switches to the owner of the data directory before it writes anything. If the directory

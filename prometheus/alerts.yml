@@ -393,6 +393,16 @@ groups:
             Read "journalctl -u raftkv-archive@NAME" for the cause. Fix it while the cluster's history still has
             the missing changes; otherwise the archive gets a gap.
 
+      - alert: RaftkvTurnStuck
+        expr: max by (job, holder) (raftkv_turn_stuck) == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.holder }} has had the turn to restart or reboot for over an hour'
+          description: >-
+            No other member is restarted or rebooted meanwhile. Bring that machine back. If it is gone, or is not
+            restarting any more, run "raftkvctl delete reboot/turn".
+
       - alert: RaftkvUserAtLimit
         expr: increase(raftkv_user_limit_refusals_total[5m]) > 0
         labels:

@@ -1,1 +1,1 @@
-install_data('alerts.yml', install_dir: get_option('datadir') / 'raftkv/prometheus')
+install_data('alerts.yml', 'dashboard.json', install_dir: get_option('datadir') / 'raftkv/prometheus')

@@ -10,12 +10,23 @@
 #include "base/released_phrases.h"
 #include "proto/unpack.h"
 
+#define HEALTH_TURN_IS_STUCK "restarts and reboots wait for their turn: "
+
 /*
  * Computes the cluster's health from the response to a status request that had `cluster` set. A
  * member counts as behind unless it has applied both `min_index` and the highest due_index among
  * the members that follow the leader. Free the result with raftkv__v1__health__free_unpacked().
  */
 Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint64_t min_index);
+/* How the voters stand, from the view of the member that has answered. A sound member follows the
+ * leader, is not behind, and has no alarm that keeps the cluster from relying on it. */
+struct health_of_voters {
+    unsigned count;
+    bool self_is_sound;
+    bool self_is_linked;  /* in both directions, with each sound voter */
+    bool others_are_well; /* all other voters are sound, and linked with each other */
+};
+struct health_of_voters health_judge_voters(const Raftkv__V1__StatusResponse *status);
 /* Returns the number of shared settings in which the members differ, plus 1 if their CRLs do. */
 size_t health_count_differences(const Raftkv__V1__StatusResponse *status);
 /* Returns the state "unknown", for a node that is not a current member. The problem in the result

@@ -27,7 +27,7 @@ lib_proto_generated = static_library(
 
 lib_proto = static_library(
   'proto',
-  ['access_list.c', 'copy.c', 'decode.c', 'encode.c', 'health.c', 'requests.c', 'transactions.c', 'unpack.c', 'user_certificates.c', 'versions.c', proto_generated[1], proto_generated[3], proto_generated[5], proto_generated[7]],
+  ['access_list.c', 'copy.c', 'decode.c', 'encode.c', 'health.c', 'slowness.c', 'requests.c', 'transactions.c', 'unpack.c', 'user_certificates.c', 'versions.c', proto_generated[1], proto_generated[3], proto_generated[5], proto_generated[7]],
   dependencies: libprotobuf_c,
   include_directories: [includes, include_directories('.')],
 )

@@ -164,7 +164,9 @@ def build(name: str, *targets: str) -> Path:
 def build_selected(name: str, is_needed: Callable[[dict], bool]) -> Path:
     """Builds the product, and the targets that `is_needed` selects from meson's descriptions."""
     directory = build(name, "build.ninja")
-    targets = [each for each in unrun.introspect(directory, "targets") if each["installed"] or is_needed(each)]
+    targets = [
+        each for each in unrun.introspect(directory, "targets") if each["installed"] or is_needed(each)
+    ]
     return build(name, *(os.path.relpath(target["filename"][0], directory) for target in targets))
 
 

@@ -90,8 +90,10 @@ def clang_tidy(sources: list[str], headers: list[str], build: Path) -> str:
 
 
 def lint(build: Path, only: Container[str] | None = None) -> dict[str, str | None]:
-    """Runs the linters on all files, or only on the given ones. Maps each tool that has a file to check to its
-    complaints, or to None if the tool is missing. The directory `build` says how each C file is compiled."""
+    """Runs the linters on all files, or only on the given ones. Maps each tool that has a file to check to
+    its complaints, or to None if the tool is missing. `build` says how each C file is compiled.
+    """
+
     every = new_files()
     files = {kind: [name for name in names if only is None or name in only] for kind, names in every.items()}
     programs = [name for name in files["py"] if not name.startswith(("tests/", "python/"))]

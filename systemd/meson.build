@@ -60,6 +60,15 @@ foreach name, unit : {'raftkv-restart@.service': 'raftkv@%i.service', 'raftkv-et
     install_dir: unit_directory,
   )
 endforeach
+foreach name : ['raftkv-reboot.service', 'raftkv-release-turn@.service']
+  configure_file(
+    input: name + '.in',
+    output: name,
+    configuration: {'LIBEXECDIR': get_option('prefix') / get_option('libexecdir')},
+    install_dir: unit_directory,
+  )
+endforeach
+install_data('raftkv-reboot.path', install_dir: unit_directory)
 install_data('needrestart.conf', 'needrestart-nodes.conf',
   rename: ['raftkv.conf', 'raftkv-turns.conf'],
   install_dir: get_option('sysconfdir') / 'needrestart/conf.d')

@@ -13,7 +13,10 @@ LISTED = {
     "a rehearsal is separate": ("init --rehearse", r"\[original-running\]"),
     "a rehearsal is deleted": ("leave --name=test", r"\[rehearsal\]"),
     "keep old members off": (f"recover|{RESTORE}", "Old members that are off must stay off"),
-    "repeat revocations": (RESTORE, "Later removals of users, changes of passwords and roles, and revocations"),
+    "repeat revocations": (
+        RESTORE,
+        "Later removals of users, changes of passwords and roles, and revocations",
+    ),
     "invite again": ("certificate rotate --stolen", r"\[locked-out\]"),
 }
 

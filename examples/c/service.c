@@ -64,7 +64,8 @@ static int run(struct raftkv_client *client, const char *name, const char *addre
     int r;
 
     raftkv_client_set_wait_for_nodes(client, 1);
-    settings = raftkv_mirror_new_stale(client, raftkv_prefix("shop/settings/"), on_setting, &settings);
+    settings =
+        raftkv_mirror_new_stale(client, raftkv_prefix("shop/settings/"), on_setting, &settings);
     snprintf(key, sizeof key, "shop/servers/%s", name);
     raftkv_registration_new(client, raftkv_text(key), raftkv_text(address), TTL_MS, on_registration,
                             NULL);
@@ -78,7 +79,8 @@ static int run(struct raftkv_client *client, const char *name, const char *addre
     if (r >= 0)
         r = sd_event_add_signal(loop, NULL, SIGTERM, NULL, NULL);
     if (r >= 0)
-        r = sd_event_add_io(loop, NULL, raftkv_client_descriptor(client), EPOLLIN, on_readable, client);
+        r = sd_event_add_io(loop, NULL, raftkv_client_descriptor(client), EPOLLIN, on_readable,
+                            client);
     if (r >= 0)
         r = sd_event_loop(loop);
     if (r < 0)

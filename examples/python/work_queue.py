@@ -22,7 +22,9 @@ def add(store: raftkv.Client, text: str) -> None:
     store.put(f"{JOBS}{time.time_ns():020}-{uuid.uuid4().hex}", text)
 
 
-def try_job(store: raftkv.Client, lease: raftkv.Lease, job: raftkv.Item, handle: Callable[[str], None]) -> None:
+def try_job(
+    store: raftkv.Client, lease: raftkv.Lease, job: raftkv.Item, handle: Callable[[str], None]
+) -> None:
     claim = CLAIMS + job.key.removeprefix(JOBS)
     is_free = [raftkv.Exists(job.key), raftkv.Missing(claim)]
     # A condition that fails in a write costs an entry in the log, and a read does not.

@@ -130,7 +130,12 @@ class Pages:
     """Reads the keys with a prefix page by page, at the revision of the first page."""
 
     def __init__(self, driver: Driver, prefix: Data, limit: int | None, view: View, keys_only: bool) -> None:
-        self.driver, self.prefix, self.view, self.keys_only = driver, encode(prefix, "prefix"), view, keys_only
+        self.driver, self.prefix, self.view, self.keys_only = (
+            driver,
+            encode(prefix, "prefix"),
+            view,
+            keys_only,
+        )
         self.left = sys.maxsize if limit is None else unsigned(limit, "limit", 1)
         self.continuation = b""
 

@@ -28,8 +28,8 @@ class Client:
     The arguments are those of raftkvctl's options, and their defaults come from its variables and files; see
     raftkv-client.conf(5). `timeout` limits each request with its retries. All times are in seconds.
 
-    With `wait_for_nodes`, a program can start before its cluster: requests wait until their timeout if no node
-    can be reached, and watches, mirrors, registrations, leases and locks wait without a limit.
+    With `wait_for_nodes`, a program can start before its cluster: requests wait until their timeout if no
+    node can be reached, and watches, mirrors, registrations, leases and locks wait without a limit.
     """
 
     def __init__(
@@ -109,8 +109,8 @@ class Client:
         """Returns the revision of the write. Raises CompareFailed unless all conditions hold.
 
         With `ttl`, the key expires after that time unless it is put again, whether or not the program still
-        runs. With `lease`, it is deleted when that lease ends. Otherwise the key becomes permanent, even if it
-        was registered; see Registration.set().
+        runs. With `lease`, it is deleted when that lease ends. Otherwise the key becomes permanent, even if
+        it was registered; see Registration.set().
         """
         return finish(_calls.put(self._driver, key, value, ttl, lease, only_if))
 
@@ -159,7 +159,9 @@ class Client:
     def mirror(self, prefix: Data, *, stale: bool = False) -> Mirror:
         """Reads the keys with the prefix into memory, and keeps them current. With `stale`, the first copy is
         the node's own data, however old."""
-        return Mirror(self, finish(MirrorHandle(self._driver, prefix, stale).load(self._driver.start_seconds)))
+        return Mirror(
+            self, finish(MirrorHandle(self._driver, prefix, stale).load(self._driver.start_seconds))
+        )
 
     def lease(self, *, ttl: float = TTL) -> Lease:
         """Creates a lease for any number of keys. It expires `ttl` after the program dies or is cut off."""

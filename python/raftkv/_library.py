@@ -128,7 +128,7 @@ FUNCTIONS: dict[str, list[Any]] = {
     "raftkv_answer_conditions_held": [c_int, c_void_p],
     "raftkv_answer_count": [c_uint64, c_void_p],
     "raftkv_answer_continuation": [Bytes, c_void_p],
-    "raftkv_session_new": [c_void_p, c_void_p, c_uint64, StateCallback, c_void_p],
+    "raftkv_session_new": [c_void_p, c_void_p, c_uint64, StateCallback, py_object],
     "raftkv_session_free": [c_void_p, c_void_p],
     "raftkv_session_failure": [POINTER(Failure), c_void_p],
     "raftkv_session_get_state": [c_int, c_void_p],

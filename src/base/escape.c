@@ -74,8 +74,12 @@ static char *escape_bytes(const uint8_t *data, size_t size, bool within_quotes) 
         } else {
             /* Escape every byte of a multibyte control character, or the next iteration would start
              * in its middle. */
-            for (size_t n = length > 0 ? length : 1; n > 0; n--)
-                end += sprintf(end, "\\x%02x", data[i++]);
+            for (size_t n = length > 0 ? length : 1; n > 0; n--, i++) {
+                static const char digits[] = "0123456789abcdef";
+
+                end = mempcpy(end, (char[]){'\\', 'x', digits[data[i] >> 4], digits[data[i] & 15]},
+                              4);
+            }
         }
     }
     *end = 0;

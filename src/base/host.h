@@ -163,6 +163,8 @@ struct host {
     size_t (*backlog)(struct host *host, uint64_t member_id);
     /* Whether the link to that member is up. */
     bool (*linked)(struct host *host, uint64_t member_id);
+    /* The link's round-trip time in microseconds, or 0 if it is not known. May be NULL. */
+    uint64_t (*round_trip)(struct host *host, uint64_t member_id);
     /* A number that changes with each new connection to that member, and when a bulk message is
      * dropped. While it stays the same, what was sent is still on its way or has arrived. */
     uint64_t (*link_epoch)(struct host *host, uint64_t member_id);

@@ -119,8 +119,10 @@ bool point_parse(const char *text, int64_t now, struct point *ret) {
 char *point_explain(const char *text, int64_t now) {
     const char *problem = NULL;
     int64_t time = parse_time(text, now, &problem);
-    _cleanup_free_ char *doubt =
-        time <= 0 && (*text == '-' || strcasestr(text, " ago")) ? time_span_doubt(text) : NULL;
+    const char *ago = strcasestr(text, " ago");
+    _cleanup_free_ char *span =
+        xasprintf("%.*s", (int)(ago ? (size_t)(ago - text) : strlen(text)), text);
+    _cleanup_free_ char *doubt = time <= 0 && (*text == '-' || ago) ? time_span_doubt(span) : NULL;
 
     problem = problem ?: doubt;
     if (problem)

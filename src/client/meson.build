@@ -189,6 +189,7 @@ lib_client = static_library(
     'write/exclusions.c',
     'write/import.c',
     'write/interruption.c',
+    'write/known_leases.c',
     'write/lock_keys.c',
     'write/markers.c',
     'write/plan_run.c',

@@ -111,6 +111,7 @@ static int help(void) {
           "  3   the node was removed from the cluster; raftkv@.service does not restart it\n"
           "  4   the node runs on an outdated copy or a second cluster; raftkv@.service does not "
           "restart it\n"
+          "  7   --salvage= or --restore= has finished, but has left out what its output names\n"
           "  78  invalid configuration\n",
           stdout);
     return EXIT_SUCCESS;

@@ -343,7 +343,6 @@ static void turn_check(uv_check_t *handle) {
 
 /* ---- status ---- */
 
-/* systemd/raftkv-try-restart waits while a node is "without a leader". */
 static void describe(void *data, char *text, size_t size) {
     struct daemon *daemon = data;
     Raftkv__V1__MemberStatus *status = service_local_status(node_service(daemon->node));

@@ -52,6 +52,7 @@ void configure_service(struct service *service, const struct options *options) {
     service_set_slow_threshold(service, options->slow_request);
     service_set_verify_interval(service, options->verify_interval);
     service_set_logged_prefixes(service, options->log_writes);
+    service_watch_turn(service);
     shared_options_format(options, shared);
     service_set_shared_settings(service, shared);
 }

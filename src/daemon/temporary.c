@@ -16,19 +16,18 @@
 /* Returns a free port, or a negative errno. The socket stays bound, so that the kernel gives the
  * port to nobody else. It never listens, so the node can bind the same port with SO_REUSEADDR. */
 static int reserve_port(int *ret_socket) {
-    struct sockaddr_storage storage = {.ss_family = AF_INET};
-    struct sockaddr_in *address = (struct sockaddr_in *)&storage;
-    socklen_t size = sizeof storage;
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct sockaddr_storage storage = {0};
     int r;
 
-    address->sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    memcpy(&storage, &address, sizeof address);
     *ret_socket = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     r = *ret_socket < 0 ? -errno : listen_bind_socket(*ret_socket, &storage);
     if (r < 0)
         return r;
-    if (getsockname(*ret_socket, (struct sockaddr *)&storage, &size) < 0)
+    if (getsockname(*ret_socket, (struct sockaddr *)&address, &(socklen_t){sizeof address}) < 0)
         return -errno;
-    return ntohs(address->sin_port);
+    return ntohs(address.sin_port);
 }
 
 int temporary_create(struct temporary *temporary, struct failure *failure) {

@@ -161,6 +161,7 @@ static uint32_t protocol_of(const Raftkv__V1__Command *command) {
         return PROTOCOL_V6;
     switch (command->body_case) {
     case RAFTKV__V1__COMMAND__BODY_SET_ROLE:
+        return command->set_role->inspect ? PROTOCOL_V10 : PROTOCOL_V3;
     case RAFTKV__V1__COMMAND__BODY_REMOVE_ROLE:
     case RAFTKV__V1__COMMAND__BODY_REMOVE_USER:
         return PROTOCOL_V3;

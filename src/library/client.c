@@ -133,6 +133,9 @@ static void on_turned(struct loop *loop) {
 /* ---- lifetime ---- */
 
 int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) {
+    static const struct inner_clients inner = {client_new_for_renewals, raftkv_client_descriptor,
+                                               raftkv_client_process, raftkv_client_wait,
+                                               raftkv_client_free};
     struct raftkv_client *client = xcalloc(1, sizeof *client);
     int r = endpoints_init(client, endpoints);
 
@@ -143,6 +146,7 @@ int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) {
         free(client);
         return r;
     }
+    client->inner = &inner;
     client->process = getpid();
     client->loop.expect = on_expected;
     client->loop.woken = on_woken;

@@ -309,7 +309,8 @@ static void take_response(struct connection *connection, const uint8_t *data, si
         replaced_learn(connection, response);
     call = find(connection, response->id);
     if (call)
-        note_answer(connection, call, data + size == connection->input.data + connection->input.size);
+        note_answer(connection, call,
+                    data + size == connection->input.data + connection->input.size);
     if (call ? call_answered(call, response) : take_late(connection, response))
         return;
     if (call)

@@ -151,13 +151,14 @@ static bool look_after_all(struct keeper *keeper) {
 
 static void *run(void *data) {
     struct keeper *keeper = data;
-    struct pollfd entries[] = {{.fd = raftkv_client_descriptor(keeper->client), .events = POLLIN},
-                               {.fd = keeper->wakes_thread, .events = POLLIN}};
+    struct pollfd entries[] = {
+        {.fd = keeper->client->inner->descriptor(keeper->client), .events = POLLIN},
+        {.fd = keeper->wakes_thread, .events = POLLIN}};
 
     while (look_after_all(keeper)) {
         poll(entries, 2, -1);
         eventfd_read(keeper->wakes_thread, &(eventfd_t){0});
-        raftkv_client_process(keeper->client);
+        keeper->client->inner->process(keeper->client);
     }
     return NULL;
 }
@@ -170,7 +171,8 @@ static void on_woken(struct source *source, uint32_t events) {
 }
 
 static void deinit(struct keeper *keeper, struct raftkv_client *client) {
-    raftkv_client_free(keeper->client);
+    if (keeper->client)
+        keeper->client->inner->free(keeper->client);
     loop_close(&client->loop, &keeper->wakes_program);
     if (keeper->wakes_thread >= 0)
         close(keeper->wakes_thread);
@@ -194,8 +196,8 @@ static int start(struct raftkv_client *client) {
         r = -errno;
     else
         r = loop_add(&client->loop, &keeper->wakes_program, EPOLLIN)
-                ?: client_new_for_renewals(&keeper->client, client);
-    if (r == 0) {
+                ?: client->inner->create(&keeper->client, client);
+    if (keeper->client) {
         keeper->client->follow_members = client->follow_members;
         r = thread_start(&keeper->thread, run, keeper);
     }

@@ -5,7 +5,7 @@
 enum {
     ROUND_TRIP_GOOD_MS = 300, /* the library's fixed deadlines allow for this much */
     ROUND_TRIP_MAX_MS = 5000,
-    RECEIPT_MS = 2000,    /* an upload counts as moving for at least this long after a receipt */
+    RECEIPT_MS = 2000, /* an upload counts as moving for at least this long after a receipt */
     GAP_MAX_MS = 30000,
     HELD_UP_MS = 1000,
 };

@@ -1,7 +1,8 @@
 /*
  * library: libraftkv, the C client library. raftkv.h is its public interface; raftkvctl and
  * raftkv-bench also link internal functions (internal.h). It prints and ends the process only when
- * out of memory, and as keeper.h says. It has no state outside its clients. May use base, config, proto and tls.
+ * out of memory, and as keeper.h says. It has no state outside its clients. May use base, config,
+ * proto and tls.
  *
  * loop: an epoll set that includes a timer. The program thus polls only one descriptor for both I/O
  * and timeouts.

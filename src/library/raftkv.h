@@ -509,7 +509,8 @@ typedef void (*raftkv_registration_callback)(void *data, struct raftkv_registrat
  * Puts a key with a lease of its own, and keeps it there as long as the program processes the
  * client's events. If the lease expires or the key is deleted, the key is put again. Any error in
  * the first attempt makes the registration fail. After the first attempt, or with
- * raftkv_client_set_wait_for_nodes(), temporary errors are retried, and only other errors make the registration fail. `callback` may be NULL.
+ * raftkv_client_set_wait_for_nodes(), temporary errors are retried, and only other errors make the
+ * registration fail. `callback` may be NULL.
  */
 struct raftkv_registration *raftkv_registration_new(struct raftkv_client *client,
                                                     struct raftkv_bytes key,

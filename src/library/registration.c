@@ -25,8 +25,8 @@ struct raftkv_registration {
     bool is_put;                 /* the key has been put in the current session */
     /* Temporary errors are retried: the key has been put before, or the client waits for nodes. */
     bool persists;
-    bool is_putting;             /* `call` is the put */
-    bool needs_put;              /* no put of the latest value is in flight or has succeeded */
+    bool is_putting; /* `call` is the put */
+    bool needs_put;  /* no put of the latest value is in flight or has succeeded */
     /* A put may have taken effect since the registration was last current. */
     bool is_in_doubt;
     bool told_active, told_current;

@@ -19,9 +19,10 @@ static bool has_room(struct raftkv_request *request, size_t size) {
     request->size += MIN(size, SIZE_MAX - request->size);
     if (request->size > REQUEST_SIZE_MAX && !request->wrong) {
         request->wrong = xcalloc(1, sizeof *request->wrong);
-        failure_set(request->wrong, ERROR_TOO_LARGE,
-                    "The request has at least %zu bytes; at most %d are allowed, and %d in a value.",
-                    request->size, REQUEST_SIZE_MAX, VALUE_SIZE_MAX);
+        failure_set(
+            request->wrong, ERROR_TOO_LARGE,
+            "The request has at least %zu bytes; at most %d are allowed, and %d in a value.",
+            request->size, REQUEST_SIZE_MAX, VALUE_SIZE_MAX);
     }
     return request->size <= REQUEST_SIZE_MAX;
 }

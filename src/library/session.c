@@ -32,7 +32,7 @@ struct raftkv_session {
      * thread, and keeper.c renews the lease in one. */
     _Atomic enum raftkv_session_state state;
     enum raftkv_session_state told;
-    _Atomic uint64_t confirmed_at; /* when the last successful grant or renewal was sent */
+    _Atomic uint64_t confirmed_at;     /* when the last successful grant or renewal was sent */
     struct raftkv_pending *spare_call; /* the renewal in flight through the spare client */
     uint64_t renew_at, spare_at;       /* when each of the two clients renews next */
     uint64_t spare_started;            /* when the spare client was first asked for this renewal */
@@ -259,8 +259,7 @@ static bool is_confirmed(struct raftkv_session *session, const Raftkv__V1__Respo
                     "The session's lease was not renewed: it has a key that you may not write, or "
                     "belongs to another user.");
     else
-        failure_set(&ended, ERROR_SESSION_ENDED, 
-                    LEASE_HAS_ENDED);
+        failure_set(&ended, ERROR_SESSION_ENDED, LEASE_HAS_ENDED);
     end(session, &ended);
     return false;
 }
@@ -295,7 +294,8 @@ static void take_late_renewed(struct late_answer *late, struct connection *conne
     struct raftkv_session *session = container_of(late, struct raftkv_session, late);
 
     (void)connection;
-    if (!response->error && response_fits(RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, false, response) &&
+    if (!response->error &&
+        response_fits(RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, false, response) &&
         is_confirmed(session, response))
         note_renewed(session, late->sent_at);
     response_release(response);
@@ -361,8 +361,8 @@ static void take_granted(void *data, Raftkv__V1__Response **response,
  * grow. */
 static void on_renewal_sending(struct raftkv_pending *call) {
     if (call->tries <= 1)
-        call_set_deadline(call, loop_now() + renewal_timeout(call->receiver.data) +
-                                    call_allowance(call));
+        call_set_deadline(call,
+                          loop_now() + renewal_timeout(call->receiver.data) + call_allowance(call));
 }
 
 static struct raftkv_pending *renew(struct raftkv_session *session, struct raftkv_client *through,
@@ -463,6 +463,11 @@ static void check_time(struct raftkv_session *session, uint64_t now) {
         return;
     if (is_due(session, certain_until(session), now))
         set_state(session, RAFTKV_SESSION_UNSURE);
+    /* A renewal that is nearly due goes with the others. Otherwise each of many sessions would
+     * cause a walk over all of them. */
+    if (session->renew_at == session->own_confirmed_at + renewal_interval(session) &&
+        session->renew_at <= now + renewal_interval(session) / 16)
+        session->renew_at = now;
     if (is_due(session, session->renew_at, now) && !session->call)
         session->call = renew(session, session->client, take_renewed);
     renew_through_spare(session, now);
@@ -542,7 +547,8 @@ static struct raftkv_session *create(struct raftkv_client *client, uint64_t ttl_
     return session;
 }
 
-struct raftkv_session *session_adopt(struct raftkv_client *client, const struct lease_terms *terms) {
+struct raftkv_session *session_adopt(struct raftkv_client *client,
+                                     const struct lease_terms *terms) {
     struct raftkv_session *session = create(client, terms->ttl_ms);
 
     session->is_adopted = true;

@@ -187,8 +187,7 @@ void watches_turn(struct raftkv_client *client, uint64_t now) {
 static bool is_node_behind(const struct raftkv_pending *call, const Raftkv__V1__Error *error) {
     return (int)error->code == ERROR_INVALID_ARGUMENT && call->give_up == GIVE_UP_AT_DEADLINE &&
            (!*error->leader_name ||
-            loop_now() - call->sent_at >=
-                REFUSED_AT_ONCE_MS + call_allowance(call));
+            loop_now() - call->sent_at >= REFUSED_AT_ONCE_MS + call_allowance(call));
 }
 
 static bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) {

@@ -27,6 +27,9 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
     GAUGE(DIFFERING_SETTINGS, NONE, NULL, "raftkv_differing_settings",
           "Shared settings in which the members differ; their CRLs count as one"),
     GAUGE(READY, NONE, NULL, "raftkv_ready", "1 if /readyz passes, otherwise 0"),
+    GAUGE(TURN_STUCK, NONE, NULL, "raftkv_turn_stuck",
+          "1 if a machine has had the turn to restart or reboot for over an hour, otherwise 0",
+          "holder"),
 
     /* ---- Leadership and replication ---- */
     GAUGE(RAFT_HAS_LEADER, NONE, "raft.has_leader", "raftkv_has_leader",
@@ -59,6 +62,8 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
           "Committed entries that the member lacks (leader only)", "peer"),
     GAUGE(RAFT_PEER_REACHABLE, NONE, "raft.peers.*.reachable", "raftkv_peer_reachable",
           "1 if this node is connected to the member, otherwise 0", "peer"),
+    GAUGE(RAFT_PEER_ROUND_TRIP, US, NULL, "raftkv_peer_round_trip_seconds",
+          "TCP's round-trip time to the member, while this node is connected to it", "peer"),
     COUNTER(RAFT_ELECTIONS, NONE, "raft.elections", "raftkv_elections_total",
             "Elections started by this node"),
     COUNTER(RAFT_ELECTIONS_WON, NONE, "raft.elections_won", "raftkv_elections_won_total",

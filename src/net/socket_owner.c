@@ -20,8 +20,8 @@ static void put_address(struct sockaddr_storage *address, __be32 host[static 4],
     if (address->ss_family == AF_INET6)
         memcpy(host, &((struct sockaddr_in6 *)address)->sin6_addr, sizeof(struct in6_addr));
     else
-        host[0] = ((struct sockaddr_in *)address)->sin_addr.s_addr;
-    *port = *port_of(address);
+        memcpy(host, &((struct sockaddr_in *)address)->sin_addr, sizeof(struct in_addr));
+    memcpy(port, port_of(address), sizeof *port);
 }
 
 /* Looks up the socket that is bound to `own` and connected to `peer`. If there is none, the kernel
@@ -120,8 +120,9 @@ const char *socket_owner_objection(enum socket_owner owner) {
         [SOCKET_OWNER_OTHER] = "the connection belongs to another account",
         [SOCKET_OWNER_REMOTE] = "the connection comes from another machine",
         [SOCKET_OWNER_GONE] = "the connection was closed before its owner was known",
-        [SOCKET_OWNER_UNKNOWN] = "the kernel does not tell who owns the connection (the node needs "
-                                 "AF_NETLINK and the module tcp_diag)",
+        [SOCKET_OWNER_UNKNOWN] =
+            ("the kernel does not tell who owns the connection (the node needs "
+             "AF_NETLINK and the module tcp_diag)"),
     };
 
     return objections[owner];

@@ -83,7 +83,7 @@ static uint32_t median_since_comparison(const struct member *member) {
     return median(member, member->sync_times.count - member->sync_times.compared);
 }
 
-uint64_t sync_times_usual(const struct member *member) {
+uint64_t member_sync_time(const struct member *member) {
     return median(member, USUAL_SAMPLES);
 }
 

@@ -112,6 +112,7 @@ lib_service = static_library(
     'monitor/leadership.c',
     'monitor/monitor.c',
     'monitor/slow_log.c',
+    'monitor/turn_age.c',
     'monitor/user_loads.c',
     'position.c',
     'service.c',

@@ -103,7 +103,7 @@ class Site(ExitStack):
             write(
                 member.etc / f"{member.name}.conf", "[Node]", f"InitialCluster={peers}",
                 "ListenClients=0.0.0.0:4711", f"AdvertiseClients={address}:4711",
-                f"ListenPeers={address}:4712",
+                f"ListenPeers={address}:4712", "[TLS]", "AllowPlain=yes",
             )  # fmt: skip
             member.launch(member.name)
 

@@ -28,13 +28,18 @@ def site():
     """Yields alice's page, and a client of the administrator."""
     bus, directory = Bus(), make_directory()
     on_bus = {"DBUS_SYSTEM_BUS_ADDRESS": bus.address}
-    polkit = start_child([POLKIT, "org.raftkv1.read-keys", "org.raftkv1.write-keys"], env=environment(**on_bus))
+    polkit = start_child(
+        [POLKIT, "org.raftkv1.read-keys", "org.raftkv1.write-keys"], env=environment(**on_bus)
+    )
     node = SystemNode(directory, "nodeA", bus, bootstrap=True)
     try:
         wait_until("polkit answers", lambda: bus.has_name("org.freedesktop.PolicyKit1"))
         node.start(**on_bus)
         with node.client() as admin, chromium(directory) as driver, cockpit_server.serve(bus) as url:
-            permissions = [dict(range=dict(prefix=prefix), read=True, write=True) for prefix in (b"app/", b"locks/report/")]
+            permissions = [
+                dict(range=dict(prefix=prefix), read=True, write=True)
+                for prefix in (b"app/", b"locks/report/")
+            ]
             admin.call("set_user", user=dict(name="admin", roles=["admin"]), password=TOKEN)
             admin.call("set_role", role=dict(name="admin", administer=True))
             admin.call("authenticate", user="admin", password=TOKEN)
@@ -58,10 +63,10 @@ def test_locks_are_found_by_prefix_or_name_and_other_keys_are_no_locks(site):
     for prefix in "locks/report/", "report":
         page.go("locks", prefix=prefix)
         page.lists("Locks and elections", "Holder", ["web-1"])
-    page.shows("Only administrators may list the leases")
+    page.shows("Listing the leases needs the permission inspect")
     page.go("locks", prefix="app/")
     page.shows("No locks were found")
-    page.go("lease", id=str(lease))
+    page.go("lease", id=str(admin.call("grant_lease", ttl_ms=600000).lease))
     page.shows("Permission denied")
 
 

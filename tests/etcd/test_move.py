@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from admin_client import ETCDCTL, etcdctl
+from etcd_client import error_of
 from documents import blocks, commands, form, section
 from lib.cluster import RAFTKVCTL, RAFTKVD, environment, free_port, run
 from lib.documented import raftkvd

@@ -167,7 +167,7 @@ def test_a_user_with_the_most_certificates_is_exported(place):
     certificates = [dict(invitation=number + 1, **fields) for number in range(1000)]
     stored = command.StoredUser(user=dict(name="fleet", certificates=certificates))
     write_backup(place, records=[*ADMINISTRATOR, DISABLED, shared(b"U", stored, name="fleet")])
-    export(place)
+    export(place, status=7)
     assert b"fleet" in (place / "etcd.db").read_bytes()
 
 
@@ -177,7 +177,7 @@ def test_an_unfinished_range_delete_counts_and_leases_expire(connect, place):
     records += [shared(b"L", command.StoredLease(ttl_ms=1000), 5)]
     records += [shared(b"L", command.StoredLease(ttl_ms=900001, user=4), 6)]
     write_backup(place, keys, records)
-    said = export(place)
+    said = export(place, status=7)
     assert "3 keys, 2 leases, 0 users" in said and "lose their owner: 1" in said
     assert revision_of_snapshot(place) == REVISION
     with restored(place) as server:
@@ -200,7 +200,7 @@ def test_users_keep_their_rights_but_not_their_passwords(connect, place):
         assert reason in export(place, "--root-password-file=-", input=password, status=1)
     assert os.listdir(place) == ["raftkv.backup"]
 
-    said = export(place, "--root-password-file=-", input="sécret\n")
+    said = export(place, "--root-password-file=-", input="sécret\n", status=7)
     for words in "3 users, 3 roles", "user shop cannot be converted", "Unix account", "renamed", "is added":
         assert words in said
     with restored(place) as server:
@@ -220,7 +220,7 @@ def test_users_keep_their_rights_but_not_their_passwords(connect, place):
 
 def test_authentication_that_is_off_stays_off(connect, place):
     write_backup(place, records=[*ADMINISTRATOR, DISABLED])
-    said = export(place)
+    said = export(place, status=7)
     assert "Authentication is off" in said and "user root cannot be converted" in said
     with restored(place) as server:
         assert connect(server).call("UserGet", name="root").roles == ["root", "x", "y", "z"]

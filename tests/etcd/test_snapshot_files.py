@@ -77,7 +77,7 @@ def old(tmp_path_factory):
 
 def test_keys_and_leases_are_restored(old, make_node, connect):
     node = make_node()
-    said = raftkvd(node, f"--restore={old.open}")
+    said = raftkvd(node, f"--restore={old.open}", status=7)
     assert "with 3 leases, 3 users and 3 roles. Authentication is off." in said and "may lack" not in said
     node.start()
     client = connect(node)
@@ -94,7 +94,7 @@ def test_keys_and_leases_are_restored(old, make_node, connect):
 
 def test_users_keep_their_passwords_and_rights(old, make_node, connect, directory):
     node = make_node()
-    said = raftkvd(node, f"--restore={old.closed}")
+    said = raftkvd(node, f"--restore={old.closed}", status=7)
     for loss in ('user "no good" is left out', 'role "bad role" is left out', "shop loses the role"):
         assert loss in said
     node.start()
@@ -129,7 +129,7 @@ def test_an_administrator_with_many_roles_and_no_password_stays_one(make_node, c
             client.call("UserGrantRole", user="root", role=role)
         client.close()
         etcdctl(server, "snapshot", "save", file)
-    assert raftkvd(node, f"--restore={file}").count("root loses the role") == 2
+    assert raftkvd(node, f"--restore={file}", status=7).count("root loses the role") == 2
     node.start()
     client = connect(node)
     assert "root" in client.call("UserGet", name="root").roles

@@ -3,7 +3,6 @@
 import fcntl
 import json
 import os
-import re
 from contextlib import suppress
 from pathlib import Path
 

@@ -53,7 +53,8 @@ class Disk:
 
     def wait_for_ballast(self):
         """A node builds its ballast shortly after its start, and only if the disk has free space."""
-        wait_until("the node has its ballast", lambda: (self.path / "ballast").stat().st_size >= 32 * MIB)
+        file = self.path / "raftkv/ballast" if (self.path / "raftkv").exists() else self.path / "ballast"
+        wait_until("the node has its ballast", lambda: file.stat().st_size >= 32 * MIB)
 
     def take_ballast(self):
         """Deletes the node's ballast file, and fills the disk, including that space."""

@@ -30,9 +30,9 @@ class Node:
     def peer_address(self):
         return f"{self.host.address}:{self.peers}"
 
-    def configure(self, *more):
+    def configure(self, *more, has_tls=False):
         lines = ["[Node]", f"ListenClients={self.client_address}", f"ListenPeers={self.peer_address}"]
-        lines += [*self.settings, *more, *RAFT]
+        lines += [*self.settings, *more, *RAFT, *([] if has_tls else ["[TLS]", "AllowPlain=yes"])]
         self.host.write(f"/etc/raftkv/{self.name}.conf", "\n".join(lines) + "\n")
 
     def systemctl(self, verb, *arguments, **options):

@@ -52,6 +52,12 @@ def make_network():
     subprocess.run(["ip", "link", "set", BRIDGE, "up"], check=True)
 
 
+def after_upgrade(package):
+    """The command with which dpkg ends an upgrade of the package."""
+    variables = f"DPKG_MAINTSCRIPT_PACKAGE={package}", "DPKG_MAINTSCRIPT_NAME=postinst"
+    return "env", *variables, "sh", f"/var/lib/dpkg/info/{package}.postinst", "configure", "0.12.0"
+
+
 class Host:
     nspawn_options = []
 

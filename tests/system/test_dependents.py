@@ -22,8 +22,8 @@ def machines(work, installed_root):
         host.scrap()
 
 
-def ctl(host, *words):
-    return host.run("sh", "-c", 'raftkvctl "$@" 2>&1', "sh", *words)
+def ctl(host, *words, **options):
+    return host.run("sh", "-c", 'raftkvctl "$@" 2>&1', "sh", *words, **options)
 
 
 def wait_for_lock(member, unit):
@@ -82,7 +82,7 @@ def test_units_follow_their_machine_unless_they_have_a_cluster_of_their_own(mach
     assert f"now use this cluster: {USUAL}." in ctl(host, "recover", "--yes")
 
     assert host.show(APART, "MainPID") == process
-    assert f"Disabled and stopped {APART}." in ctl(host, "leave", "--yes", "--directory=/etc/apart")
+    assert f"Disabled and stopped {APART}." in ctl(host, "leave", "--yes", "--directory=/etc/apart", ok=(7,))
     wait_until("only the other one is left", lambda: host.show("usual", "ActiveState") == "active")
     assert host.show("apart", "ActiveState") == "inactive"
 

@@ -2,15 +2,18 @@
 
 import json
 import re
+import shlex
 import subprocess
+from contextlib import ExitStack, contextmanager
 
 import pytest
+import yaml
 
 from documents import REPOSITORY, blocks, commands, section
 from hosts import LIMIT, wait_until
 from lib.certificates import Authority
 
-GUIDE = "docs/guide/kubernetes.md"
+GUIDE, CONTAINERS = "docs/guide/kubernetes.md", "docs/guide/containers.md"
 CLIENT, PEER, METRICS = "127.0.0.1:2379", "127.0.0.1:2380", "127.0.0.1:2381"
 TLS = ["cert-file=/pki/tls.crt", "key-file=/pki/tls.key", "trusted-ca-file=/pki/ca.crt", "client-cert-auth"]
 COMMAND = [
@@ -34,17 +37,18 @@ def is_ready(container):
     return subprocess.run(["curl", "-sf", "--noproxy", "*", f"http://{METRICS}/readyz"]).returncode == 0
 
 
-def make_pod(bundle, **volumes):
+def make_pod(bundle, command=COMMAND, **volumes):
     """Configures the bundle as a Pod with a read-only root file system and no capabilities."""
     file = bundle / "config.json"
     pod = json.loads(file.read_text())
     assert pod["process"]["args"] == ["etcd"]
-    pod["process"] |= {"args": COMMAND, "terminal": False, "capabilities": {}, "rlimits": []}
+    pod["process"] |= {"args": command, "terminal": False, "capabilities": {}, "rlimits": []}
     pod["root"]["readonly"] = True
     pod["linux"] = {"namespaces": [{"type": kind} for kind in ("pid", "mount", "ipc", "uts")]}
     pod["mounts"] = [mount for mount in pod["mounts"] if not mount["destination"].startswith("/sys")]
     for destination, source in volumes.items():
-        source.mkdir(exist_ok=True)
+        if not source.exists():
+            source.mkdir()
         pod["mounts"].append({"destination": destination, "source": str(source), "options": ["rbind"]})
     file.write_text(json.dumps(pod))
 
@@ -80,3 +84,57 @@ def test_the_image_runs_etcds_command_and_keeps_its_data(packages, directory):
             subprocess.run([*crun, "kill", "etcd", "TERM"])
             status = container.wait(LIMIT)
         assert status == 0
+
+
+@contextmanager
+def container(directory, name, command, volumes, variables=()):
+    """Runs a command as an engine would. The names of the containers are addresses on loopback."""
+    bundle = directory / f"bundle-{name}"
+    run("cp", "-al", directory / "bundle", bundle)
+    pristine = (bundle / "config.json").read_text()
+    (bundle / "config.json").unlink()
+    pod = json.loads(pristine)
+    pod["process"]["env"] += variables
+    (bundle / "config.json").write_text(json.dumps(pod))
+    mounts = {"/etc/hosts": directory / "hosts"}
+    for source, target, *_ in (volume.split(":") for volume in volumes):
+        mounts[target] = directory / (source if source.startswith(".") else f"volume-{name}")
+    make_pod(bundle, command, **mounts)
+    crun = ["crun", f"--root={directory}/state", "--cgroup-manager=disabled"]
+    with subprocess.Popen([*crun, "run", f"--bundle={bundle}", name], stdin=subprocess.DEVNULL) as process:
+        try:
+            yield process
+        finally:
+            subprocess.run([*crun, "kill", name, "TERM"], stderr=subprocess.DEVNULL)
+    run("rm", "-rf", bundle)
+
+
+def test_the_commands_for_containers_work_in_the_image(packages, directory):
+    name = run(REPOSITORY / "scripts/image", packages.files[0].parent, directory / "image.tar").strip()
+    assert set(re.findall(r"localhost/\S+", (REPOSITORY / CONTAINERS).read_text())) == {name}
+    run("tar", "--extract", f"--file={directory}/image.tar", f"--directory={directory}/layout")
+    run("umoci", "unpack", f"--image={directory}/layout:{name}", directory / "bundle")
+    run("ip", "link", "set", "lo", "up")
+    (directory / "hosts").write_text("".join(f"127.0.0.1{number} node{number}\n" for number in (1, 2, 3)))
+    variables = {"PATH": f"{directory}/bundle/rootfs/usr/bin:/usr/bin", "HOME": str(directory)}
+
+    [single] = blocks(section(CONTAINERS, "## One node"), "sh")
+    words = shlex.split(single.replace("\\\n", ""))
+    with container(directory, "single", words[words.index(name) + 1 :], ["node1:/var/lib/raftkv"]) as node:
+        put = ["raftkvctl", "--endpoints=127.0.0.11:4711", "put", "app/colour", "blue"]
+        wait_until("it serves", lambda: subprocess.run(put, env=variables).returncode == 0)
+    assert node.returncode == 0
+
+    three = section(CONTAINERS, "## Three nodes and an application")
+    run("sh", "-ec", *blocks(three, "sh"), cwd=directory, env=variables)
+    *nodes, (_, shop) = yaml.safe_load(*blocks(three, "yaml"))["services"].items()
+
+    def shop_succeeds():
+        given = [f"{name}={value}" for name, value in shop["environment"].items()]
+        with container(directory, "shop", shlex.split(shop["command"]), shop["volumes"], given) as process:
+            return process.wait(LIMIT) == 0
+
+    with ExitStack() as running:
+        for name, node in nodes:
+            running.enter_context(container(directory, name, shlex.split(node["command"]), node["volumes"]))
+        wait_until("the application writes", shop_succeeds)

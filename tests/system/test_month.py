@@ -145,10 +145,10 @@ class Site:
         """Rehearses on the retired machine, where configuration management has enabled the singleton
         again."""
         host = self.retired
-        restore = f'raftkvctl init --rehearse --restore="$(ls /var/backups/raftkv/{host.name}/* | tail -n 1)"'
+        restore = f'raftkvctl init --restore="$(ls /var/backups/raftkv/{host.name}/* | tail -n 1)"'
         host.run("mount", "--types=tmpfs", "--options=mode=755", "data", "/var/lib/raftkv")
         host.run("systemctl", "enable", NGINX)
-        refusal = host.fails("sh", "-c", restore).output
+        refusal = host.fails("sh", "-c", f"{restore} --copy").output
         assert "[dependent-units]" in refusal and NGINX in refusal
         host.run("systemctl", "disable", NGINX)
         shell(host, f"{restore} --rehearse")

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from cluster import Cluster, Load, Node
-from hosts import Host, wait_until
+from hosts import Host, after_upgrade, wait_until
 from lib.releases import LATEST, build_release
 from packages import Packages, in_directory
 from roots import libraft_package, pristine_root, suites
@@ -151,7 +151,7 @@ def needrestart_restarts(host, unit):
 
 def assert_is_left_running(host, package, unit, reason):
     process = host.show(unit, "MainPID")
-    said = host.complete("sh", f"/var/lib/dpkg/info/{package}.postinst", "configure", "0.9.0").stderr
+    said = host.complete(*after_upgrade(package)).stderr
     assert host.show(unit, "MainPID") == process != "0", said
     assert f"{unit} was not restarted" in said and reason in said, said
     return said

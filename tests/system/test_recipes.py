@@ -70,43 +70,54 @@ def test_a_service_that_hangs_moves(site):
 # Reboots
 
 
-def waits_for(host, unit, reason):
-    message = f"Waiting: .*{reason}"
-    wait_until(f"{unit} logs {message}", lambda: re.search(message, host.journal("-b", "-u", unit)))
+def waits_for(host, reason):
+    wait_until(f"it waits: {reason}", lambda: re.search(reason, host.show("raftkv-reboot", "StatusText")))
+
+
+def turn(host):
+    return host.run("raftkvctl", "--timeout=60", "get", "reboot/turn", ok=(0, NOT_FOUND))
+
+
+def test_a_reboot_that_is_cancelled_or_fails_gives_the_turn_back(site):
+    host, spare = site[0], site[3]
+    spare.run("systemctl", "start", "raftkv-reboot", ok=(1,))
+    host.run("systemctl", "start", "raftkv-reboot")
+    wait_until("it has the turn", lambda: turn(host))
+    host.run("systemctl", "stop", "raftkv-reboot")
+    assert turn(host) == ""
+    host.write("/usr/local/sbin/systemctl", '#!/bin/sh\n[ "$1" != reboot ] && exec /bin/systemctl "$@"\n')
+    try:
+        host.run("chmod", "755", "/usr/local/sbin/systemctl")
+        host.run("systemctl", "start", "raftkv-reboot")
+        wait_until("it has failed", lambda: host.show("raftkv-reboot", "ActiveState") == "failed")
+    finally:
+        host.run("sh", "-ec", "rm /usr/local/sbin/systemctl; /bin/systemctl reset-failed raftkv-reboot")
+    assert turn(host) == ""
 
 
 def test_members_reboot_in_turn(site):
+    """The second machine is called localhost early in its boot, as with DHCP."""
     waiting, prompts = site[:3], {"all": site[:3]}
-    follow_text(section(REBOOTS, "## Set it up"), waiting, prompts)
-    for host in waiting:
-        host.run("sed", "-i", "/^HEALTHY_SECONDS=/s/10/1/", "/usr/local/sbin/reboot-in-turn")
+    late = f"[Service]\nExecStartPre=sleep 3\nExecStartPre=hostname {site[1].name}\n"
+    site[1].write("/etc/hostname", "localhost\n")
+    site[1].write(f"{UNITS}/host0.service.d/lease.conf", late)
     site[0].run("raftkvctl", "put", "reboot/turn", "lost-machine 1 1")
-    follow_text(section(REBOOTS, "## Reboot"), [], prompts)
-    each(lambda host: waits_for(host, "pending-reboot", "lost-machine has the turn"), waiting)
-
-    # While the cluster is degraded, the host that has the turn does not reboot. --release keeps a turn that
-    # was taken during the current boot.
-    unit = f"raftkv@{site[2].name}"
-    site[2].freeze("pending-reboot.service")
-    site[2].run("systemctl", "stop", unit)
+    follow_text(section(REBOOTS, "## Set it up"), waiting, prompts)
+    follow_text(section(REBOOTS, "## Reboot"), [], {"all": site[:2]})
+    site[2].write("/run/reboot-required", "")
+    each(lambda host: waits_for(host, "lost-machine has the turn"), waiting)
     site[0].run("sh", "-c", blocks(document(REBOOTS), "sh")[0])
-    turn = wait_until("the turn is taken", lambda: site[0].run("raftkvctl", "get", "reboot/turn"))
-    [holder] = [host for host in waiting if host.name == turn.split()[0]]
-    waits_for(holder, "pending-reboot", "raftkvctl")
-    each(lambda host: host.run("reboot-in-turn", "--release"), site[:2])
-    assert site[0].run("raftkvctl", "get", "reboot/turn") == turn
-    site[2].freeze("pending-reboot.service", False)
-    site[2].run("systemctl", "start", "--no-block", unit)
 
     while waiting:
         [down] = wait_until("a member is down", lambda: [host for host in waiting if not host.is_on()])
         waiting.remove(down)
         for host in waiting:
-            waits_for(host, "pending-reboot", f"{down.name} has the turn")
+            waits_for(host, f"{down.name} does not answer")
         for host in set(site[:3]) - {down}:
+            assert turn(host).split()[0] == down.name
             host.run("raftkvctl", "--timeout=60", "put", "served", host.name)
         down.boot()
-    wait_until("the turn is free", lambda: down.run("raftkvctl", "get", "reboot/turn", ok=(NOT_FOUND,)) == "")
+    wait_until("the turn is free", lambda: turn(down) == "")
 
 
 # Encrypted copies

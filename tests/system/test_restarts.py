@@ -3,7 +3,7 @@
 
 import pytest
 
-from hosts import Host, wait_until
+from hosts import Host, after_upgrade, wait_until
 from packages import Packages
 from roots import pristine_root, suites
 
@@ -53,7 +53,7 @@ def messages(host):
 
 def restarts(host, *command):
     before = host.show(UNIT, "MainPID")
-    host.run(*command or ("sh", "/var/lib/dpkg/info/raftkv.postinst", "configure", "0.11.0"))
+    host.run(*command or after_upgrade("raftkv"))
     assert host.show(UNIT, "ActiveState") == "active"
     return host.show(UNIT, "MainPID") != before
 
@@ -87,6 +87,18 @@ def test_the_check_counts_for_another_path_of_the_program(host, program):
     start_with(host, "ExecStart=", f"ExecStart={program} %i")
     host.write(SETTINGS, INVALID)
     assert not restarts(host) and "Cannot listen" in messages(host)
+
+
+def test_a_node_is_not_restarted_into_a_missing_program(host):
+    change_unit(host, "ExecStart=", "ExecStart=/opt/gone/raftkvd %i")
+    assert not restarts(host) and "/opt/gone/raftkvd is missing" in messages(host)
+
+
+def test_the_restart_unit_fails_for_an_unknown_node_and_leaves_a_stopped_one_alone(host):
+    host.run("systemctl", "start", "raftkv-restart@bd.service", ok=(1,))
+    host.run("systemctl", "stop", UNIT)
+    host.run("systemctl", "start", JOB)
+    assert host.show(UNIT, "ActiveState") == "inactive"
 
 
 def test_a_node_that_does_not_start_again_is_reported(host):
@@ -237,7 +249,6 @@ def test_needrestart_checks_only_a_node_that_it_would_restart(host):
     said = host.run("sh", "-c", 'exec "$@" 2>&1', "sh", *automatic)
     assert f"raftkv-try-restart {UNIT}" in said and f"systemctl restart {UNIT}" not in said
     assert host.show(UNIT, "MainPID") not in (before, "0")
-
 
 
 @pytest.mark.parametrize("step", ["reload", "try-restart"])

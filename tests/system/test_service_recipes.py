@@ -198,10 +198,9 @@ def test_no_member_reboots_while_another_node_hangs_keeps_dying_or_is_starting(m
         assert first.is_on(), "a member has rebooted"
         return int(sick.show(unit, "NRestarts"))
 
-    follow_text(section(guide, "## Set it up"), [first], {"all": [first]})
     sick.freeze(unit)
     follow_text(section(guide, "## Reboot"), [], {"all": [first]})
-    wait_until("it waits", lambda: "Waiting:" in first.journal("--unit=pending-reboot"))
+    wait_until("it waits", lambda: "not all voters are well" in first.show("raftkv-reboot", "StatusText"))
     configure("RuntimeMaxSec=1", "KillSignal=SIGKILL")
     sick.freeze(unit, False)
     wait_until("the node has died ten times", lambda: restarts() >= 10)

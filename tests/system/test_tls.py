@@ -121,7 +121,7 @@ def end_certificate(host, files, directory):
 
 def test_a_node_does_not_start_with_the_certificate_of_a_member(machines):
     node = Node("impostor", machines[1], clients=5711, peers=5712)
-    node.configure()
+    node.configure(has_tls=True)
     node.host.run("cp", "-a", "/etc/raftkv/db2", "/etc/raftkv/impostor")
     node.host.fails("systemctl", "start", node.unit)
     node.systemctl("stop")

@@ -19,7 +19,6 @@ from singletons import UNITS, each, follow_text, form_cluster
 on_each_release = pytest.mark.parametrize("suite", suites())
 INSTALL, AWAIT_VERSION = blocks(document("docs/guide/upgrades.md"), "sh")[:2]
 REBOOTS = "docs/guide/reboots.md"
-SCRIPT = "/usr/libexec/raftkv-try-restart"
 TURN = "reboot/turn"
 TCP = 6  # the hosts have no /etc/protocols
 ROLLOUT = 400  # seconds; only a test that fails waits that long
@@ -290,12 +289,11 @@ def test_a_node_that_is_the_only_ill_one_is_restarted(site):
 
 @pytest.mark.long
 def test_nodes_that_a_fault_holds_back_outlast_an_outage_and_a_replacement(site):
-    """The script's times are shortened, so that a wrong restart and the daily error would come soon."""
     lost, waiting, third = site.form()
-    waiting.run("sed", "-i", "s/PATIENCE_SECONDS=60/PATIENCE_SECONDS=3/; s/=86400/=5/", SCRIPT)
 
     def keeps_waiting(reason):
-        wait_until("the error is repeated", lambda: errors(waiting).count(reason) >= 3)
+        waits_for(waiting, reason)
+        waiting.run("sleep", "65", limit=ROLLOUT)  # longer than its patience
         assert process(waiting) == before
 
     before = process(waiting)
@@ -308,6 +306,31 @@ def test_nodes_that_a_fault_holds_back_outlast_an_outage_and_a_replacement(site)
     third.run("systemctl", "start", unit(third))
     wait_until("it is removed", lambda: third.run("raftkvctl", "member", "remove", lost.name) or True)
     keeps_waiting("fewer than three voters")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("lost", ["state/current", "log/log.*"])
+def test_no_voter_that_a_repair_needs_is_restarted(site, lost):
+    """With a damaged state, a node votes but knows no members. Without its log, a non-voter replaces it."""
+    damaged, other, leader = site.form()
+    leader.run("raftkvctl", "transfer-leadership", leader.name)
+    damaged.run("systemctl", "stop", unit(damaged))
+    damaged.run("sh", "-c", f"rm /var/lib/raftkv/{damaged.name}/{lost}")
+    if lost.startswith("state"):
+        other.power_off()
+        restarting, reason = damaged, "it is being repaired"
+    else:
+        leader.run("sh", "-ec", "for n in $(seq 40); do head -c 1M /dev/urandom | raftkvctl put $n -; done")
+        slow = f"tc qdisc add dev vb-{damaged.name} root tbf rate 2mbit burst 32k latency 200ms"
+        subprocess.run(slow.split(), check=True)
+        restarting, reason = other, "fewer than three voters"
+    damaged.run("systemctl", "start", unit(damaged))
+    wait_until("it needs a repair", lambda: re.search("repair|non-voter", leader.run("raftkvctl", "status")))
+    before = process(restarting)
+    request_restart(restarting)
+    waits_for(restarting, reason)
+    restarting.run("sleep", "65", limit=ROLLOUT)  # longer than its patience
+    assert process(restarting) == before
 
 
 @pytest.mark.long
@@ -355,10 +378,13 @@ def test_a_reboot_and_a_restart_wait_for_each_other(site):
     restarting, rebooting, third = site.form()
     released = in_directory(build_release(LATEST, "packages")).files[1]
     rebooting.copy_in(released, "/root/released.deb")
-    follow_text(section(REBOOTS, "## Set it up"), [rebooting], {"all": [rebooting]})
     rebooting.run("dpkg", "--extract", "/root/released.deb", "/old")
     rebooting.run("install", "/old/usr/share/doc/raftkv-client/examples/reboot-in-turn", "/usr/local/sbin")
-    follow_text(section(REBOOTS, "## Automatic reboots"), [rebooting], {"all": [rebooting]})
+    old_guide = rebooting.run("cat", "/old/usr/share/doc/raftkv-client/docs/guide/reboots.md")
+    for text in blocks(old_guide, "ini"):
+        rebooting.write(text.split()[1], text)
+    rebooting.run("systemctl", "enable", "reboot-in-turn.service")
+    rebooting.run("systemctl", "enable", "--now", "reboot-required.path")
     before_each_start([restarting], "sh -c 'until test -e /srv/go; do sleep 1; done'")
     request_restart(restarting)
     wait_until("the node is down", lambda: process(restarting) == "0")
@@ -380,21 +406,16 @@ def test_a_reboot_and_a_restart_wait_for_each_other(site):
 @pytest.mark.long
 @on_each_release
 @pytest.mark.parametrize("command", ["apt-get -y --reinstall install", "dpkg -i"], ids=["apt", "dpkg"])
-def test_a_reboot_that_has_the_turn_waits_for_apt(site, suite, command):
-    """apt in turn waits for the restart, until its time is up. A dead or chrooted dpkg does not count."""
+def test_a_reboot_waits_for_apt_and_dpkg(site, suite, command):
     first, second, _ = site.form(suite)
-    follow_text(section(REBOOTS, "## Set it up"), [first], {"all": [first]})
-    first.run("systemd-run", "sh", "-c", "(sleep 1; exec dpkg --version) & exec sleep infinity")
-    in_chroot = 'chroot "/srv" or die; $0 = "dpkg"; sleep'
-    first.run("systemd-run", "perl", "-e", in_chroot)
-    wait_until("both exist", lambda: first.run("sh", "-c", "grep -lsx dpkg /proc/*/comm | wc -l") == "2\n")
-    hook = 'pre-invoke="systemd-run -u pending-reboot /usr/local/sbin/reboot-in-turn || :"\n'
+    status = "systemctl show --value --property=StatusText raftkv-reboot"
+    hook = f'pre-invoke="systemctl start raftkv-reboot; sleep 15; {status} >> /root/said"\n'
     first.write("/etc/dpkg/dpkg.cfg.d/reboot", hook)
     first.run("sh", "-c", f"{command} /root/raftkv_*.deb", limit=ROLLOUT)
     wait_until("the machine is down", lambda: not first.is_on())
     first.boot()
     assert first.run("dpkg", "--audit") == ""
-    assert "the reboot is inhibited" in first.journal("--unit=pending-reboot")
+    assert "packages are being installed" in first.run("cat", "/root/said")
     wait_until("the turn is free", lambda: second.run("raftkvctl", "get", TURN, ok=(NOT_FOUND,)) == "")
 
 
@@ -415,7 +436,7 @@ def test_a_node_that_loses_its_leader_during_a_delayed_check_keeps_waiting(site)
     first, *others = site.form()
     before = request_delayed_restart(first)
     each(lambda host: host.run("systemctl", "stop", unit(host)), others)
-    first.run("sh", "-c", "sleep 60; touch /run/stopped", limit=ROLLOUT)  # the script's patience has run out
+    first.run("sh", "-c", "sleep 60; touch /run/stopped", limit=ROLLOUT)  # its patience has run out
     wait_until("it has no leader", lambda: "no leader" in first.show(job(first), "StatusText"))
     assert process(first) == before
 
@@ -464,26 +485,20 @@ apt-get update"""
 
 
 @pytest.mark.long
-def test_unattended_upgrades_installs_everywhere_at_once_and_the_reboot_waits_for_it(site):
+def test_unattended_upgrades_installs_everywhere_at_once_and_a_reboot_follows(site):
     hosts = site.form(suites()[0], released=True)
     first = hosts[0]
     for package in "unattended-upgrades", "needrestart":
         each(lambda host: install(host, package), hosts)
     each(lambda host: host.run("sh", "-ec", REPOSITORY), hosts)
     each(lambda host: host.write("/etc/needrestart/conf.d/auto.conf", "$nrconf{restart} = 'a';\n"), hosts)
-    # A package asks for a reboot while apt is still at work. The reboot only records a package's state.
-    first.write("/etc/dpkg/dpkg.cfg.d/reboot", 'pre-invoke="touch /run/reboot-required"\n')
-    record = "dpkg-query -W -f '${Status} ${Version}' raftkv > /root/state"
-    first.write("/usr/local/sbin/reboot-in-turn", f"#!/bin/sh\n{record}\n")
-    first.run("chmod", "755", "/usr/local/sbin/reboot-in-turn")
-    follow_text(section(REBOOTS, "## Automatic reboots"), [first], {"all": [first]})
     each(lambda host: host.run("unattended-upgrade", limit=ROLLOUT), hosts)
     first.run("sh", "-c", AWAIT_VERSION, limit=ROLLOUT)
     wait_for_the_rollout(hosts)
     assert_took_turns(hosts)
-    version = site.packages.files[0].name.split("_")[1]
-    state = wait_until("it reboots", lambda: first.run("cat", "/root/state"))
-    assert state == f"install ok installed {version}"
+    follow_text(section(REBOOTS, "## Set it up"), [first], {"all": [first]})
+    first.write("/run/reboot-required", "")
+    wait_until("it reboots", lambda: not first.is_on())
 
 
 @pytest.mark.long

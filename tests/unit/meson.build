@@ -50,6 +50,7 @@ unit_tests = [
   },
 
   {'folder': 'base', 'names': ['address', 'allocator', 'crc32c', 'invitation-token', 'moment', 'persistent-tree', 'released-phrases', 'sorter'], 'link': lib_base},
+  {'folder': 'turn', 'names': ['turn'], 'link': [lib_turn, proto_libraries]},
   {'folder': 'base', 'names': ['file'], 'link': [support['directories'], lib_base]},
 
   {

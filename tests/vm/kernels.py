@@ -15,6 +15,7 @@ FIND_MIRROR = Path(__file__).resolve().parents[2] / "scripts/debian-mirror"
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 RELEASES = {"6.1": "bookworm", "6.12": "trixie"}  # the version of Linux, and the release that has it
 MODULES = ["virtio_pci", "virtio_blk", "virtio_console", "crc32c_generic", "xfs", "btrfs", "dm-thin-pool"]
+MODULES += ["tcp_diag"]  # tells a node without TLS who owns a connection
 
 
 def _download(release, directory):

@@ -66,7 +66,8 @@ def test_new_keys_and_certificates_survive_a_power_cut_on_btrfs(make_scenario):
     contents = "find /mnt/db1/etc -type f | sort | xargs sha256sum"
     machine.guest.run(on_machine("db1", "sync"))
     for command in ["authority", "node db1", "node db1 --force", "revoke node db1"]:
-        machine.run(on_machine("db1", f"raftkvctl certificate {command}"))
+        status = 7 if "revoke" in command else 0  # the CRL still has to be copied
+        machine.guest.run(on_machine("db1", f"raftkvctl certificate {command}") + f"; test $? = {status}")
         written = machine.guest.run(contents)
         machine.cut_power()
         assert machine.guest.run(contents) == written, command

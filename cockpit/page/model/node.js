@@ -79,10 +79,15 @@ export class Node {
         return (await this.call("org.raftkv1.Node.GetStatus"))[0].map(toMember);
     }
 
+    // The verdict, and each member's times in microseconds. A node of 0.12.0 reports no times.
     async health() {
-        const [state, tolerated, problems] = await this.call("org.raftkv1.Node.GetHealth");
+        const { health, members = [] } = await this.request("Node.GetStatusWithOptions", { cluster: true });
+        const { state, tolerated_failures: tolerated, problems, warnings = [], slowness } = health;
+        const times = members.map(each =>
+            [each.name, { sync: each.sync_microseconds, roundTrip: each.round_trip_microseconds }]);
+        const notes = slowness ? [...warnings, slowness] : warnings;
 
-        return { state, tolerated, problems };
+        return { state, tolerated, problems, notes, times: new Map(times) };
     }
 
     async configurationIndex() {

@@ -95,7 +95,8 @@ function showRestoreCommand({ node }, key, { modified }) {
 
     new Dialog({
         title: `Restore the value of revision ${modified}`,
-        body: [h("p", `This page cannot write more than ${size(EDIT_MAX)}. Run this on the machine:`), h("pre", command)],
+        body: [h("p", `This page cannot write more than ${size(EDIT_MAX)}. Run this on the machine:`),
+            h("pre", command)],
     });
 }
 

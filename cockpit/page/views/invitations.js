@@ -9,9 +9,9 @@ const HOUR_MS = 3600 * 1000;
 const VALIDITIES = { "1 hour": HOUR_MS, "1 day": 24 * HOUR_MS, "1 week": 7 * 24 * HOUR_MS };
 const STATE_KINDS = { open: "info", used: "success", joined: "success" };
 const ADVICE = {
-    node: 'Run "raftkvctl join" as root on the new machine, and enter this token. ' +
+    node: "Run \"raftkvctl join\" as root on the new machine, and enter this token. " +
         "It gives that machine the key of the cluster's CA.",
-    user: 'Run "raftkvctl join" as the account that will use the certificate, and enter this token.',
+    user: "Run \"raftkvctl join\" as the account that will use the certificate, and enter this token.",
 };
 
 export const tab = "invitations";
@@ -48,7 +48,8 @@ export function invite(context, kind) {
             field("Name", h("input", { name: "invited", required: true }),
                 kind === "node" ? "Usually the host name of the new machine." : "The user is created if necessary."),
             kind === "user" && field("Roles", h("input", { name: "roles" }),
-                "Separated by commas. They replace the user's roles when the token is used; leave this empty to keep them."),
+                "Separated by commas. They replace the user's roles when the token is used; " +
+                "leave this empty to keep them."),
             field("Valid for", h("select", { name: "validity" }, Object.entries(VALIDITIES).map(([label, value]) =>
                 h("option", { value, selected: label === "1 day" }, label)))),
         ],

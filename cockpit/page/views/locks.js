@@ -55,7 +55,7 @@ export function render({ status }, { singletons, locks, incomplete, leases, next
                 Keys: ({ keys, key_count: total }) => keys.length > 0
                     ? [keyLink(keys[0]), total > 1 && ` and ${count(total - 1)} more`]
                     : count(total),
-            }, denied ? "Only administrators may list the leases."
+            }, denied ? "Listing the leases needs the permission inspect."
                 : status.Leader ? "There are no leases." : "Leases cannot be listed without a leader."),
             pager(next)),
     ];

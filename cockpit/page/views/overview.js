@@ -1,7 +1,7 @@
 // The cluster's health, members and traffic. Any user may see these.
 
 import { h } from "../ui/dom.js";
-import { NONE, capitalize, count, duration, hexId, size } from "../ui/format.js";
+import { NONE, capitalize, count, duration, hexId, rounded, size } from "../ui/format.js";
 import { plot } from "../ui/plot.js";
 import { badge, button, card, details, table } from "../ui/widgets.js";
 import { alarms } from "./alarms.js";
@@ -28,7 +28,7 @@ export async function load({ node }) {
 function verdict(health) {
     return [
         badge(HEALTH_KINDS[health.state] || "plain", capitalize(health.state)),
-        health.problems.map(problem => h("div.muted", problem)),
+        [...health.problems, ...health.notes].map(problem => h("div.muted", problem)),
     ];
 }
 
@@ -50,7 +50,10 @@ function summary({ status, traffic }, health) {
     }));
 }
 
-function membersCard(context, { members, index }) {
+const milliseconds = microseconds => microseconds ? `${rounded(microseconds / 1000)} ms` : NONE;
+
+function membersCard(context, { members, index, health }) {
+    const times = member => health.times.get(member.name) || {};
     const disabled = !context.status.Leader;
     const action = (label, open, member) => button(label, () => open(context, member, index, members),
         { kind: "link", disabled, "aria-label": `${label}: ${member.name}` });
@@ -67,6 +70,8 @@ function membersCard(context, { members, index }) {
                 : h("span", { title: reason }, badge("danger", "Unreachable")),
             Role: member => capitalize(member.role),
             "Lag (entries)": member => member.responds ? count(member.lag) : NONE,
+            Sync: member => milliseconds(times(member).sync),
+            "Round trip": member => milliseconds(times(member).roundTrip),
             "Peer address": member => member.address,
             Version: member => member.version || NONE,
             Actions: member => [

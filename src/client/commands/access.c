@@ -91,13 +91,15 @@ int run_role_set(struct invocation *invocation, const struct arguments *argument
     for (int i = 1; i < count && status == 0; i++) {
         if (strcmp(words[i], "administer") == 0) {
             role.administer = true;
+        } else if (strcmp(words[i], "inspect") == 0) {
+            role.inspect = true;
         } else if (read_permission(words[i], &permissions[role.n_permissions])) {
             list[role.n_permissions] = &permissions[role.n_permissions];
             role.n_permissions++;
         } else {
             status = fail_usage(invocation,
                                 "invalid permission \"%s\"; expected read:PREFIX, write:PREFIX, "
-                                "read-write:PREFIX or administer.",
+                                "read-write:PREFIX, inspect or administer.",
                                 words[i]);
         }
     }

@@ -27,7 +27,8 @@
 
 #define PERMISSIONS                                                                              \
     "read:PREFIX, write:PREFIX and read-write:PREFIX apply to the keys that start with PREFIX, " \
-    "or to all keys if it is empty. administer allows everything."
+    "or to all keys if it is empty. inspect allows reading everything, including backups. " \
+    "administer allows everything."
 
 static int run_help(struct invocation *invocation, const struct arguments *arguments) {
     (void)invocation;

@@ -14,6 +14,9 @@
 #include "client/core/hints.h"
 #include "client/output/output_health.h"
 #include "client/setup/setup.h"
+#include "base/starts_with.h"
+#include "proto/health.h"
+#include "client/output/text.h"
 
 /* Of whichever kind: the bodies of requests. */
 union body {
@@ -74,6 +77,20 @@ static void report_unprotected(const Raftkv__V1__StatusResponse *status) {
             notice("Other machines can reach %s without TLS.", members[i]->name);
 }
 
+/* A terminal and JSON have these in the output itself. */
+static void report_delays(const Raftkv__V1__Health *health) {
+    _cleanup_free_ char *slowness = text_cell(health->slowness);
+
+    if (health->slowness[0])
+        notice("%s", slowness);
+    for (size_t i = 0; i < health->n_warnings; i++) {
+        _cleanup_free_ char *text = text_cell(health->warnings[i]);
+
+        if (starts_with(text, HEALTH_TURN_IS_STUCK))
+            warning("%s.", text);
+    }
+}
+
 static int show_status(struct invocation *invocation, const Response *response) {
     _cleanup_(health_free) Raftkv__V1__Health *health = health_of_status(response->status);
 
@@ -85,6 +102,8 @@ static int show_status(struct invocation *invocation, const Response *response) 
          health->state == RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNKNOWN) &&
         response->status->n_members > 0)
         report_health(invocation, health);
+    if (!invocation->output.terminal && !invocation->output.json)
+        report_delays(health);
     report_unprotected(response->status);
     if (!invocation->output.json)
         hints_for_alarms(stderr, invocation->output.line_width, response->status);

@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "client/transport/transport.h"
+#include "base/check.h"
 
 #define AUTH "/etcdserverpb.Auth/"
 
@@ -103,7 +104,9 @@ int remote_count_accounts(struct remote *remote, size_t *ret) {
     if (r == 0)
         r = remote_call(remote, AUTH "UserList", &request.base,
                         &etcd__auth_user_list_response__descriptor, &users);
-    if (r == 0)
-        *ret = roles->n_roles + users->n_users;
-    return r;
+    if (r != 0)
+        return r;
+    check(roles && users);
+    *ret = roles->n_roles + users->n_users;
+    return 0;
 }

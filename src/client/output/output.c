@@ -119,7 +119,7 @@ static struct json_object *json_member_status(const Raftkv__V1__MemberStatus *me
         json_add_boolean(object, "unprotected", true);
     if (member->avoids_leadership)
         json_add_boolean(object, "avoids_leadership", true);
-    json_add_fields(object, member, "compacted_revision", "history_milliseconds", "history_bytes");
+    json_add_fields(object, member, "compacted_revision", "history_milliseconds", "history_bytes", "sync_microseconds", "round_trip_microseconds");
     add_snapshots(object, member);
     return object;
 }
@@ -193,12 +193,30 @@ static int order_by_name(const void *a, const void *b) {
     return strverscmp((*first)->name, (*second)->name);
 }
 
+static void output_times(const struct output *output, Raftkv__V1__MemberStatus **members,
+                         size_t count, bool are_round_trips) {
+    _cleanup_free_ char *list = NULL;
+
+    for (size_t i = 0; i < count; i++) {
+        const uint32_t time = are_round_trips ? members[i]->round_trip_microseconds : members[i]->sync_microseconds;
+        _cleanup_free_ char *name = text_cell(members[i]->name), *before = NULL;
+
+        if (time == 0)
+            continue;
+        before = list;
+        list = xasprintf("%s%s%s %.1f ms", before ?: "", before ? ", " : "", name, time / 1000.0);
+    }
+    if (list)
+        text_print_wrapped(output->file, output->line_width, "%s: %s",
+                           are_round_trips ? "Round trips from the leader" : "Syncs", list);
+}
+
 static void output_status_table(const struct output *output, Raftkv__V1__MemberStatus **members,
                                 size_t count) {
     static const char *const in_pipe[] = {"NAME", "ROLE",    "STATE",   "TERM", "REVISION",
                                           "LAG",  "ADDRESS", "ANSWERS", NULL};
     static const char *const on_terminal[] = {"NAME", "ROLE",    "STATE",   "TERM", "REVISION",
-                                              "LAG",  "VERSION", "ADDRESS", NULL};
+                                              "LAG", "VERSION", "ADDRESS", NULL};
     _cleanup_free_ Raftkv__V1__MemberStatus **rows = xmemdup(members, count * sizeof *members);
     struct table *table = table_new(output->terminal ? on_terminal : in_pipe);
 
@@ -208,6 +226,10 @@ static void output_status_table(const struct output *output, Raftkv__V1__MemberS
         add_status_row(table, rows[i], output->terminal);
     table_print_within(table, output->file, output->color, output->line_width);
     table_free(table);
+    if (output->terminal) {
+        output_times(output, rows, count, false);
+        output_times(output, rows, count, true);
+    }
     for (size_t i = 0; i < count && output->terminal; i++) {
         _cleanup_free_ char *name = text_cell(rows[i]->name);
 
@@ -250,13 +272,19 @@ void output_status(const struct output *output, const Raftkv__V1__StatusResponse
             json_object_array_add(array, json_member_status(members[i]));
         json_object_object_add(object, "members", array);
         json_add_health(verdict, health);
+        if (health->slowness[0])
+            json_add_fields(verdict, health, "slowness");
         json_object_object_add(object, "health", verdict);
         json_add_number(object, "last_backup", last_backup_of_status(response));
         json_print(output, object);
         return;
     }
     if (output->terminal) {
+        _cleanup_free_ char *slowness = text_cell(health->slowness);
+
         output_health(output, health);
+        if (health->slowness[0])
+            text_print_wrapped(output->file, output->line_width, "%s", slowness);
         fputc('\n', output->file);
     }
     output_status_table(output, members, count);

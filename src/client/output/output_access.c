@@ -60,6 +60,8 @@ static struct json_object *json_role(const Raftkv__V1__AccessRole *role) {
 
     for (size_t i = 0; i < role->n_permissions; i++)
         json_object_array_add(list, json_permission(role->permissions[i]));
+    if (role->inspect)
+        json_add_fields(object, role, "inspect");
     return object;
 }
 
@@ -85,6 +87,8 @@ static char *join_permissions(const Raftkv__V1__AccessRole *role) {
 
     if (role->administer)
         add_word(&line, "administer");
+    if (role->inspect)
+        add_word(&line, "inspect");
     for (size_t i = 0; i < role->n_permissions; i++) {
         _cleanup_free_ char *word = permission_word(role->permissions[i]);
 

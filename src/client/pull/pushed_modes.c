@@ -14,6 +14,8 @@ static int list_modes(struct file_modes *table, struct raftkv_client *client, co
         struct raftkv_answer *page;
 
         raftkv_request_set_revision(list, revision);
+        if (revision > 0) /* the result is then the same without a leader, as --stale needs */
+            raftkv_request_set_flags(list, RAFTKV_STALE);
         raftkv_request_set_limit(list, LIST_ITEMS_MAX);
         if (raftkv_call(client, TAKE(list), &page) != 0)
             return raftkv_client_failure(client)->code;

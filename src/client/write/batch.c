@@ -225,6 +225,11 @@ static int check_results(const struct batch *batch, const Response *response, si
 
 /* ---- writing ---- */
 
+struct lease_identity lease_identity_of(const Raftkv__V1__Lease *lease) {
+    return (struct lease_identity){lease->id, lease->granted, lease->ttl_ms, lease->owner,
+                                   lease->of_other_user};
+}
+
 int lease_look_up(struct invocation *invocation, uint64_t lease, struct lease_identity *ret) {
     Raftkv__V1__LeasesRequest body = RAFTKV__V1__LEASES_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -240,12 +245,8 @@ int lease_look_up(struct invocation *invocation, uint64_t lease, struct lease_id
     if (r == 0 && response_code(response) == ERROR_NOT_FOUND)
         return 0;
     status = fail_call(invocation, r, response, &failure);
-    if (status == 0 && response->leases->n_leases > 0) {
-        const Raftkv__V1__Lease *found = response->leases->leases[0];
-
-        *ret = (struct lease_identity){lease, found->granted, found->ttl_ms, found->owner,
-                                       found->of_other_user};
-    }
+    if (status == 0 && response->leases->n_leases > 0)
+        *ret = lease_identity_of(response->leases->leases[0]);
     return status;
 }
 

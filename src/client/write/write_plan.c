@@ -11,22 +11,18 @@
 #include "client/core/point.h"
 #include "client/output/text.h"
 #include "client/write/lock_keys.h"
+#include "client/write/known_leases.h"
 
 /* A plan stores each step as this header, followed by the value to write. */
 struct step_header {
     uint64_t action, lease, expected, needs_lease, sets_mode, mode;
 };
 
-enum { KNOWN_LEASES = 1021 };
-
 struct planner {
     struct write_plan *plan;
     const struct comparison *comparison;
     const struct key_stream *before;
-    struct {
-        uint64_t id;
-        struct lease_identity found;
-    } leases[KNOWN_LEASES];
+    struct known_leases leases;
 };
 
 static int find_out_if_foreign(struct write_plan *plan, const struct key_stream *before) {
@@ -73,17 +69,15 @@ static bool is_same_lease(const struct planner *planner, const Raftkv__V1__KeyVa
  * cluster. *ret_usable is also true if `old` is NULL or has no lease. */
 static int check_lease(struct planner *planner, const Raftkv__V1__KeyValue *old, bool *ret_usable) {
     const uint64_t lease = old ? old->lease : 0;
-    __auto_type known = &planner->leases[lease % KNOWN_LEASES];
-    int status = 0;
+    struct lease_identity found;
+    int status;
 
     if (lease == 0) {
         *ret_usable = true;
         return 0;
     }
-    if (known->id != lease)
-        status = lease_look_up(planner->plan->invocation, lease, &known->found);
-    known->id = lease;
-    *ret_usable = known->found.id > 0 && is_same_lease(planner, old, &known->found);
+    status = known_leases_find(&planner->leases, planner->plan->invocation, lease, &found);
+    *ret_usable = found.id > 0 && is_same_lease(planner, old, &found);
     return status;
 }
 
@@ -259,6 +253,7 @@ static int add_steps(struct write_plan *plan, struct comparison *comparison) {
         if (status == 0)
             status = comparison_next(comparison);
     }
+    known_leases_deinit(&planner.leases);
     plan->keys_without_lease = comparison->new_without_lease;
     return status;
 }

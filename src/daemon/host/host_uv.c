@@ -110,6 +110,12 @@ static bool host_linked(struct host *base, uint64_t member_id) {
     return host->links && links_linked(host->links, member_id);
 }
 
+static uint64_t host_round_trip(struct host *base, uint64_t member_id) {
+    struct host_uv *host = self(base);
+
+    return host->links ? links_round_trip(host->links, member_id) : 0;
+}
+
 static uint64_t host_link_epoch(struct host *base, uint64_t member_id) {
     struct host_uv *host = self(base);
 
@@ -193,6 +199,7 @@ void host_uv_init(struct host_uv *host, uv_loop_t *loop, void (*fatal)(const cha
                 .send = host_send,
                 .backlog = host_backlog,
                 .linked = host_linked,
+                .round_trip = host_round_trip,
                 .link_epoch = host_link_epoch,
                 .hears = host_hears,
                 .set_peers = host_set_peers,

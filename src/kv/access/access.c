@@ -229,6 +229,7 @@ static struct kv_user *new_user(const struct kv_access *access, Raftkv__V1__Stor
             continue;
         user->roles[user->role_count++] = role;
         user->administers |= role->stored->administer;
+        user->inspects |= role->stored->inspect;
     }
     return user;
 }
@@ -443,7 +444,8 @@ const struct kv_user *kv_find_user_id(const struct kv_access *access, uint64_t i
 
 /* Whether the certificate belongs to a user who was removed after it had been issued. */
 static bool is_of_removed_user(const struct kv_access *access, const struct certificate_id *id) {
-    const struct kv_user *list = id->first_issued > 0 ? kv_find_user(access, REVOCATION_LIST) : NULL;
+    const struct kv_user *list =
+        id->first_issued > 0 ? kv_find_user(access, REVOCATION_LIST) : NULL;
     Raftkv__V1__UserCertificate name, *listed;
 
     if (!list)
@@ -558,7 +560,7 @@ bool kv_user_may(const struct kv_user *user, enum kv_right right, const struct k
     struct bytes first = wanted->first, end;
 
     *ret_partly = false;
-    if (user->administers)
+    if (user->administers || (user->inspects && right == KV_READ))
         return true;
     if (!reach(user, right, first, &end)) {
         if (!next_beginning(user, right, first, &first) ||

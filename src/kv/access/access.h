@@ -49,6 +49,7 @@ struct kv_user {
     struct kv_role **roles; /* omits the roles that no longer exist */
     size_t role_count;
     bool administers;
+    bool inspects;
     _Atomic unsigned references; /* private */
 };
 /* These return NULL if there is no match. */

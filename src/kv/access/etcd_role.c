@@ -46,11 +46,11 @@ static int order_by_key(const void *a, const void *b) {
 
 Etcd__Permission **kv_role_to_etcd(const Raftkv__V1__AccessRole *role, struct arena *arena,
                                    size_t *ret_count) {
-    const Raftkv__V1__Permission everything = {.read = true, .write = true};
+    const Raftkv__V1__Permission everything = {.read = true, .write = role->administer};
     Etcd__Permission **list = arena_take(arena, (role->n_permissions + 1) * sizeof *list);
     size_t count = 0;
 
-    if (role->administer)
+    if (role->administer || role->inspect)
         list[count++] = to_etcd(arena, &everything);
     for (size_t i = 0; i < role->n_permissions; i++) {
         list[count] = to_etcd(arena, role->permissions[i]);

@@ -20,19 +20,21 @@ enum { PAUSE_MAX_TTLS = 16 };
 
 static void on_ready(struct source *source, uint32_t events) {
     (void)events;
-    raftkv_client_process(container_of(source, struct spare, source)->client);
+    struct raftkv_client *spare = container_of(source, struct spare, source)->client;
+
+    spare->inner->process(spare);
 }
 
 /* Does nothing if no file descriptor is available. */
 static void open_spare(struct raftkv_client *client) {
     struct raftkv_client *spare;
 
-    if (client_new_for_renewals(&spare, client) < 0)
+    if (client->inner->create(&spare, client) < 0)
         return;
     spare->replaced = client->replaced;
     client->spare.source = (struct source){.fd = spare->loop.epoll, .ready = on_ready};
     if (loop_add(&client->loop, &client->spare.source, EPOLLIN) < 0)
-        raftkv_client_free(spare);
+        client->inner->free(spare);
     else
         client->spare.client = spare;
 }
@@ -85,7 +87,7 @@ void spare_run(struct raftkv_client *client, uint64_t callback_started) {
     /* Connecting and logging in take several round trips. If the spare client made only one of them
      * after each slow callback, the lease would expire first. So run it for a fraction of the time
      * that the callback took. */
-    while (spare && spare->calls > 0 && raftkv_client_wait(spare, (int)(until - now)) == 0 &&
+    while (spare && spare->calls > 0 && spare->inner->wait(spare, (int)(until - now)) == 0 &&
            (now = loop_now()) < until)
         continue;
 }
@@ -98,6 +100,6 @@ void spare_trim(struct raftkv_client *client, uint64_t now) {
         return;
     sessions_leave_spare(client);
     loop_remove(&client->loop, &spare->source);
-    raftkv_client_free(spare->client);
+    client->inner->free(spare->client);
     *spare = (struct spare){0};
 }

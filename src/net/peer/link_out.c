@@ -423,6 +423,10 @@ void link_out_certificate_changed(struct link_out *link) {
         start_probe(link);
 }
 
+uint64_t link_out_round_trip(const struct link_out *link) {
+    return link->state == LINK_OUT_UP ? connection_round_trip(dial_connection(link->dial), UINT64_MAX) : 0;
+}
+
 static void measure_round_trip(struct link_out *link) {
     uint64_t microseconds = connection_round_trip(dial_connection(link->dial), WATCH_MS);
 

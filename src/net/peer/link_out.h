@@ -87,3 +87,6 @@ static inline bool link_out_is_linked(const struct link_out *link) {
 
 /* Takes NULL; returns NULL. */
 struct link_out *link_out_close(struct link_out *link);
+
+/* TCP's round-trip time in microseconds; 0 if the link is not up. */
+uint64_t link_out_round_trip(const struct link_out *link);

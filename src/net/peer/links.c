@@ -110,6 +110,12 @@ bool links_linked(const struct links *links, uint64_t member_id) {
     return link && link_out_is_linked(link);
 }
 
+uint64_t links_round_trip(const struct links *links, uint64_t member_id) {
+    const struct link_out *link = find_outgoing(links, member_id);
+
+    return link ? link_out_round_trip(link) : 0;
+}
+
 uint64_t links_epoch(const struct links *links, uint64_t member_id) {
     const struct link_out *link = find_outgoing(links, member_id);
 
@@ -437,6 +443,9 @@ void links_add_statistics(const struct links *links, struct statistics *statisti
         if (link->learned)
             continue;
         statistics_add(statistics, STATISTIC_PEER_FAILURES, link->peer.name, link->failures_ever);
+        if (link->state == LINK_OUT_UP)
+            statistics_add(statistics, STATISTIC_RAFT_PEER_ROUND_TRIP, link->peer.name,
+                           link_out_round_trip(link));
         if (link->round_trips)
             statistics_add_histogram(statistics, STATISTIC_PEER_ROUND_TRIP, link->peer.name,
                                      link->round_trips);

@@ -76,6 +76,7 @@ void links_send(struct links *links, uint64_t member_id, bool urgent, uint8_t *m
                 size_t size);
 size_t links_backlog(const struct links *links, uint64_t member_id);
 bool links_linked(const struct links *links, uint64_t member_id);
+uint64_t links_round_trip(const struct links *links, uint64_t member_id);
 uint64_t links_epoch(const struct links *links, uint64_t member_id);
 bool links_hears(const struct links *links, uint64_t member_id);
 void links_set_peers(struct links *links, const struct peer *peers, size_t count);

@@ -107,7 +107,8 @@ void revocations_publish(struct service *service) {
     if (revocations->publishing || service->seen.leader == 0)
         return;
     raftkv__v1__update_certificates_request__init(&body);
-    body.revocations = list = certificates_of_revoked_set(&missing);
+    list = certificates_of_revoked_set(&missing);
+    body.revocations = list;
     body.n_revocations = revoked_set_count(&missing);
     revocations->publishing = service_submit_as_node(
         service, DOOR_NODE, REQUEST_OF(UPDATE_CERTIFICATES, update_certificates, &body), published,
@@ -141,7 +142,8 @@ void revocations_propose(struct call *call, const struct buffer *added) {
     }
     raftkv__v1__user__init(&record);
     record.name = without_const(REVOCATION_LIST);
-    record.certificates = list = certificates_of_revoked_set(&set);
+    list = certificates_of_revoked_set(&set);
+    record.certificates = list;
     record.n_certificates = revoked_set_count(&set);
     user_record_replace(call, &record);
 }

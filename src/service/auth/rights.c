@@ -40,6 +40,12 @@ bool rights_administers(const struct kv_access *access, const struct asker *aske
     return user && user->administers;
 }
 
+bool rights_inspects(const struct kv_access *access, const struct asker *asker) {
+    const struct kv_user *user = rights_find_user(access, asker);
+
+    return rights_administers(access, asker) || (user && user->inspects);
+}
+
 uint64_t rights_lease_owner(const struct kv_access *access, const struct asker *asker) {
     const struct kv_user *user;
 
@@ -254,12 +260,13 @@ int rights_check(const struct kv_access *access, const struct asker *asker,
     user = rights_find_user(access, asker);
     if (!user)
         return refuse_unknown(access, asker, failure);
-    if (needs == NEEDS_USER)
+    if (needs == NEEDS_USER || (needs == NEEDS_INSPECTOR && user->inspects))
         return 0;
     if (needs == NEEDS_KEYS)
         return look_at_keys(user, handler, request, failure);
-    return failure_set(failure, ERROR_PERMISSION_DENIED, "User %s is not an administrator.",
-                       user->stored->user->name);
+    return failure_set(failure, ERROR_PERMISSION_DENIED, "User %s is not an administrator%s.",
+                       user->stored->user->name,
+                       needs == NEEDS_INSPECTOR ? ", and lacks the permission inspect" : "");
 }
 
 int rights_check_reading(const struct kv_access *access, const struct asker *asker,

@@ -40,6 +40,8 @@ void refuse_call(struct call *call, const struct failure *failure);
 const struct kv_user *rights_find_user(const struct kv_access *access, const struct asker *asker);
 /* Whether the caller may do everything. */
 bool rights_administers(const struct kv_access *access, const struct asker *asker);
+/* Whether the caller may read everything. */
+bool rights_inspects(const struct kv_access *access, const struct asker *asker);
 /* Returns the caller's Command.user, which determines the leases that it may use. */
 uint64_t rights_lease_owner(const struct kv_access *access, const struct asker *asker);
 /* Returns Command.access for the caller's writes. */

@@ -293,7 +293,7 @@ static int validate_backup(const Raftkv__V1__Request *request, struct failure *f
 const struct request_handler backup_handlers[] = {
     {
         .body = RAFTKV__V1__REQUEST__BODY_BACKUP,
-        .needs = NEEDS_ADMINISTRATOR,
+        .needs = NEEDS_INSPECTOR,
         .validate = validate_backup,
         .own_operation = true,
         .execute = execute_backup,

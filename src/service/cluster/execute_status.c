@@ -71,6 +71,8 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
         status->local_revocations = xstrdup(service->cluster->revocations.local);
     }
     status->settings = xstrdup(service->shared_settings);
+    if (service->stuck_turn[0])
+        status->stuck_turn = xstrdup(service->stuck_turn);
     if (not_ready)
         status->not_ready = xstrdup(not_ready);
     status->clock = service->host->wall_clock(service->host);
@@ -169,6 +171,7 @@ struct collection {
     struct {
         uint64_t id;
         Raftkv__V1__Role role;
+        uint32_t round_trip_us;
     } roles[MEMBERS_MAX];
 };
 
@@ -219,25 +222,34 @@ static void learn_roles(struct collection *collection, const Raftkv__V1__StatusR
     for (size_t i = 0; i < collection->roles_count; i++) {
         collection->roles[i].id = status->members[i]->id;
         collection->roles[i].role = status->members[i]->role;
+        collection->roles[i].round_trip_us = status->members[i]->round_trip_microseconds;
     }
 }
 
 static void set_roles(struct collection *collection) {
     for (size_t i = 0; i < collection->count; i++)
         for (size_t j = 0; j < collection->roles_count; j++)
-            if (collection->roles[j].id == collection->members[i]->id)
+            if (collection->roles[j].id == collection->members[i]->id) {
                 collection->members[i]->role = collection->roles[j].role;
+                collection->members[i]->round_trip_microseconds = collection->roles[j].round_trip_us;
+            }
 }
 
-/* Of a leader, its configuration goes with its own status: a member for each, with its role. */
+/* Of a leader, its configuration goes with its own status: a member for each, with its role
+ * and its round trip. */
 static void add_roles(struct service *service, Raftkv__V1__StatusResponse *status) {
     const struct configuration *configuration = member_configuration(service->member);
 
     if (status->self->state != RAFTKV__V1__STATE__STATE_LEADER || configuration->count == 0)
         return;
     status->members = xcalloc(configuration->count, sizeof *status->members);
-    for (size_t i = 0; i < configuration->count; i++)
-        status->members[status->n_members++] = silent_member(&configuration->servers[i], "");
+    for (size_t i = 0; i < configuration->count; i++) {
+        Raftkv__V1__MemberStatus *member = silent_member(&configuration->servers[i], "");
+
+        if (service->host->round_trip)
+            member->round_trip_microseconds = (uint32_t)service->host->round_trip(service->host, member->id);
+        status->members[status->n_members++] = member;
+    }
 }
 
 static void free_roles(Raftkv__V1__StatusResponse *status) {

@@ -46,6 +46,7 @@ struct service {
     /* The port on which other machines can get the metrics; 0 if there is none. */
     unsigned metrics_port;
     char shared_settings[SETTINGS_TEXT_SIZE];
+    char stuck_turn[MEMBER_NAME_MAX + 1]; /* as in MemberStatus; see monitor/turn_age.c */
     const struct identity *identity;
     const struct service_node *node;
     const struct signer *signer; /* NULL: this node cannot sign; a reload replaces it */

@@ -20,6 +20,7 @@ enum request_needs {
     NEEDS_NOTHING,       /* the answer is about nodes, and reveals no keys */
     NEEDS_USER,          /* any user; leases must be their own */
     NEEDS_KEYS,          /* a user whose roles cover the keys of the request */
+    NEEDS_INSPECTOR,     /* a user with a role that may inspect or administer */
     NEEDS_ADMINISTRATOR, /* a user with a role that may administer */
 };
 

@@ -50,7 +50,7 @@ static uint64_t digest_finish(EVP_MD_CTX *digest) {
 
 static void add_role(EVP_MD_CTX *digest, const Raftkv__V1__AccessRole *role) {
     add_text(digest, role->name);
-    add_number(digest, role->administer != 0);
+    add_number(digest, (role->administer ? 1 : 0) | (role->inspect ? 2 : 0));
     add_number(digest, role->n_permissions);
     for (size_t i = 0; i < role->n_permissions; i++) {
         const Raftkv__V1__Permission *permission = role->permissions[i];
@@ -161,7 +161,7 @@ static const struct reader hash_reader = {
 const struct request_handler hash_handlers[] = {
     {
         .body = RAFTKV__V1__REQUEST__BODY_HASH,
-        .needs = NEEDS_ADMINISTRATOR,
+        .needs = NEEDS_INSPECTOR,
         .execute = execute_hash,
         .reads_state = true,
         .reader = &hash_reader,

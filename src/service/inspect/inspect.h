@@ -1,6 +1,6 @@
 /*
  * service/inspect: requests that read all data: hash, verify and usage. They run in slices,
- * interleaved with other requests, and never change a key. May use the core.
+ * interleaved with other requests, and never change a key. May use the core and auth.
  */
 #pragma once
 

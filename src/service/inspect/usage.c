@@ -6,6 +6,7 @@
 #include "service/core/validate.h"
 #include "service/inspect/inspect.h"
 #include "service/inspect/usage_groups.h"
+#include "service/auth/rights.h"
 
 struct usage_read {
     struct kv_size_scan scan;
@@ -26,6 +27,10 @@ static int validate_usage(const Raftkv__V1__Request *request, struct failure *fa
                            USAGE_GROUPS_MAX);
     range.prefix = usage->prefix;
     return validate_key_range(&range, failure);
+}
+
+static void keys_of_usage(struct look *look, const Raftkv__V1__Request *request) {
+    look_at_range(look, KV_READ, &(struct kv_range){.prefix = bytes_in(request->usage->prefix)});
 }
 
 static void add_version(void *data, struct bytes key, bool is_current, uint64_t bytes) {
@@ -87,7 +92,8 @@ static const struct reader usage_reader = {
 const struct request_handler usage_handlers[] = {
     {
         .body = RAFTKV__V1__REQUEST__BODY_USAGE,
-        .needs = NEEDS_ADMINISTRATOR,
+        .needs = NEEDS_KEYS,
+        .keys = keys_of_usage,
         .validate = validate_usage,
         .execute = execute_usage,
         .reads_state = true,

@@ -147,7 +147,7 @@ const struct request_handler collect_handlers[] = {
     },
     {
         .body = RAFTKV__V1__REQUEST__BODY_RECORD_BACKUP,
-        .needs = NEEDS_ADMINISTRATOR,
+        .needs = NEEDS_INSPECTOR,
         .validate = validate_record_backup,
         .execute = execute_record_backup,
     },

@@ -218,7 +218,7 @@ const struct request_handler client_handlers[] = {
         .body = RAFTKV__V1__REQUEST__BODY_CLIENTS,
         .state_size = sizeof(struct load_collection),
         .release = release_collection,
-        .needs = NEEDS_ADMINISTRATOR,
+        .needs = NEEDS_INSPECTOR,
         .validate = validate_clients,
         .execute = execute_clients,
     },

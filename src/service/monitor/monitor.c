@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/memory.h"
 #include "base/version.h"
@@ -25,6 +26,20 @@ static void deinit(struct service *service) {
     free(TAKE(service->monitor));
 }
 
+static void drain(struct service *service) {
+    health_drain(service);
+    turn_age_drain(service);
+}
+
+static uint64_t deadline(const struct service *service) {
+    return MIN(collect_deadline(service), turn_age_deadline(service));
+}
+
+static void tick(struct service *service) {
+    collect_tick(service);
+    turn_age_tick(service);
+}
+
 void service_set_doors(struct service *service, service_doors doors, void *data) {
     service->monitor->doors = doors;
     service->monitor->doors_data = data;
@@ -42,6 +57,7 @@ static void add_statistics(struct service *service, struct statistics *statistic
     statistics_add(statistics, STATISTIC_BACKUP_BYTES, NULL, monitor->backup.size);
     leadership_add_statistics(service, statistics);
     health_add_statistics(service, statistics);
+    turn_age_add_statistics(service, statistics);
     stats_add_requests(service, statistics);
     service->node->add_statistics(service->node->data, statistics);
     if (monitor->doors)
@@ -53,10 +69,10 @@ static const struct request_handler *const handlers[] = {client_handlers, collec
 const struct feature monitor_feature = {
     .handlers = handlers,
     .init = init,
-    .drain = health_drain,
+    .drain = drain,
     .deinit = deinit,
-    .deadline = collect_deadline,
-    .tick = collect_tick,
+    .deadline = deadline,
+    .tick = tick,
     .view_changed = leadership_view_changed,
     .call_was_slow = slow_log,
     .add_statistics = add_statistics,

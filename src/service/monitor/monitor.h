@@ -22,6 +22,12 @@ struct monitor {
         size_t differences;       /* the number of differences between the members in `last` */
         void (*done)(struct service *service);
     } health;
+    struct turn_age {
+        struct call *call; /* the read in flight, or NULL */
+        uint64_t look_at;  /* host time; 0: never */
+        uint64_t revision; /* that has created the key; 0: it does not exist */
+        uint64_t seen_at;  /* when that was first seen */
+    } turn;
     unsigned load_collections; /* the number of `clients` requests that wait for other members */
     service_doors doors;
     void *doors_data;
@@ -57,3 +63,9 @@ void leadership_add_statistics(const struct service *service, struct statistics 
 
 /* slow_log.c */
 void slow_log(struct service *service, const struct call *call, const char *outcome);
+
+/* turn_age.c */
+uint64_t turn_age_deadline(const struct service *service);
+void turn_age_tick(struct service *service);
+void turn_age_drain(struct service *service);
+void turn_age_add_statistics(const struct service *service, struct statistics *statistics);

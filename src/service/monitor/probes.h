@@ -24,3 +24,6 @@ void service_cancel_scrape(struct scrape *scrape);
 /* Makes the service log each request that takes at least `milliseconds`. With 0, the initial value,
  * no request is logged. */
 void service_set_slow_threshold(struct service *service, uint64_t milliseconds);
+
+/* From now on, the status and the metrics show a turn to restart or reboot that is stuck. */
+void service_watch_turn(struct service *service);

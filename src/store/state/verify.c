@@ -131,9 +131,14 @@ static int check_pages(struct state *state, const struct file *file) {
     _cleanup_free_ char *path = file_path(file, state->path);
     uint64_t offset = 0;
 
-    while (offset < file->size)
-        if (raw_pages_check(path, file, &offset, BYTES_BETWEEN) < 0)
+    while (offset < file->size) {
+        ssize_t r = raw_pages_check(path, file, &offset, BYTES_BETWEEN);
+
+        if (r == -EBADMSG)
             return pages_damaged(state->reader.pages, file, "a page has a wrong header");
+        if (r < 0)
+            return pages_read_failed(state->reader.pages, file, (int)-r);
+    }
     return 0;
 }
 

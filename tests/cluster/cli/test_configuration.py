@@ -135,7 +135,12 @@ class Machine:
         """A cluster of one node."""
         lines = [f"ListenClients={address}", f"ListenPeers=127.0.0.1:{free_port()}", "Bootstrap=yes"]
         lines += [f"DataDirectory={self.directory / name}", *settings]
-        file = write((place or self.etc) / f"{name}.conf", "[TLS]", "AllowPlain=yes", "[Node]", *lines)
+        if (
+            not all(each.startswith(("127.", "[::1]")) for each in address.split())
+            and not (self.etc / name).exists()
+        ):
+            lines += ["[TLS]", "AllowPlain=yes"]
+        file = write((place or self.etc) / f"{name}.conf", "[Node]", *lines)
         journal = self.directory / f"{name}.journal"
         command = [RAFTKVD, f"--config={file}", name]
         self.nodes[name] = start_process(command, journal, environment(**self.variables), self.enter)

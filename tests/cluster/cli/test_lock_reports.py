@@ -1,8 +1,6 @@
 """What raftkvctl says about the locks of others: the overview of singletons, and the warning of revert."""
 
 import json
-import re
-import shlex
 
 import pytest
 

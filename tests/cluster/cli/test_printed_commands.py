@@ -1,4 +1,4 @@
-"""A printed command, when pasted, does what it says: in each shell, with any text, and on the same cluster."""
+"""A printed command, when pasted, does what it says: in each shell, with any text, on the same cluster."""
 
 import os
 import re
@@ -15,7 +15,14 @@ NAMES = ["a b", "it's", "$(touch x)`touch x`", "back\\slash%s", "-dash", "!ü*",
 
 def paste(shell, line, directory):
     variables = {"PATH": f"{RAFTKVCTL.parent}:{os.environ['PATH']}"}
-    run(shell, "-c", line.replace(" revert ", " revert --yes ", 1), variables=variables, cwd=directory, check=True)
+    run(
+        shell,
+        "-c",
+        line.replace(" revert ", " revert --yes ", 1),
+        variables=variables,
+        cwd=directory,
+        check=True,
+    )
 
 
 @pytest.mark.parametrize("shell", ["bash", "dash"])

@@ -29,7 +29,10 @@ def test_a_list_has_one_revision_even_if_its_reader_outlasts_the_history(make_cl
         start = os.read(listing.stdout.fileno(), 1)
         ctl("txn", input="delete jobs/c/payroll\nput jobs/a/payroll due")
         spooled = f"/proc/{listing.pid}/fd"
-        wait_until("it has read ahead", lambda: any(os.stat(f"{spooled}/{fd}").st_size > 600000 for fd in os.listdir(spooled)))
+        wait_until(
+            "it has read ahead",
+            lambda: any(os.stat(f"{spooled}/{fd}").st_size > 600000 for fd in os.listdir(spooled)),
+        )
         ctl("compact", ctl.json("put", "other", "1")["revision"])
         keys = [item["key"] for item in json.loads(start + listing.stdout.read())["items"]]
         assert listing.wait(LIMIT) == 0
@@ -38,7 +41,7 @@ def test_a_list_has_one_revision_even_if_its_reader_outlasts_the_history(make_cl
 
 def test_health_fails_at_the_quota_but_the_check_for_containers_does_not(make_cluster):
     ctl = over_tcp(make_cluster(1, ("[Raft]", "QuotaBytes=16M")).leader())
-    puts = (run(RAFTKVCTL, *ctl.where, "put", f"k{i}", "--file=-", input="x" * 2**21) for i in range(20))
+    puts = (run(RAFTKVCTL, *ctl.where, "put", f"k{i}", "-", input="x" * 2**21) for i in range(20))
     assert any(put.returncode == NO_SPACE for put in puts)
     wait_until("health fails", lambda: run(RAFTKVCTL, *ctl.where, "health").returncode == UNAVAILABLE)
     assert not ctl.json("health", status=UNAVAILABLE)["healthy"]
@@ -47,7 +50,12 @@ def test_health_fails_at_the_quota_but_the_check_for_containers_does_not(make_cl
 
 @pytest.mark.parametrize(
     "text",
-    ["if k version = 0\n\nput a 1\n\nput b 2\n", "\nput a 1\n\nput b 2\n", "put 'a b'\n", "put a 1\rput b 2\n"],
+    [
+        "if k version = 0\n\nput a 1\n\nput b 2\n",
+        "\nput a 1\n\nput b 2\n",
+        "put 'a b'\n",
+        "put a 1\rput b 2\n",
+    ],
 )
 def test_txn_refuses_what_it_would_misread(cluster, text):
     ctl = over_tcp(cluster.leader())
@@ -73,7 +81,15 @@ def test_revert_neither_breaks_nor_revives_a_lock(cluster, name):
 def test_pull_installs_nothing_that_its_check_has_not_seen(cluster, directory):
     site = Site(cluster, directory)
     site.push({"file": "broken"})
-    pull = ["setpriv", "--bounding-set=-sys_admin", RAFTKVCTL, *site.ctl.where, "pull", site.prefix, site.target]
+    pull = [
+        "setpriv",
+        "--bounding-set=-sys_admin",
+        RAFTKVCTL,
+        *site.ctl.where,
+        "pull",
+        site.prefix,
+        site.target,
+    ]
     refused = run(*pull, f"--prepare=! grep -qs broken {site.target}/file")
     assert refused.returncode == USAGE and "--prepare-is-relative" in refused.stderr
     assert run(*pull, "--prepare=! grep -q broken file", "--prepare-is-relative").returncode == 1
@@ -87,7 +103,12 @@ def test_pull_installs_nothing_that_its_check_has_not_seen(cluster, directory):
     [
         (export_of([{"key": "a", "value": "1"}, {"key": "b", "value": "1", "lease": 5}]), []),
         (export_of([{"key": "a", "value": "1"}], more=True), []),
-        (json.dumps({"header": {}, "kvs": [{"key": "YQ==", "value": "MQ=="}], "more": True}), []),
+        (
+            json.dumps(
+                {"header": {}, "kvs": [{"key": "YQ==", "value": "MQ==", "mod_revision": 2}], "more": True}
+            ),
+            [],
+        ),
         (export_of([{"key": "a", "value": "1"}]), ["--skip=2"]),
     ],
 )
@@ -100,21 +121,35 @@ def test_a_partial_import_has_a_status_of_its_own(cluster, directory, text, word
 
 def test_every_escaped_character_arrives_wherever_the_input_is_cut(cluster):
     ctl = over_tcp(cluster.leader())
-    planes = "".join(chr(plane + low) for plane in range(0x10000, 0x110000, 0x10000) for low in (0, 0xD800, 0xDFFF))
+    planes = "".join(
+        chr(plane + low) for plane in range(0x10000, 0x110000, 0x10000) for low in (0, 0xD800, 0xDFFF)
+    )
     values = {f"text/{pad:02}": "x" * pad + f'{planes}\\ud800"é\ud7ff' * 9 for pad in range(13)}
     ctl("import", "-", input=export_of([{"key": key, "value": value} for key, value in values.items()]))
     with cluster.leader().client() as client:
         assert {key: client.get(key.encode()).decode() for key in values} == values
     for half in "\ud800", "\udc00", "\ud800\ud800", "\ud800\n":
-        assert "surrogate" in ctl("import", "-", input=export_of([{"key": "k", "value": half}]), status=INVALID).stderr
+        assert (
+            "surrogate"
+            in ctl("import", "-", input=export_of([{"key": "k", "value": half}]), status=INVALID).stderr
+        )
 
 
 @pytest.mark.parametrize(
     "span, readings",
-    [("1h30", "1h30min or 1h30s"), ("1 000", "1000 or the sum 1s 000"), ("30M", "30min or 30months"), ("1d 6", "1d 6h or 1d 6s")],
+    [
+        ("1h30", "1h30min or 1h30s"),
+        ("1 000", "1000 or the sum 1s 000"),
+        ("30M", "30min or 30months"),
+        ("1d 6", "1d 6h or 1d 6s"),
+    ],
 )
 def test_a_duration_with_two_readings_is_refused_with_both(make_node, span, readings):
-    for words in ["put", "k", "v", f"--ttl={span}"], ["status", f"--timeout={span}"], ["get", "k", f"--revision={span} ago"]:
+    for words in (
+        ["put", "k", "v", f"--ttl={span}"],
+        ["status", f"--timeout={span}"],
+        ["get", "k", f"--revision={span} ago"],
+    ):
         result = run(RAFTKVCTL, *words)
         assert result.returncode == USAGE and readings.split(" or ")[0] in result.stderr, result.stderr
     assert readings in make_node(settings=("[Raft]", f"HistorySec={span}")).fails_to_start()[1]

@@ -8,7 +8,9 @@ from lib.waiting import wait_until
 
 
 @needs_namespaces
-def test_a_pull_reports_under_the_name_that_its_machine_has_once_it_reaches_the_cluster(make_cluster, directory):
+def test_a_pull_reports_under_the_name_that_its_machine_has_once_it_reaches_the_cluster(
+    make_cluster, directory
+):
     site = Site(make_cluster(1), directory)
     [node], said = site.cluster.nodes, directory / "said"
     site.push({"file": "1"})

@@ -312,3 +312,15 @@ def test_it_ends_if_its_work_directory_is_deleted(site):
         (site.directory / ".target.raftkv").rename(site.directory / "deleted")
         site.push({"a": "2"})
         assert follower.process.wait(LIMIT) == 1 and "Start pull again" in follower.said()
+
+
+def test_the_folder_keys_of_consul_are_ignored(make_cluster, directory):
+    ctl = Ctl(f"--endpoints={make_cluster(1).nodes[0].client_address}")
+    for key in "app/", "app/db/", "app/empty/":
+        ctl("put", key, "")
+    ctl("pull", "app/", directory / "files", status=NOT_FOUND)
+    ctl("put", "app/db/options", "")
+    ctl("pull", "app/", directory / "files")
+    assert os.listdir(directory / "files") == ["db"] and (directory / "files/db/options").read_text() == ""
+    ctl("put", "app/db/", "a value")
+    ctl("pull", "app/", directory / "files", status=INVALID)

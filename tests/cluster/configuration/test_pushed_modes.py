@@ -7,7 +7,13 @@ import pytest
 from lib.pulling import Site, write_tree
 from lib.waiting import wait_until
 
-MODES = {"plain": 0o644, "password": 0o600, "script": 0o755, "deep/private script": 0o700, "deep/group": 0o640}
+MODES = {
+    "plain": 0o644,
+    "password": 0o600,
+    "script": 0o755,
+    "deep/private script": 0o700,
+    "deep/group": 0o640,
+}
 TOKEN = "raftkv-token-" + "7" * 64
 
 
@@ -73,7 +79,12 @@ def test_a_role_for_the_prefix_covers_its_modes_and_no_others(make_cluster, dire
 
 @pytest.mark.parametrize(
     "pattern, kept",
-    [(".env", set()), (".e*", set()), ("/.env", {"shop/.env", "a/.env/b"}), ("./.env", {"shop/.env", "a/.env/b"})],
+    [
+        (".env", set()),
+        (".e*", set()),
+        ("/.env", {"shop/.env", "a/.env/b"}),
+        ("./.env", {"shop/.env", "a/.env/b"}),
+    ],
 )
 def test_an_excluded_name_matches_at_any_depth(cluster, directory, pattern, kept):
     site = Site(cluster, directory)

@@ -60,8 +60,12 @@ MISTAKES = [
     ("a.yml", b"routes: {/api: a}\n", "'/api'"),
     ("a.json", b'{"half": "\\ud800"}', "half' has half of a surrogate pair"),
     ("a.yml", b"a: &a [*a]\n", "more than 200000"),
-    ("a.yml", b"a0: &a0 {x: 1}\n" + b"".join(b"a%d: &a%d {<<: [*a%d, *a%d]}\n" % (i + 1, i + 1, i, i) for i in range(40)),
-     "more than 200000"),
+    (
+        "a.yml",
+        b"a0: &a0 {x: 1}\n"
+        + b"".join(b"a%d: &a%d {<<: [*a%d, *a%d]}\n" % (i + 1, i + 1, i, i) for i in range(40)),
+        "more than 200000",
+    ),
     ("a.yml", b"[" * 100000, "nested"),
     ("a.json", b'{"big": "%s"}' % (b"x" * 5 * 2**20), "big' is larger than 4 MiB"),
     (".env", b"#" * 9 * 2**20, "larger than 8 MiB"),

@@ -53,7 +53,7 @@ def test_the_lock_is_kept_during_long_work_and_released_after_it(cluster, start,
                 (directory / f"{program.output.name}.stop").touch()
                 assert program.wait() == 0
     assert int(first.said().split()[-1]) < int(second.said().split()[-1])
-    assert queue(cluster, "locks/printer/") == []
+    wait_until("the lock is free", lambda: queue(cluster, "locks/printer/") == [])
 
 
 def test_the_work_ends_when_the_lock_is_lost(cluster, start):

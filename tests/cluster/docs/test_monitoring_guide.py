@@ -1,5 +1,6 @@
 """Follows docs/guide/monitoring.md with a cluster from init, Prometheus and the alert rules that ship."""
 
+import json
 import re
 
 from documents import REPOSITORY, blocks, form, section
@@ -28,6 +29,15 @@ def await_output(reader, name, command, shown):
     wait_until(command, is_shown, LIMIT + ALERT_SECONDS, interval=2)
 
 
+def assert_dashboard_has_data(reader, host):
+    """Grafana would replace the two variables."""
+    panels = json.loads((REPOSITORY / "prometheus/dashboard.json").read_text())["panels"]
+    for target in (target for panel in panels for target in panel["targets"]):
+        query = target["expr"].replace("$job", "raftkv").replace("$__rate_interval", "1m")
+        command = f"raftkvctl put app/load 1 && promtool query instant http://127.0.0.1:9090 '{query}'"
+        wait_until(query, lambda: re.search(r"=> \d", reader.shell(host, command).stdout), interval=1)
+
+
 @needs_mounts
 def test_the_guide_leads_to_a_firing_alert(network):
     reader = GuideReader(form_cluster(network, 3))
@@ -42,6 +52,7 @@ def test_the_guide_leads_to_a_firing_alert(network):
                 await_output(reader, name, command, shown)
             else:
                 reader.type(name, command)
+        assert_dashboard_has_data(reader, host)
         others = 'ALERTS{alertname!="RaftkvDiskFillingUp"}'  # other programs write to this disk, too
         await_output(reader, host, f"promtool query instant http://127.0.0.1:9090 '{others}'", [""])
     finally:

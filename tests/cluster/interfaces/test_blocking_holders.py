@@ -40,9 +40,9 @@ def test_a_loss_during_the_work_ends_the_process(node, directory, loss):
         if loss == "outage":
             node.kill()
         else:
-            ctl(node, "delete", "--prefix=locks/", "--yes")
+            assert ctl(node, "delete", "--prefix=locks/").returncode == 0
         assert program.wait() == os.EX_TEMPFAIL
-        [line] = program.said().splitlines()
+        _, line = program.said().splitlines()
         assert line.startswith("raftkv: locks/job is lost.") and ("renewed" in line) == (loss == "outage")
 
 
@@ -57,7 +57,16 @@ def test_a_program_that_attends_to_the_library_is_not_ended(node, directory, hab
 
 
 def test_an_expired_lock_says_so(node, directory):
-    words = f"--endpoints={node.client_address}", "lock", "job", "--ttl=1h", "--", "sh", "-c", "echo; sleep 600"
+    words = (
+        f"--endpoints={node.client_address}",
+        "lock",
+        "job",
+        "--ttl=1h",
+        "--",
+        "sh",
+        "-c",
+        "echo; sleep 600",
+    )
     with Program(directory, "lock", RAFTKVCTL, *words) as program:
         program.lines(1)
         ctl(node, "lease", "revoke", ctl(node, "list", "locks/", "--keys-only").stdout.split("/")[-1].strip())
@@ -67,10 +76,10 @@ def test_an_expired_lock_says_so(node, directory):
 
 def test_the_example_of_a_service_and_pull_start_before_their_cluster(make_cluster, directory):
     cluster = make_cluster(3)
-    node, *others = cluster.nodes
+    node, others = cluster.leader(), cluster.followers()
     cluster.put(node, b"shop/settings/colour", b"blue")
     cluster.wait_until_all_are_equal()
-    for each in cluster.nodes:
+    for each in *others, node:  # the leader is last, so all its entries stay committed
         each.stop()
     route, copy = {"RAFTKV_ENDPOINTS": node.client_address}, directory / "copy/colour"
     with Program(directory, "service", BUILD / "examples/c/service", "web-1", "here", **route) as service:

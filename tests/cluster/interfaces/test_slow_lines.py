@@ -142,7 +142,8 @@ def test_a_lock_whose_ttl_is_too_short_for_the_line_says_so(cluster):
 @pytest.mark.skipif(SANITIZED, reason="python3 lacks the sanitizer's runtime")
 def test_a_renewal_does_not_wait_behind_a_slow_download(cluster, directory):
     cluster.put(cluster.nodes[0], b"large", os.urandom(4 * MIB))
-    script = 'import raftkv\nc = raftkv.Client("%s", timeout=600)\nwith c.lock("job", on_lost=raftkv.END_PROCESS): c.get_bytes("large")'
+    script = 'import raftkv\nc = raftkv.Client("%s", timeout=600)\n'
+    script += 'with c.lock("job", on_lost=raftkv.END_PROCESS): c.get_bytes("large")'
     with line_to(cluster, Quality(rate=MBIT / 10)) as (_, address):
         with Program(directory, "program", sys.executable, "-Pc", script % address, **VARIABLES) as program:
             waits_for(cluster, "locks/job/", 1)

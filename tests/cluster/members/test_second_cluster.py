@@ -1,4 +1,4 @@
-"""A first node that has lost its data, and still has Bootstrap=yes. Unless a test says otherwise, it does not wait."""
+"""A first node that has lost its data, and still has Bootstrap=yes. By default it does not wait here."""
 
 import pytest
 

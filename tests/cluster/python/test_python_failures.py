@@ -139,9 +139,11 @@ def test_ctrl_c_interrupts_every_wait(raftkv, store, address):
         silent = raftkv.Client("127.0.0.1:%d" % listener.getsockname()[1], timeout=3600)
         store = raftkv.Client()
         for wait in [
-            store.watch("quiet").get, store.mirror("quiet").wait, store.lock("taken", ttl=3600, on_lost=raftkv.FINISH_BLOCK).__enter__,
+            store.watch("quiet").get, store.mirror("quiet").wait,
+            store.lock("taken", ttl=3600, on_lost=raftkv.FINISH_BLOCK).__enter__,
             lambda: silent.get("a"), lambda: silent.put("a", ""), lambda: silent.watch("a"),
-            lambda: silent.mirror("a"), lambda: silent.register("a", ""), silent.lock("a", on_lost=raftkv.FINISH_BLOCK).__enter__,
+            lambda: silent.mirror("a"), lambda: silent.register("a", ""),
+            silent.lock("a", on_lost=raftkv.FINISH_BLOCK).__enter__,
         ]:
             try:
                 threading.Timer(0.1, signal.pthread_kill, [threading.get_ident(), signal.SIGINT]).start()

@@ -174,7 +174,10 @@ def test_a_loss_does_not_hide_that_the_outcome_of_a_write_is_unknown(raftkv, sto
 
 def test_a_lock_needs_a_choice_of_what_happens_at_its_loss(raftkv, store, address):
     tasks = raftkv.AsyncClient(address)
-    for client, choices in (store, "END_PROCESS, raftkv.FINISH_BLOCK, or"), (tasks, "CANCEL_BLOCK, raftkv.END"):
+    for client, choices in (store, "END_PROCESS, raftkv.FINISH_BLOCK, or"), (
+        tasks,
+        "CANCEL_BLOCK, raftkv.END",
+    ):
         for options in {}, {"on_lost": None}, {"on_lost": asyncio.sleep}:
             with pytest.raises(TypeError, match=choices):
                 client.lock("name", **options)

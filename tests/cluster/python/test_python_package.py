@@ -135,7 +135,11 @@ def test_wrong_arguments_are_explained(raftkv, store):
         (ValueError, "limit must be from 1", lambda: store.list("key", limit=0)),
         (ValueError, "NUL", lambda: store.lock("a\0b", on_lost=raftkv.FINISH_BLOCK)),
         (ValueError, "ttl must be from 1", lambda: store.lock("name", ttl=0.5, on_lost=raftkv.FINISH_BLOCK)),
-        (ValueError, "timeout must be from", lambda: store.lock("name", timeout=float("nan"), on_lost=raftkv.FINISH_BLOCK)),
+        (
+            ValueError,
+            "timeout must be from",
+            lambda: store.lock("name", timeout=float("nan"), on_lost=raftkv.FINISH_BLOCK),
+        ),
         (ValueError, "from_revision must be from 0", lambda: store.watch("key", from_revision=-1)),
         (ValueError, "one of ==", lambda: raftkv.Version("key", ">=", 1)),
         (ValueError, "HOST:PORT", lambda: raftkv.Client("/etc/shop")),
@@ -153,7 +157,8 @@ def test_every_operation_reports_a_cluster_that_was_never_reached(raftkv):
     address = f"127.0.0.1:{free_port()}"
     for name, *arguments in ["get"], ["put", ""], ["watch"], ["mirror"], ["register", ""], ["lock"]:
         with raftkv.Client(address, timeout=3600) as store, pytest.raises(raftkv.Unavailable) as caught:
-            getattr(store, name)("key", *arguments).__enter__()
+            options = {"on_lost": raftkv.FINISH_BLOCK} if name == "lock" else {}
+            getattr(store, name)("key", *arguments, **options).__enter__()
         error = pickle.loads(pickle.dumps(caught.value))
         assert address in str(error) and error.temporary and not error.outcome_unknown
 
@@ -267,12 +272,16 @@ def test_a_registration_returns_after_a_delete_and_ends_with_its_block(store):
 
 def test_locks_and_elections_exclude_raftkvctl_and_other_threads(raftkv, cluster, store):
     ctl = over_tcp(*cluster.nodes)
-    with store.lock("job", ttl=LIMIT, timeout=0, on_lost=raftkv.FINISH_BLOCK) as lock, store.elect("chief", "me", ttl=LIMIT, on_lost=raftkv.FINISH_BLOCK) as elected:
+    with store.lock("job", ttl=LIMIT, timeout=0, on_lost=raftkv.FINISH_BLOCK) as lock, store.elect(
+        "chief", "me", ttl=LIMIT, on_lost=raftkv.FINISH_BLOCK
+    ) as elected:
         ctl("lock", "job", "--nonblock", "--", "true", status=STATUS_HELD)
         ctl("elect", "chief", "--value=you", "--nonblock", "--", "true", status=STATUS_HELD)
         assert store.leader("chief").value == "me" and store.leader("chief").create_revision == elected.token
         for timeout in 0, 0.05:
-            with pytest.raises(raftkv.Timeout), store.lock("job", timeout=timeout, on_lost=raftkv.FINISH_BLOCK):
+            with pytest.raises(raftkv.Timeout), store.lock(
+                "job", timeout=timeout, on_lost=raftkv.FINISH_BLOCK
+            ):
                 pytest.fail("two holders")
         assert lock.held and store.put("fenced", "", only_if=lock.condition)
     ctl("lock", "job", "--", "true")
@@ -318,7 +327,9 @@ def test_the_operations_work_with_asyncio_and_without_a_thread(raftkv, address):
             assert [(await anext(watch)).value for _ in range(5)] == list("12345")
             while mirror != {"aio/locked": "5", "aio/updated": "5"}:
                 assert await mirror.wait(LIMIT)
-            async with await store.register("aio-here", "x", ttl=LIMIT), store.elect("aio", "me", ttl=LIMIT, on_lost=raftkv.CANCEL_BLOCK):
+            async with await store.register("aio-here", "x", ttl=LIMIT), store.elect(
+                "aio", "me", ttl=LIMIT, on_lost=raftkv.CANCEL_BLOCK
+            ):
                 assert await store.get_bytes("aio-here") == b"x" and (await store.leader("aio")).value == "me"
             async with await store.register("aio-set", "x", ttl=LIMIT) as registration:
                 await registration.set("y")

@@ -13,8 +13,9 @@ from lib.waiting import LIMIT, wait_until
 
 def test_reads_in_pages_and_at_a_revision(raftkv, store, address):
     keys = [f"paged/{number:04}" for number in range(2500)]
-    for start in range(0, len(keys), 500):
-        revision = store.transaction(then=[raftkv.Put(key, "old") for key in keys[start : start + 500]]).revision
+    for start in range(0, len(keys), 100):
+        puts = [raftkv.Put(key, "old") for key in keys[start : start + 100]]
+        revision = store.transaction(then=puts).revision
     scan = store.scan("paged/")
     first = next(scan)
     store.delete_prefix("paged/2")
@@ -48,7 +49,9 @@ def test_a_lease_holds_its_keys_until_it_is_closed(raftkv, store):
 def test_async_with_needs_no_await(raftkv, address):
     async def main():
         async with raftkv.AsyncClient(address, timeout=LIMIT) as store:
-            async with store.watch("opened/") as watch, store.register("opened/a", "1"), store.lease() as lease:
+            async with store.watch("opened/") as watch, store.register(
+                "opened/a", "1"
+            ), store.lease() as lease:
                 await store.put("opened/b", "2", lease=lease.id)
                 async with store.mirror("opened/") as mirror:
                     assert mirror.copy() == {"opened/a": "1", "opened/b": "2"}
@@ -75,10 +78,10 @@ def test_the_work_queue_outlasts_a_worker_and_takes_few_writes(store, address):
 
 def test_a_service_starts_during_an_outage(raftkv, make_cluster):
     cluster = make_cluster(3)
-    node, *others = cluster.nodes
+    node, others = cluster.leader(), cluster.followers()
     cluster.put(node, b"app/colour", b"blue")
     cluster.wait_until_all_are_equal()
-    for each in cluster.nodes:
+    for each in *others, node:  # the leader is last, so all its entries stay committed
         each.stop()
     with raftkv.Client(node.client_address, timeout=1, wait_for_nodes=True) as store, ExitStack() as stack:
         pool = ThreadPoolExecutor()
@@ -101,7 +104,9 @@ def test_a_service_starts_during_an_outage(raftkv, make_cluster):
         wait_until("the mirror follows", lambda: mirror.result()["app/colour"] == "red")
 
 
-@pytest.mark.parametrize("call", ["get('failing')", "list('failing')", "watch('failing', from_revision=1).get()"])
+@pytest.mark.parametrize(
+    "call", ["get('failing')", "list('failing')", "watch('failing', from_revision=1).get()"]
+)
 def test_an_exception_in_a_callback_fails_the_call(store, address, call):
     revision = store.put("failing", "")
     text = f"""
@@ -124,7 +129,11 @@ def test_an_oversized_request_is_refused_before_it_is_copied(address):
         store.put("small", "")
         resource.setrlimit(resource.RLIMIT_DATA, (256 << 20, 256 << 20))
         puts = [raftkv.Put("key", large[: 4 << 20])] * 100
-        for call in lambda: store.put("key", large), lambda: store.get(large), lambda: store.transaction(then=puts):
+        for call in (
+            lambda: store.put("key", large),
+            lambda: store.get(large),
+            lambda: store.transaction(then=puts),
+        ):
             try:
                 call()
             except raftkv.TooLarge as error:

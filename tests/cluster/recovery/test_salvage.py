@@ -12,7 +12,6 @@ from lib.cluster import RAFTKVCTL, RAFTKVD, WITHOUT_LEAKS, run
 from lib.damage import PAGE, flip, largest, lose_log, wait_until_flushed
 from lib.documented import Operator, raftkvd
 from lib.releases import LAST_0_1, OLDEST
-from lib.waiting import wait_until
 
 LOG = "log/log.0000000001"
 
@@ -214,7 +213,9 @@ def pages_of(file, kind):
 
 
 @pytest.mark.parametrize("release", [OLDEST, LAST_0_1])
-def test_the_directory_of_an_earlier_release_loses_only_damaged_keys(unpack_recording, make_node, directory, release):
+def test_the_directory_of_an_earlier_release_loses_only_damaged_keys(
+    unpack_recording, make_node, directory, release
+):
     recording = unpack_recording("pages", release)
     node, before = make_node(ports=recording.ports(0)), recording.facts["contents"]
     lose_log(node)

@@ -500,3 +500,19 @@ def test_import_previews_its_writes_and_can_keep_existing_keys(ctl, client):
     result = ctl("import", "-", "--keep-existing", status=7, **export)
     assert result.stdout == "imported 600 keys, kept 2 existing, left out 1 with a lease\n"
     assert stored(client) == {**{key.encode(): b"1" for key in keys}, **before}
+
+
+def test_keys_with_leases_of_their_own_take_few_requests(ctl, client):
+    def requests():
+        lines = ctl("metrics").stdout.splitlines()
+        return sum(int(line.split()[-1]) for line in lines if 'requests_total{request="leases"' in line)
+
+    leases = {b"own/%03d" % number: grant(client) for number in range(300)}
+    for key, lease in leases.items():
+        revision = client.put(key, b"old", lease=lease).revision
+    client.call("delete", range=raftkv.KeyRange(prefix=b"own/"))
+    client.call("revoke_lease", lease=leases.pop(b"own/299"))
+    before = requests()
+    ctl("revert", "--prefix=own/", f"--to={revision}", "--yes", status=INCOMPLETE)
+    assert 0 < requests() - before < 50
+    assert {item.key: item.lease for item in client.list(b"own/").items} == leases

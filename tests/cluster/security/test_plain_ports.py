@@ -1,4 +1,4 @@
-"""Without TLS, a node serves only its own machine, and there only root, its own account and users who log in."""
+"""Without TLS, a node serves only its own machine, and there only root, itself and users who log in."""
 
 import os
 
@@ -33,7 +33,7 @@ def test_a_port_beyond_loopback_needs_tls_or_consent(make_node, key, host):
     listen = f"{key}={host}:{port}", f"{key.replace('Listen', 'Advertise')}=192.0.2.1:{port}"
     node = make_node(settings=listen)
     status, said = node.fails_to_start()
-    assert status == INVALID_CONFIGURATION and key in said and "AllowPlain=yes" in said and "certificate" in said
+    assert status == 1 and key in said and "AllowPlain=yes" in said and "certificate" in said
     node.settings = *listen, *ALLOW_PLAIN
     node.write_configuration()
     run(RAFTKVD, "--check-config", f"--config={node.configuration}", node.name, check=True)

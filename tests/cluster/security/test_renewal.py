@@ -176,7 +176,9 @@ def test_a_user_renews_only_their_own_valid_certificate(secured, directory):
 
     with node.client() as client:
         client.call("remove_user", name="bob")
-    wait_until("the CRL has it", lambda: "our certificate has been revoked" in ask(node, bob, "status").stderr)
+    wait_until(
+        "the CRL has it", lambda: "our certificate has been revoked" in ask(node, bob, "status").stderr
+    )
     assert "has been revoked" in refusal(node, secured.user, bob)
 
 

@@ -10,6 +10,7 @@ import pytest
 from documents import blocks, commands, section
 from lib.client import Client, Refused
 from lib.cluster import RAFTKVCTL, RAFTKVD, Cluster, Node, run
+from lib.ctl import Ctl
 from lib.locks import Program
 from lib.protocol import raftkv
 from lib.terminal import Terminal
@@ -325,3 +326,29 @@ def test_a_list_of_named_users_and_roles_has_no_others(make_cluster: Any) -> Non
         assert refusal(admin, "access", user="shop") == "INVALID_ARGUMENT"
         admin.call("edit_access", edit="ACCESS_EDIT_DISABLE")
         assert not admin.call("access", only_named=True).enforced
+
+
+def test_a_role_that_inspects_reads_everything_and_changes_nothing(make_cluster, directory):
+    node = make_cluster(3).followers()[0]
+    (password := directory / "password").write_text(PASSWORD)
+    password.chmod(0o600)
+    anyone = Ctl(f"--endpoints={node.client_address}")
+    admin, vault, team = (
+        Ctl(*anyone.where, f"--user={name}", f"--password-file={password}")
+        for name in ("admin", "vault", "team")
+    )
+    anyone("put", "shop/eu/colour", "blue", "--ttl=1h")
+    for name in "admin", "vault", "team":
+        anyone("user", "set", name, name)
+        anyone("user", "password", name, f"--file={password}")
+    anyone("role", "set", "admin", "administer")
+    admin("role", "set", "vault", "inspect")
+    admin("role", "set", "team", "read:shop/")
+    assert re.search(r"vault\s+inspect", admin("role", "list").stdout)
+    reads = [["backup", directory / "copy"], ["clients"], ["usage"], ["verify"], ["lease", "list"], ["list"]]
+    for words in reads:
+        vault(*words)
+        assert "PermissionDenied" in run(RAFTKVCTL, *team.where, *map(str, words)).stderr
+    assert "shop/eu/" in team("usage", "shop/").stdout
+    for words in ["put", "a", "b"], ["delete", "shop/eu/colour"], ["role", "set", "vault", "administer"]:
+        assert "PermissionDenied" in run(RAFTKVCTL, *vault.where, *words).stderr

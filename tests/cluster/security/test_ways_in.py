@@ -1,4 +1,4 @@
-"""After each way of taking a user's access away, no way in is left, also after a restart, a rotation or a restore."""
+"""Once a user's access is taken away, no way in is left, also after a restart, a rotation or a restore."""
 
 import json
 import shutil
@@ -42,7 +42,9 @@ class Alice:
         self.by_hand = first.directory / "by-hand"
         first.ok("certificate", "user", "alice", f"--directory={self.by_hand}")
         first.ok("role", "set", "nothing", "read:nothing/")
-        self.carrier = add_user(network, first, "carrier", "nothing")  # has a certificate with which to log in
+        self.carrier = add_user(
+            network, first, "carrier", "nothing"
+        )  # has a certificate with which to log in
         first.ok("user", "set", "alice", "app", f"--account={ACCOUNT}")
         self.password = first.ok("user", "token", "alice")["token"]
         login = {"name": "alice", "password": self.password}
@@ -64,11 +66,25 @@ class Alice:
     def post(member, files, path, body, *options):
         tls = ["--insecure", "--cert", files / "tls.crt", "--key", files / "tls.key"]
         url = f"https://localhost:2379/v3/{path}"
-        return run(*member.enter, "curl", "-s", "--noproxy", "*", *tls, url, "-d", json.dumps(body), *options).stdout
+        return run(
+            *member.enter, "curl", "-s", "--noproxy", "*", *tls, url, "-d", json.dumps(body), *options
+        ).stdout
 
     def reads(self, member, files, *options, **keywords):
-        trust = [f"--cacert={member.etc}/{member.name}/ca.crt", f"--cert={files}/tls.crt", f"--key={files}/tls.key"]
-        words = ["--config=none", "--endpoints=localhost:4711", "--timeout=5", *trust, *options, "get", "app/secret"]
+        trust = [
+            f"--cacert={member.etc}/{member.name}/ca.crt",
+            f"--cert={files}/tls.crt",
+            f"--key={files}/tls.key",
+        ]
+        words = [
+            "--config=none",
+            "--endpoints=localhost:4711",
+            "--timeout=5",
+            *trust,
+            *options,
+            "get",
+            "app/secret",
+        ]
         return SECRET in member.ctl(*words, **keywords).stdout
 
     def has_account(self, member):
@@ -88,8 +104,11 @@ class Alice:
             tried = {
                 "certificate": self.reads(member, self.files),
                 "certificate made by hand": self.reads(member, self.by_hand),
-                "certificate on the etcd port": ENCODED_SECRET in self.post(member, self.files, "kv/range", key),
-                "password": self.reads(member, carrier, "--user=alice", "--password-file=-", input=self.password),
+                "certificate on the etcd port": ENCODED_SECRET
+                in self.post(member, self.files, "kv/range", key),
+                "password": self.reads(
+                    member, carrier, "--user=alice", "--password-file=-", input=self.password
+                ),
                 "login token": ENCODED_SECRET in self.post(member, carrier, "kv/range", key, "-H", header),
                 "account on the bus": self.has_account(member),
             }
@@ -150,8 +169,9 @@ def test_a_revoked_node_gets_no_more_writes_and_mistakes_fail(network):
     first.ok("certificate", "revoke", "node", third.name)
     second.ok("barrier")
     first.ok("put", "later", SECRET)
-    wait_until("it has no leader", lambda: third.ctl("--bus=system", "verify-leader", "--timeout=1").returncode)
-    assert third.ctl("--bus=system", "get", "--stale", "later").returncode == NOT_FOUND
+    on_bus = "--bus=system", f"--node={third.name}"
+    wait_until("it has no leader", lambda: third.ctl(*on_bus, "verify-leader", "--timeout=1").returncode)
+    assert third.ctl(*on_bus, "get", "--stale", "later").returncode == NOT_FOUND
     assert "no majority" in refusal(first.ctl("certificate", "revoke", "node", second.name), COMPARE_FAILED)
 
 
@@ -159,7 +179,9 @@ def test_a_revocation_without_a_leader_fails(network):
     first, second = form_cluster(network, 2)
     add_user(network, first, "alice")
     stop(second)
-    assert "not in force yet" in refusal(first.ctl("certificate", "revoke", "user", "alice", "--timeout=3"), INCOMPLETE)
+    assert "not in force yet" in refusal(
+        first.ctl("certificate", "revoke", "user", "alice", "--timeout=3"), INCOMPLETE
+    )
 
 
 def test_root_of_a_removed_member_administers_nothing_until_it_joins_again(network):
@@ -167,7 +189,8 @@ def test_root_of_a_removed_member_administers_nothing_until_it_joins_again(netwo
     assert "certificate rotate" in refusal(first.ctl("member", "remove", third.name), 0)
     third.wait_until_it_has_left()
     for words in ["user", "list"], ["put", "key", "1"], ["invite", "--user=mallory"]:
-        assert "has been removed" in refusal(third.ctl(*words), DENIED)
+        result = third.ctl(*words)  # its node may have exited already
+        assert result.returncode in (1, DENIED) and "was removed" in result.stderr
     stop(third)
     set_up(third, "join", second.ok("invite", third.name)["token"])
     third.ok("user", "list")
@@ -189,5 +212,7 @@ def test_a_token_on_the_command_line_is_erased_from_the_process_list(network):
     command = [*machine.enter, machine.raftkvctl, "join", token]
     with start_child(command, env=environment(**machine.variables)) as joining:
         shown = Path(f"/proc/{joining.pid}/cmdline").read_text
-        wait_until("it is erased", lambda: shown().startswith(str(machine.raftkvctl)) and token[20:40] not in shown())
+        wait_until(
+            "it is erased", lambda: shown().startswith(str(machine.raftkvctl)) and token[20:40] not in shown()
+        )
         joining.kill()

@@ -72,7 +72,13 @@ def restart(*machines):
 
 def restore_elsewhere(network, machine, purpose="--replace"):
     new, authority = network.add(), machine.etc / "authority"
-    command = ["init", purpose, f"--restore={machine.directory}/backup", f"--authority={authority}", "--force"]
+    command = [
+        "init",
+        purpose,
+        f"--restore={machine.directory}/backup",
+        f"--authority={authority}",
+        "--force",
+    ]
     new.ok(*command)
     new.launch(new.name)
     new.ok(*command)

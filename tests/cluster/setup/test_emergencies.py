@@ -289,7 +289,9 @@ def test_an_unfinished_restore_never_passes_for_that_of_another_backup(network, 
         first.ok("put", "key", name)
         first.ok("backup", directory / name)
     stop(first)
-    early, late = (["init", "--replace", "--force", f"--restore={directory / name}"] for name in ("early", "late"))
+    early, late = (
+        ["init", "--replace", "--force", f"--restore={directory / name}"] for name in ("early", "late")
+    )
     assert killed_at(first, "wait4", 1, *late)
     first.ok(*early)
     first.ok(*early)

@@ -75,7 +75,9 @@ def test_a_restore_is_refused_on_a_member_of_a_running_cluster_but_not_elsewhere
     third.ok("list")
     stop(third)
     purge(third)
-    assert running & refused(third, "init", "--replace", f"--restore={directory}/alone", restore[-1], "--force")
+    assert running & refused(
+        third, "init", "--replace", f"--restore={directory}/alone", restore[-1], "--force"
+    )
     assert running & refused(third, *restore, "--force")
 
     stop(first, second)
@@ -173,7 +175,9 @@ def test_a_restore_from_an_archive_warns_only_of_a_ca_that_the_cluster_lacked_at
         return repeat(ca, *words)
 
     def repeat(ca, *words):
-        result = first.ctl("init", "--replace", f"--restore={archiver.place}", f"--authority={directory / ca}", *words)
+        result = first.ctl(
+            "init", "--replace", f"--restore={archiver.place}", f"--authority={directory / ca}", *words
+        )
         assert result.stderr.count("The data is that of") <= 1
         return result.returncode, "-ca]" in result.stderr, "stolen" in result.stderr
 

@@ -465,7 +465,7 @@ def test_a_revocation_during_a_rotation_lasts_and_reaches_all_members(network):
         wait_until("the cluster has it", lambda user=user: "revoked" in user.ctl("whoami").stderr)
     reach(first, rotation, SWITCH)
     assert "old CA work until" in revoke_only_in_crl(first, "user", "shop", status=UNAVAILABLE)
-    shutil.copy(first.etc / "authority/ca.crl", second.etc / "authority")
+    restart(first)
     first.ok(*ROTATE)
     for user in moved, by_file:
         assert "revoked" in user.ctl("whoami").stderr

@@ -29,7 +29,14 @@ def machines():
     network = Network(make_directory())
     first, joined, third = form_cluster(network, 3)
     plain = network.add(with_bus=False)
-    write(plain.etc / "db-4.conf", "[Node]", f"ListenClients={PLAIN}", "Bootstrap=yes", "[TLS]", "AllowPlain=yes")
+    write(
+        plain.etc / "db-4.conf",
+        "[Node]",
+        f"ListenClients={PLAIN}",
+        "Bootstrap=yes",
+        "[TLS]",
+        "AllowPlain=yes",
+    )
     plain.launch("db-4")
     first.ok("user", "set", "bob", "app")
     password = first.ok("user", "token", "bob")["token"]

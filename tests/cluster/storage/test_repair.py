@@ -21,7 +21,6 @@ from lib.waiting import PATIENT, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
 
-
 def alarms(node):
     try:
         return {alarm.name: alarm.message for alarm in node.status().alarms}

@@ -75,7 +75,9 @@ def test_an_archive_is_continued_and_restores_every_point(unpack_recording, make
     node.wait_until_it_answers()
     with Archiver(recording.directory, f"--endpoints={node.client_address}") as archiver:
         ahead = int(clock.file.read_text())
-        points = recording.facts["points"] | archive_a_change(archiver, node, b"new", ahead, wrapper=clock.wrapper)
+        points = recording.facts["points"] | archive_a_change(
+            archiver, node, b"new", ahead, wrapper=clock.wrapper
+        )
     assert len(archiver.files("base")) == 1 and not archiver.files("gap")
     run(RAFTKVCTL, "check", archiver.place, check=True)
     for point, value in points.items():

@@ -1,12 +1,13 @@
-/* For LD_PRELOAD: a wall clock that is ahead by the number of seconds in the file $WRONG_CLOCK. */
+/* For LD_PRELOAD: a wall clock that is ahead by the number of seconds in the file $WRONG_CLOCK.
+ * With $LATER, all clocks are ahead by the seconds in that file, as if the time had passed. */
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
-static long read_error(void) {
-    const char *path = getenv("WRONG_CLOCK");
+static long read_error(const char *variable) {
+    const char *path = getenv(variable);
     long fd = path ? syscall(SYS_openat, AT_FDCWD, path, O_RDONLY | O_CLOEXEC) : -1;
     char text[32] = "";
 
@@ -21,7 +22,9 @@ int clock_gettime(clockid_t clock, struct timespec *ret) {
     int r = (int)syscall(SYS_clock_gettime, clock, ret);
 
     if (r == 0 && clock == CLOCK_REALTIME)
-        ret->tv_sec += read_error();
+        ret->tv_sec += read_error("WRONG_CLOCK");
+    if (r == 0 && clock != CLOCK_PROCESS_CPUTIME_ID && clock != CLOCK_THREAD_CPUTIME_ID)
+        ret->tv_sec += read_error("LATER");
     return r;
 }
 

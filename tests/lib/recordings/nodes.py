@@ -163,7 +163,9 @@ def record_etcd(recording, programs, directory):
 
 def call_gateway(address, path, token=None, **fields):
     with closing(HTTPConnection(address)) as connection:
-        connection.request("POST", f"/v3/{path}", json.dumps(fields), {"Authorization": token} if token else {})
+        connection.request(
+            "POST", f"/v3/{path}", json.dumps(fields), {"Authorization": token} if token else {}
+        )
         return json.load(connection.getresponse())
 
 

@@ -13,7 +13,8 @@
 #include "world.h"
 
 static int usage(void) {
-    fputs("Usage: libraftkv-sim [--trace] [--defect=NAME] [--symptom=REGEX] FIRST [LAST]\n", stderr);
+    fputs("Usage: libraftkv-sim [--trace] [--defect=NAME] [--symptom=REGEX] FIRST [LAST]\n",
+          stderr);
     return EXIT_FAILURE;
 }
 

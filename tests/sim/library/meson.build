@@ -11,7 +11,7 @@ endforeach
 libraftkv_sim = executable(
   'libraftkv-sim',
   ['handshake.c', 'kernel.c', 'main.c', 'network.c', 'nodes.c', 'plan.c', 'program.c', 'store.c', 'world.c', '../symptom.c'],
-  objects: defect_objects['library'],
+  objects: defect_objects['library-sim'],
   link_args: library_sim_wraps,
   link_with: [lib_library, lib_config, lib_tls, lib_proto, lib_proto_generated, lib_base],
   dependencies: [dep_proto, openssl, threads],
@@ -23,7 +23,7 @@ foreach first : range(1, 1400, 350)
   seeds = [first.to_string(), (first + 349).to_string()]
   test('library-' + '-'.join(seeds), libraftkv_sim, args: seeds, suite: first == 1 ? 'sim' : ['sim', 'without-sanitizers'], timeout: 300)
 endforeach
-foreach defect : defects_of['library']
+foreach defect : defects_of['library-sim']
   seeds = [defect['seed'], (defect['seed'].to_int() + search_seeds).to_string()]
   options = ['--defect=' + defect['name'], '--symptom=' + defect['symptom']]
   test('finds-' + defect['name'], libraftkv_sim, args: [options, seeds], kwargs: search_options)

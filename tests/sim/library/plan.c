@@ -49,8 +49,9 @@ bool plan_has_failed(unsigned member) {
 
 static void set_fault(unsigned number, enum fault fault) {
     static const char *const names[FAULTS] = {
-        "is healthy", "crashes",    "freezes",           "loses its leader", "is cut off",
-        "grows slow", "drops large packets", "is slow at once", "has gaps",
+        "is healthy",          "crashes",         "freezes",
+        "loses its leader",    "is cut off",      "grows slow",
+        "drops large packets", "is slow at once", "has gaps",
     };
     struct member *member = &members[number];
     struct quality *quality = &member->path.quality;

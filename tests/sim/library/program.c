@@ -145,8 +145,8 @@ static void check_lock(void *data) {
 /* ---- requests ---- */
 
 static void check_failure(const struct request *request, const struct raftkv_failure *failure) {
-    bool has_lost_session = request->in_session && failure->code == RAFTKV_ERROR_SESSION_ENDED &&
-                            !plan.keeps_lock;
+    bool has_lost_session =
+        request->in_session && failure->code == RAFTKV_ERROR_SESSION_ENDED && !plan.keeps_lock;
 
     follow_home();
     must(request->started <= program.home_failed_at || has_lost_session,

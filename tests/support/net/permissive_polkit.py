@@ -16,6 +16,8 @@ def answer(_bus, _sender, _path, _interface, _method, arguments, call):
 
 
 bus = Gio.bus_get_sync(Gio.BusType.SYSTEM)
-bus.register_object("/org/freedesktop/PolicyKit1/Authority", Gio.DBusNodeInfo.new_for_xml(INTERFACE).interfaces[0], answer)
+bus.register_object(
+    "/org/freedesktop/PolicyKit1/Authority", Gio.DBusNodeInfo.new_for_xml(INTERFACE).interfaces[0], answer
+)
 Gio.bus_own_name_on_connection(bus, NAME, Gio.BusNameOwnerFlags.NONE)
 GLib.MainLoop().run()

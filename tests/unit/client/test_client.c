@@ -306,7 +306,6 @@ static void a_lock_has_a_name_and_a_command(void **state) {
     (void)state;
     WRONG_USAGE("lock", "a");
     WRONG_USAGE("lock", "a", "true");
-    WRONG_USAGE("lock", "a/b", "--", "true");
     WRONG_USAGE("lock", "", "--", "true");
     WRONG_USAGE("--bus=system", "--node=n", "lock", "a", "--", "true");
     WRONG_USAGE("elect", "a");

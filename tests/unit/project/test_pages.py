@@ -31,7 +31,7 @@ def plain(text):
 
 def options_of(text):
     """The options that a help text lists, each with its =ARGUMENT."""
-    return set(re.findall(r"^  (--[a-z-]+(?:=[A-Z:,.|-]+)?)", text, re.MULTILINE))
+    return set(re.findall(r"^  (--[a-z-]+(?:=[A-Z:,.|=-]+)?)", text, re.MULTILINE))
 
 
 def compare(what, documented, known):
@@ -103,7 +103,7 @@ def check_raftkvd(page, raftkvd):
 def check_completions_of_raftkvd(raftkvd, bash, zsh):
     known = names(options_of(output(raftkvd, "--help")))
     yield from compare("raftkvd.bash", names(re.search(r"local options='(.*)'", bash)[1].split()), known)
-    yield from compare("_raftkvd", set(re.findall(r"'(--[a-z-]+)[=\[]", zsh)), known)
+    yield from compare("_raftkvd", set(re.findall(r"'\*?(--[a-z-]+)[=\[]", zsh)), known)
 
 
 def check_exit_statuses_of_raftkvd(page, raftkvd):

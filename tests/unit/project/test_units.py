@@ -95,25 +95,6 @@ def check_etcd_unit(directory, service):
     check_soundness(directory, copy)
 
 
-def check_restart_script(repository):
-    """The texts that the script looks for are those that the daemon has."""
-
-    def source(*paths):
-        return "".join((repository / path).read_text() for path in paths)
-
-    script, health = source("systemd/raftkv-try-restart"), source("proto/health.c")
-    texts = re.findall(r"StatusText \| grep -qF '(.*?)'", script)
-    assert len(texts) == script.count("StatusText | grep") > 0
-    for text in texts:
-        assert f'"{text}"' in source("src/daemon/daemon.c", "src/service/condition.c"), text
-    assert '"unavailable"' in script and 'return "unavailable";' in health
-    assert 'has_problem "$name is"' in script and '"%s is behind' in health and '"%s is not ready' in health
-    for function in "add_alarm", "add_member_problems", "add_link_problems", "health_withhold":
-        body = re.search(rf"^\S.*\b{function}\((?s:.*?)^}}", health, re.MULTILINE)[0]
-        problems = re.findall(r'health_add_problem\(health,\s+"(.*?)",\s+([\w>-]+)', body)
-        assert problems and all(text.startswith("%s ") and name.endswith("name") for text, name in problems)
-
-
 def check_catalog(catalog, ids):
     """Each id is explained once, with a subject and a text."""
     defined = re.findall(r'MESSAGE_\w+ "MESSAGE_ID=(.*)"', ids.read_text())
@@ -147,7 +128,6 @@ def main():
         )
         check_etcd_unit(directory, unit.with_name("raftkv-etcd.service"))
     check_catalog(catalog, ids)
-    check_restart_script(catalog.resolve().parents[1])
 
 
 if __name__ == "__main__":

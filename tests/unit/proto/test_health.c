@@ -209,8 +209,31 @@ static void settings_are_compared_among_the_members_that_report_them(void **stat
     assert_int_equal(health_count_differences(&status), 2);
 }
 
+static void assert_slowness(const char *expected) {
+    Raftkv__V1__Health *health = health_judge(&status, 0);
+
+    assert_string_equal(health->slowness, expected);
+    raftkv__v1__health__free_unpacked(health, NULL);
+}
+
+static void only_what_a_write_waits_for_makes_it_slow(void **state) {
+    (void)state;
+    members[1].sync_microseconds = 200000;
+    members[2].round_trip_microseconds = 300000;
+    assert_slowness("");
+    members[0].sync_microseconds = 150000;
+    assert_slowness("Writes take at least 150 ms, because of the disk of a (150 ms), the disk of "
+                    "b (200 ms), the line to c (300 ms).");
+    members[1].sync_microseconds = 1000;
+    assert_slowness("Writes take at least 150 ms, because of the disk of a (150 ms).");
+    members[0].sync_microseconds = 1000;
+    members[3].answers = members[4].answers = false;
+    assert_slowness("Writes take at least 300 ms, because of the line to c (300 ms).");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(only_what_a_write_waits_for_makes_it_slow, setup),
         cmocka_unit_test_setup(only_voters_count_toward_the_tolerated_failures, setup),
         cmocka_unit_test_setup(every_alarm_degrades_and_the_severe_ones_cost_a_voter, setup),
         cmocka_unit_test_setup(the_clock_that_differs_from_most_is_named, setup),

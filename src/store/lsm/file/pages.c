@@ -226,10 +226,12 @@ int pages_create(struct pages *pages, struct file *file, struct page_format form
     return r == 0 ? 0 : write_failed(pages, r);
 }
 
-/* ENOMEM means that no page could be evicted. Writing the dirty pages then reveals the real
- * error. */
+/* ENOMEM means that no page could be evicted, and so does EIO, whatever the error of the write was.
+ * Writing the dirty pages then reveals the real error. */
 static int pool_failed(struct pages *pages, int result) {
-    return result == ENOMEM ? write_dirty_pages(pages) ?: -ENOSPC : write_failed(pages, result);
+    if (result != ENOMEM && result != EIO)
+        return write_failed(pages, result);
+    return write_dirty_pages(pages) ?: write_failed(pages, result);
 }
 
 /* Stores a whole record, which the library pads, or a part of one. */

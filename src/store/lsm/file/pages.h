@@ -39,6 +39,9 @@ void pages_use_raw(struct pages *pages, struct raw_pages *raw);
 
 /* Marks a file as damaged, records why, and returns file_read_error(). */
 int pages_damaged(struct pages *pages, const struct file *file, const char *reason);
+/* Handles a failed read. `result` comes from Berkeley DB: an errno, or one of the library's
+ * negative codes. */
+int pages_read_failed(struct pages *pages, const struct file *file, int result);
 
 /* Checks that the file exists, and that its size is file->size. */
 int pages_check_size(struct pages *pages, const struct file *file);

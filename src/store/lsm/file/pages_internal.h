@@ -38,9 +38,6 @@ struct pages {
     } output;
 };
 
-/* Handles a failed read. `result` comes from Berkeley DB: an errno, or one of the library's
- * negative codes. */
-int pages_read_failed(struct pages *pages, const struct file *file, int result);
 /* Opens the file's database for reading. If `format` is not NULL, creates it instead. */
 int pages_open_database(struct pages *pages, const struct file *file,
                         const struct page_format *format, DB **ret);

@@ -106,6 +106,14 @@ tests:
         exp_samples: *bad
   - interval: 1m
     input_series:
+      - {series: 'raftkv_turn_stuck{job="bad",holder="db-2"}', values: '1x3'}
+      - {series: 'raftkv_turn_stuck{job="good"}', values: '0x3'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="RaftkvTurnStuck", alertstate="firing", holder="db-2"})
+        eval_time: 3m
+        exp_samples: *bad
+  - interval: 1m
+    input_series:
       - {series: 'raftkv_etcd_connections_refused_total{job="bad"}', values: '0+1x3'}
       - {series: 'raftkv_etcd_connections_refused_total{job="good"}', values: '5x3'}
     promql_expr_test:

@@ -1,0 +1,73 @@
+"""raftkvd --set and --temporary."""
+
+import re
+import signal
+
+import pytest
+
+from documents import blocks, section
+from lib.cluster import RAFTKVCTL, RAFTKVD, run
+from lib.ctl import Ctl
+from lib.locks import Program
+from lib.waiting import wait_until
+
+INVALID_CONFIGURATION = 78
+
+
+def address_of(node):
+    return wait_until("it is ready", lambda: re.search(r"^RAFTKV_ENDPOINTS=(.*)\n", node.said(), re.M))[1]
+
+
+@pytest.fixture
+def place(directory):
+    (directory / "a place; for #1").mkdir()
+    return directory / "a place; for #1"
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+def test_temporary_nodes_are_apart_and_leave_nothing(directory, place, number):
+    first, second = (Program(directory, name, RAFTKVD, "--temporary", TMPDIR=place) for name in "12")
+    with first, second:
+        Ctl(f"--endpoints={address_of(first)}")("put", "colour", "blue")
+        Ctl(f"--endpoints={address_of(second)}")("get", "colour", status=12)
+        assert "raftkv_disk_ballast_bytes 0\n" in Ctl(f"--endpoints={address_of(first)}")("metrics").stdout
+        assert first.end(number) == second.end(number) == 0
+    assert not any(place.iterdir())
+
+
+def test_the_recipe_for_a_test_works(place):
+    [recipe] = blocks(section("docs/guide/containers.md", "## A node for a test"), "sh")
+    variables = {"PATH": f"{RAFTKVD.parent}:{RAFTKVCTL.parent}:/usr/bin", "TMPDIR": place}
+    assert run("bash", "-ec", recipe + "\nwait", variables=variables).stdout.startswith("revision ")
+    assert not any(place.iterdir())
+
+
+def test_a_set_key_wins_over_the_file_also_after_a_reload(make_cluster, directory):
+    node = make_cluster(1, ["[Raft]", "QuotaBytes=64M"]).nodes[0]
+    node.stop()
+    words = *node.command(), "--set=QuotaBytes=32M", "--set", "QuotaBytes=48M"
+    assert "QuotaBytes=48M  ; --set\n" in run(*words[:2], *words[3:], "--check-config").stdout
+    with Program(directory, "node", *words) as program:
+        wait_until("it is ready", lambda: "is ready" in program.said())
+        node.configuration.write_text(node.configuration.read_text() + "[Node]\nSlowRequestSec=7s\n")
+        program.process.send_signal(signal.SIGHUP)
+        wait_until("it has reloaded", lambda: "1 changes applied, 0 need a restart" in program.said())
+        assert node.status().quota == str(48 << 20)
+        assert program.end() == 0
+
+
+@pytest.mark.parametrize(
+    "setting, said",
+    [
+        ("QuotaBytes", "expected KEY=VALUE"),
+        ("QuotaBites=1G", "did you mean QuotaBytes="),
+        ("Colour=blue", "unknown key Colour="),
+        ("QuotaBytes=much", "QuotaBytes=much is invalid; expected"),
+        ("HeartbeatSec=10s", "at most a third of ElectionTimeoutSec="),
+        ("DataDirectory=/nonexistent", "has no DataDirectory="),
+    ],
+)
+def test_a_wrong_setting_is_refused(place, setting, said):
+    result = run(RAFTKVD, "--temporary", f"--set={setting}", variables={"TMPDIR": place})
+    assert result.returncode == INVALID_CONFIGURATION and "--set: " in result.stderr and said in result.stderr
+    assert not any(place.iterdir())
