@@ -5,6 +5,8 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <sys/statvfs.h>
+#include <inttypes.h>
 
 #include "backup/etcd/appendix.h"
 #include "base/file.h"
@@ -37,20 +39,36 @@ static void replace_file(struct backup_source *source, int fd) {
     source->owns_fd = true;
 }
 
+/* A pipe may never end, and a node may share the disk. */
+static uint64_t room_for_copy(int fd) {
+    struct statvfs disk;
+
+    return fstatvfs(fd, &disk) < 0 || disk.f_blocks == 0
+               ? UINT64_MAX
+               : (uint64_t)disk.f_bavail * disk.f_frsize / 2;
+}
+
 static int copy_to_temporary_file(struct backup_source *source, struct failure *failure) {
     const char *directory = source->context.temporary;
     _cleanup_(buffer_deinit) struct buffer data = BUFFER_NULL;
     int fd = temporary_open(directory, failure), r = 0;
-    uint64_t copied = 0;
+    uint64_t copied = 0, room;
 
     if (fd < 0)
         return fd;
+    room = room_for_copy(fd);
     buffer_append(&data, source->head.data, source->head.size);
     while (r == 0 && data.size > 0) {
         r = temporary_write(fd, directory, buffer_bytes(&data), failure);
         copied += data.size;
         backup_show_progress(&source->context, "copying the input", copied, 0);
         data.size = 0;
+        if (r == 0 && copied > room)
+            r = failure_set(
+                failure, ERROR_TOO_LARGE,
+                "Input from a pipe may take half of the free space in %.200s, which is %" PRIu64
+                " MiB. Give a file instead, or set $TMPDIR to a larger disk.",
+                directory, room >> 20);
         if (r == 0)
             r = fill(source->keys.fd, &data, COPY_SIZE, failure);
     }

@@ -48,6 +48,7 @@ void config_report(struct config_parser *parser, int priority, const char *file,
         if (iscntrl((unsigned char)*c))
             *c = '?';
     parser->failed |= priority <= LOG_ERR;
+    parser->reports++;
     parser->report(parser->report_data, priority, file, line, message);
 }
 
@@ -247,6 +248,7 @@ void config_parse_assignment(struct config_parser *parser, const char *origin, c
 enum {
     LINE_SIZE_MAX = 8192, /* with newline and NUL; more than a path or an address needs */
     FILE_SIZE_MAX = 1024 * 1024,
+    REPORTS_MAX = 1000,
 };
 
 struct reader {
@@ -334,6 +336,13 @@ static bool take_line(struct reader *reader, size_t length) {
     if (reader->size > FILE_SIZE_MAX) {
         config_report(reader->parser, LOG_ERR, reader->file, reader->line,
                       "the file is larger than the limit of %d bytes", FILE_SIZE_MAX);
+        return false;
+    }
+    if (reader->parser->reports >= REPORTS_MAX) {
+        config_report(
+            reader->parser, LOG_ERR, reader->file, reader->line,
+            "the rest is not read, because the limit of %d errors and warnings is reached",
+            REPORTS_MAX);
         return false;
     }
     if (reader->line == 1 && utf16_is_likely(text, length)) {

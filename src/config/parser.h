@@ -67,6 +67,7 @@ struct config_parser {
     struct config_place *places; /* one for each key */
     option_report report;
     void *report_data;
+    unsigned reports;
     bool failed;       /* an error was reported */
     bool had_shortage; /* one of the errors was a lack of descriptors or memory */
 };

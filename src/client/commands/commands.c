@@ -359,7 +359,7 @@ const struct command commands[] = {
      .examples = "raftkvctl role set app read:config/ read-write:app/\n"
                  "raftkvctl role set admin administer"},
     {"role remove", "NAME", "Remove a role",
-     "Removes the role. Removing the last one turns access control off.",
+     "Removes the role. The last one can be removed only after \"auth disable\".",
      NULL, 1, 1, run_role_remove, GROUP_ACCESS, .examples = "raftkvctl role remove app"},
     {"role list", "", "List all roles",
      "Lists the roles, and the permissions of each.",

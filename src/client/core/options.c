@@ -324,6 +324,8 @@ static int check_positional(const struct arguments *arguments) {
     if (arguments->positional_count >= command->arguments_min &&
         arguments->positional_count <= command->arguments_max)
         return 0;
+    if (arguments->positional_count > command->arguments_max && strstr(command->arguments, "..."))
+        return wrong("%s takes at most %d arguments: %s", command->name, (int)command->arguments_max, command->arguments);
     return wrong("Usage: raftkvctl %s%s%s", command->name, *command->arguments ? " " : "",
                  command->arguments);
 }

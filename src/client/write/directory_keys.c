@@ -9,10 +9,14 @@
 #include "base/temporary.h"
 #include "client/input/walk.h"
 
+/* Links that lead to one directory twice at each level would never end otherwise. */
+enum { FOLLOWED_DIRECTORIES_MAX = 10000 };
+
 struct directory_reader {
     struct directory_keys *keys;
     const char *top;
     mode_t top_mode;
+    unsigned followed_directories;
     struct buffer value;
 };
 
@@ -74,6 +78,12 @@ static int read_entry(void *data, struct walk_entry *entry, struct failure *fail
                            "The symbolic link %s/%s cannot be followed: %s. To leave it out, use "
                            "--exclude=.",
                            reader->top, entry->path, strerror(-followed));
+    if (!entry->skip && is_directory && entry->is_followed &&
+        ++reader->followed_directories > FOLLOWED_DIRECTORIES_MAX)
+        return failure_set(failure, ERROR_TOO_LARGE,
+                           "--dereference follows at most %d links to directories, and %s/%s is "
+                           "one more. To leave some out, use --exclude=.",
+                           FOLLOWED_DIRECTORIES_MAX, reader->top, entry->path);
     if (entry->skip || is_directory)
         return 0;
     r = check_file(reader->top, entry, key, mode, failure);
