@@ -36,7 +36,7 @@ def blocking() -> None:
                 store.transaction(then=[raftkv.Put(f"new/{key}", "3") for key in keys]) for keys in BATCHES
             ],
             "delete": lambda: [store.delete(f"new/{key}") for key in KEYS],
-            "lock": lambda: [lock(key) for key in KEYS[::5]],
+            "lock": lambda: list(map(lock, KEYS[::5])),
             "register": lambda: [kept.enter_context(store.register(f"new/{key}", "")) for key in KEYS[::5]],
         }
         jobs[JOB]()
@@ -77,7 +77,7 @@ def of_etcd() -> None:
             for keys in BATCHES
         ],
         "delete": lambda: [store.delete(f"new/{key}") for key in KEYS],
-        "lock": lambda: [lock(f"locks/{key}") for key in KEYS[::5]],
+        "lock": lambda: list(map(lock, (f"locks/{key}" for key in KEYS[::5]))),
     }
     jobs[JOB]()
 

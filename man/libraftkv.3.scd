@@ -209,7 +209,7 @@ waiters. After the restore of an archive, a session ends at its next write. Free
 session.
 
 Sessions are renewed while the program is inside the library. Except with a lock that has no callback, keep each callback, and each pause between calls of
-*raftkv_client_process*(), well below a third of the TTL.
+*raftkv_client_process*(), below a twentieth of the TTL, or wait on the client's descriptor: a failover takes several such calls.
 
 A backlog of events or answers does not endanger a session, because the second connection for late renewals also runs
 between callbacks. This can delay the next callback by a quarter of the previous one's duration, but at most by 250 ms.
@@ -256,7 +256,7 @@ int main(void) {
 ```
 
 A thread of the library then renews the lease while the program is outside the library, over a connection of its own. If the lock is
-in doubt or lost, the program has a twelfth of the TTL to ask for the lock's state, or to process the client's events. Otherwise the
+in doubt or lost, the program has a twelfth of the TTL to ask for the lock's state. Other calls do not count. Otherwise the
 thread prints the reason and ends the process with status 75, before the lease can expire. No exit handler runs. After *fork*(2), a
 child that takes over the client has the thread once it has processed the client's events.
 

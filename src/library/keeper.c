@@ -25,7 +25,7 @@ struct kept_lock {
     struct kept_lease *lease;
     char *key;
     uint64_t token;
-    struct raftkv_mirror *mirror; /* of the key, once the lease is adopted */
+    struct raftkv_mirror *mirror; /* of the key, once the program has been away */
     uint64_t doubted_at;          /* when the thread found the lock in doubt; 0: it is not */
     bool is_removed;
     atomic_bool is_lost, is_seen;
@@ -41,6 +41,7 @@ struct keeper {
 
     pthread_mutex_t mutex; /* guards the rest, and the items of both lists */
     struct list leases, locks;
+    struct raftkv_client *successor; /* has the program's newer members or login; or NULL */
     bool stops;
 };
 
@@ -92,7 +93,8 @@ static void guard(struct kept_lock *lock, uint64_t now) {
     struct keeper *keeper = lock->keeper;
     const char *doubt = find_doubt(lock, now);
 
-    if (lock->lease->adopted && !lock->mirror)
+    if (!lock->mirror &&
+        loop_is_due(&keeper->client->loop, keeper->turned_at + grace(lock->lease), now))
         lock->mirror = raftkv_mirror_new(keeper->client, raftkv_prefix(lock->key), NULL, NULL);
     if (!doubt) {
         if (lock->doubted_at)
@@ -106,8 +108,7 @@ static void guard(struct kept_lock *lock, uint64_t now) {
         loop_wake(&keeper->client->loop, now + grace(lock->lease));
         return;
     }
-    if (loop_is_due(&keeper->client->loop,
-                    MAX(lock->doubted_at, keeper->turned_at) + grace(lock->lease), now))
+    if (loop_is_due(&keeper->client->loop, lock->doubted_at + grace(lock->lease), now))
         end_process(lock, doubt);
     eventfd_write(keeper->wakes_program.fd, 1);
     loop_wake(&keeper->client->loop, now + grace(lock->lease) / 2);
@@ -126,12 +127,23 @@ static void drop_lease(struct kept_lease *lease) {
     free(lease);
 }
 
+static void change_client(struct keeper *keeper) {
+    LIST_EACH (struct kept_lock, lock, &keeper->locks, entry)
+        raftkv_mirror_free(TAKE(lock->mirror));
+    LIST_EACH (struct kept_lease, lease, &keeper->leases, entry)
+        raftkv_session_free(TAKE(lease->adopted));
+    keeper->client->inner->free(keeper->client);
+    keeper->client = TAKE(keeper->successor);
+}
+
 /* Returns false if the thread is to end. */
 static bool look_after_all(struct keeper *keeper) {
     const uint64_t now = loop_now();
     bool goes_on;
 
     pthread_mutex_lock(&keeper->mutex);
+    if (keeper->successor)
+        change_client(keeper);
     LIST_EACH (struct kept_lease, lease, &keeper->leases, entry) {
         if (lease->locks == 0)
             drop_lease(lease);
@@ -151,11 +163,12 @@ static bool look_after_all(struct keeper *keeper) {
 
 static void *run(void *data) {
     struct keeper *keeper = data;
-    struct pollfd entries[] = {
-        {.fd = keeper->client->inner->descriptor(keeper->client), .events = POLLIN},
-        {.fd = keeper->wakes_thread, .events = POLLIN}};
 
     while (look_after_all(keeper)) {
+        struct pollfd entries[] = {
+            {.fd = keeper->client->inner->descriptor(keeper->client), .events = POLLIN},
+            {.fd = keeper->wakes_thread, .events = POLLIN}};
+
         poll(entries, 2, -1);
         eventfd_read(keeper->wakes_thread, &(eventfd_t){0});
         keeper->client->inner->process(keeper->client);
@@ -179,6 +192,30 @@ static void deinit(struct keeper *keeper, struct raftkv_client *client) {
     free(keeper);
 }
 
+static int copy_client(struct raftkv_client **ret, struct raftkv_client *client) {
+    int r = client->inner->create(ret, client);
+
+    if (r < 0)
+        return r;
+    (*ret)->follow_members = client->follow_members;
+    client->keeper_is_outdated = false;
+    return 0;
+}
+
+/* If the copy fails, the next turn tries again. */
+static void update(struct keeper *keeper, struct raftkv_client *client) {
+    struct raftkv_client *copy;
+
+    if (copy_client(&copy, client) < 0)
+        return;
+    pthread_mutex_lock(&keeper->mutex);
+    if (keeper->successor)
+        client->inner->free(keeper->successor);
+    keeper->successor = copy;
+    pthread_mutex_unlock(&keeper->mutex);
+    eventfd_write(keeper->wakes_thread, 1);
+}
+
 static int start(struct raftkv_client *client) {
     struct keeper *keeper = xmalloc(sizeof *keeper);
     int r;
@@ -196,11 +233,7 @@ static int start(struct raftkv_client *client) {
         r = -errno;
     else
         r = loop_add(&client->loop, &keeper->wakes_program, EPOLLIN)
-                ?: client->inner->create(&keeper->client, client);
-    if (keeper->client) {
-        keeper->client->follow_members = client->follow_members;
-        r = thread_start(&keeper->thread, run, keeper);
-    }
+                ?: copy_client(&keeper->client, client) ?: thread_start(&keeper->thread, run, keeper);
     if (r < 0)
         deinit(keeper, client);
     else
@@ -242,8 +275,8 @@ int keeper_add(struct raftkv_session *session, const char *key, uint64_t token,
     *lock = (struct kept_lock){.keeper = keeper, .key = xstrdup(key), .token = token};
     pthread_mutex_lock(&keeper->mutex);
     lock->lease = find_lease(keeper, session_terms(session));
-    if (lock->lease->locks++ == 0 || lock->lease->adopted)
-        eventfd_write(keeper->wakes_thread, 1);
+    lock->lease->locks++;
+    eventfd_write(keeper->wakes_thread, 1);
     list_append(&keeper->locks, &lock->entry);
     pthread_mutex_unlock(&keeper->mutex);
     return 0;
@@ -275,15 +308,18 @@ void keeper_note_lost(struct kept_lock *lock) {
     eventfd_write(lock->keeper->wakes_thread, 1);
 }
 
-void keeper_note_seen(struct kept_lock *lock) {
+void keeper_note_answer(struct kept_lock *lock, bool is_held) {
     if (lock)
-        lock->is_seen = true;
+        lock->is_seen = !is_held;
 }
 
 void keeper_turn(struct raftkv_client *client, uint64_t now) {
     forget_inherited(client, client->process);
-    if (client->keeper)
-        client->keeper->turned_at = now;
+    if (!client->keeper)
+        return;
+    client->keeper->turned_at = now;
+    if (client->keeper_is_outdated)
+        update(client->keeper, client);
 }
 
 void keeper_stop(struct raftkv_client *client) {

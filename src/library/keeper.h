@@ -21,9 +21,9 @@ int keeper_add(struct raftkv_session *session, const char *key, uint64_t token,
 struct kept_lock *keeper_remove(struct kept_lock *lock);
 /* Whether the lock was added in this process. A forked child has no thread yet. */
 bool keeper_has(const struct kept_lock *lock, const struct raftkv_client *client);
-/* These two take NULL. The second records that the program has learned of a doubt or a loss. */
+/* These two take NULL. The second records what the program has last been told about the lock. */
 void keeper_note_lost(struct kept_lock *lock);
-void keeper_note_seen(struct kept_lock *lock);
+void keeper_note_answer(struct kept_lock *lock, bool is_held);
 /* Records that the program runs the client's loop. Call it in each loop iteration. */
 void keeper_turn(struct raftkv_client *client, uint64_t now);
 /* Ends the client's thread, if there is one. Its locks must have been removed. */

@@ -376,15 +376,14 @@ static int keep(struct raftkv_lock *lock, struct failure *failure) {
 
 const struct raftkv_failure *raftkv_lock_failure(const struct raftkv_lock *lock) {
     if (failure_of_lock(lock))
-        keeper_note_seen(lock->kept);
+        keeper_note_answer(lock->kept, false);
     return failure_of_lock(lock);
 }
 
 int raftkv_lock_get_state(const struct raftkv_lock *lock) {
     const int state = state_of(lock);
 
-    if (state != RAFTKV_LOCK_HELD)
-        keeper_note_seen(lock->kept);
+    keeper_note_answer(lock->kept, state == RAFTKV_LOCK_HELD);
     return state;
 }
 

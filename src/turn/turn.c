@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/utsname.h>
 #include <systemd/sd-id128.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/cluster/turn_key.h"
@@ -53,12 +54,11 @@ struct cluster_facts turn_look(struct turn *turn) {
     return cluster_facts_from(seen->status, listed ? listed->members : NULL);
 }
 
-/* The response has no item if the turn is free. */
+/* Returns ERROR_NOT_FOUND if the turn is free. */
 static int get_key(struct turn *turn, Response **ret) {
     Raftkv__V1__GetRequest get = RAFTKV__V1__GET_REQUEST__INIT;
 
     get.key = bytes_field_of(TURN_KEY);
-    get.allow_missing = true;
     return call(turn, REQUEST_OF(GET, get, &get), ret);
 }
 
@@ -88,11 +88,13 @@ static struct boot this_boot(void) {
 }
 
 static void name_holder(struct turn *turn, ProtobufCBinaryData value) {
-    const uint8_t *blank = value.len > 0 ? memchr(value.data, ' ', value.len) : NULL;
-    _cleanup_free_ char *holder = escape_excerpt(
-        (struct bytes){value.data, blank ? (size_t)(blank - value.data) : value.len});
+    _cleanup_free_ char *holder =
+        xasprintf("%.*s", (int)MIN(value.len, 100), value.len ? (const char *)value.data : "");
+    char escaped[128];
 
-    snprintf(turn->problems, sizeof turn->problems, "%s has the turn", holder);
+    holder[strcspn(holder, " ")] = 0;
+    snprintf(turn->problems, sizeof turn->problems, "%s has the turn",
+             escape_line(escaped, sizeof escaped, holder));
 }
 
 bool turn_take(struct turn *turn, bool reboots) {
@@ -100,14 +102,15 @@ bool turn_take(struct turn *turn, bool reboots) {
     Raftkv__V1__Compare is_free = RAFTKV__V1__COMPARE__INIT;
     _cleanup_(response_free) Response *found = NULL, *granted = NULL;
     const struct boot boot = this_boot();
+    int r;
 
     /* Reading first keeps a long wait out of the cluster's log. */
-    if (get_key(turn, &found) != 0)
-        return false;
-    if (found->get->item) {
+    r = get_key(turn, &found);
+    if (r == 0)
         name_holder(turn, found->get->item->value);
+    if (r != ERROR_NOT_FOUND)
         return false;
-    }
+    turn->problems[0] = 0;
     grant.ttl_ms = LEASE_MS;
     if (call(turn, REQUEST_OF(GRANT_LEASE, grant_lease, &grant), &granted) != 0)
         return false;
@@ -132,7 +135,7 @@ bool turn_keep(struct turn *turn) {
     renew.n_leases = 1;
     return turn->taken_at != 0 &&
            call(turn, REQUEST_OF(RENEW_LEASES, renew_leases, &renew), NULL) == 0 &&
-           get_key(turn, &found) == 0 && found->get->item && found->get->item->lease == turn->lease;
+           get_key(turn, &found) == 0 && found->get->item->lease == turn->lease;
 }
 
 static Raftkv__V1__Compare has_own_value(const struct turn *turn) {
@@ -188,11 +191,12 @@ static bool is_of_earlier_boot(const struct turn *turn, const char *value) {
 enum leftover turn_find_leftover(struct turn *turn) {
     _cleanup_(response_free) Response *found = NULL;
     const Raftkv__V1__KeyValue *item;
+    const int r = get_key(turn, &found);
 
-    if (get_key(turn, &found) != 0)
-        return LEFTOVER_UNKNOWN;
+    if (r != 0)
+        return r == ERROR_NOT_FOUND ? LEFTOVER_NONE : LEFTOVER_UNKNOWN;
     item = found->get->item;
-    if (!item || item->value.len == 0)
+    if (item->value.len == 0)
         return LEFTOVER_NONE;
     free(turn->value);
     turn->value = xasprintf("%.*s", (int)item->value.len, (const char *)item->value.data);

@@ -141,6 +141,18 @@ def test_the_guide_moves_keys_revisions_and_leases(old, connect, make_node, dire
         assert watch.receive().created and watch.receive().compact_revision > revision
 
 
+def test_many_leases_are_copied_without_a_round_trip_for_each(old, connect, make_node, file, directory):
+    before, trace, numbers = connect(old), directory / "trace", range(1, 601)
+    for number in numbers:
+        before.call("LeaseGrant", ID=number, TTL=9000 + number)
+    strace = "strace", "-qq", f"--output={trace}", "--trace=sendto,sendmsg"
+    variables = {"ASAN_OPTIONS": "detect_leaks=0"}
+    assert run(*strace, RAFTKVCTL, "backup-etcd", old.url, file, variables=variables).returncode == 0
+    assert 0 < len(trace.read_text().splitlines()) < len(numbers) / 2
+    after = connect(restore(make_node(), file))
+    assert all(after.call("LeaseTimeToLive", ID=number).grantedTTL == 9000 + number for number in numbers)
+
+
 def test_writes_and_ended_leases_are_reported(old, connect, make_node, file):
     client = connect(old)
     client.call("Put", key=b"z", lease=client.call("LeaseGrant", ID=9, TTL=9000).ID)

@@ -100,7 +100,7 @@ static void match_names(const X509 *certificate, const X509 *authority) {
 }
 
 static void verify_like_etcd(struct input input) {
-    _cleanup_(trust_deinit) struct trust trust = {decode_certificates(0, input), NULL};
+    _cleanup_(trust_deinit) struct trust trust = {.authorities = decode_certificates(0, input)};
     _cleanup_(certificates_free) STACK_OF(X509) *chain = decode_certificates(1, input);
     _cleanup_(certificates_free) STACK_OF(X509) *path = NULL;
     const struct etcd_purpose purpose = {.is_server = input.size % 2};

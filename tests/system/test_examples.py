@@ -59,3 +59,5 @@ def test_the_examples_of_a_page_give_what_it_shows(cluster: Cluster, hosts: list
         said = host.run("env", f"--chdir={directory}", *variables, "bash", "-c", f"exec 2>&1; {command}")
         assert [form(line) for line in said.splitlines()] == [form(line) for line in shown], command
     host.run("rm", "-r", directory)
+    # Each page starts from a cluster without roles.
+    host.run("env", *variables, "raftkvctl", "role", "remove", "admin", ok=range(10))

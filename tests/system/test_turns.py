@@ -389,8 +389,8 @@ def test_a_reboot_and_a_restart_wait_for_each_other(site):
     request_restart(restarting)
     wait_until("the node is down", lambda: process(restarting) == "0")
     rebooting.write("/run/reboot-required", "")
-    message = f"{restarting.name} has the turn"
-    wait_until("the reboot waits", lambda: message in rebooting.journal("--unit=reboot-required"))
+    reason = f"{restarting.name} (has the turn|does not answer)"
+    wait_until("the reboot waits", lambda: re.search(reason, rebooting.journal("--unit=reboot-required")))
     restarting.write("/srv/go", "")
     wait_until("the reboot has the turn", lambda: rebooting.name in third.run("raftkvctl", "get", TURN))
     before = process(third)
@@ -409,8 +409,8 @@ def test_a_reboot_and_a_restart_wait_for_each_other(site):
 def test_a_reboot_waits_for_apt_and_dpkg(site, suite, command):
     first, second, _ = site.form(suite)
     status = "systemctl show --value --property=StatusText raftkv-reboot"
-    hook = f'pre-invoke="systemctl start raftkv-reboot; sleep 15; {status} >> /root/said"\n'
-    first.write("/etc/dpkg/dpkg.cfg.d/reboot", hook)
+    added = f"1a systemctl start raftkv-reboot; sleep 15; {status} >> /root/said"
+    first.run("sed", "-i", added, "/var/lib/dpkg/info/raftkv.prerm")
     first.run("sh", "-c", f"{command} /root/raftkv_*.deb", limit=ROLLOUT)
     wait_until("the machine is down", lambda: not first.is_on())
     first.boot()

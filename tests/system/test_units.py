@@ -96,7 +96,6 @@ def test_a_node_starts_and_serves_without_a_bus(host, make_node):
 def test_a_node_is_handed_a_key_that_its_user_can_not_read(host, make_node):
     """As long as it has no certificate it has no use for it; then it speaks TLS."""
     node = make_node("alone", host, settings=["Bootstrap=yes"], clients=5711, peers=5712)
-    node.configure(has_tls=True)
     for words in ("authority", f"node alone --address={node.host.address}"):
         node.host.run("raftkvctl", "certificate", *words.split())
     node.host.run("mv", "/etc/raftkv/alone/tls.key", "/etc/raftkv/alone.key")
@@ -112,11 +111,12 @@ def test_a_node_is_handed_a_key_that_its_user_can_not_read(host, make_node):
         node.ctl("put", "key", "value")
         node.host.run("mv", "/etc/raftkv/later", "/etc/raftkv/alone")
         node.host.run("raftkvctl", "certificate", "user", "admin")
+        node.configure(has_tls=True)
         node.systemctl("restart")
         wait_until("it leads", node.leads)
         node.systemctl("reload")
         assert node.ctl("get", "key") == "value\n"
-        node.configure("MaxConnections=77")
+        node.configure("MaxConnections=77", has_tls=True)
         host.run("systemctl", "reload", "raftkv.target")
         wait_until("it has the setting", lambda: "MaxConnections=77 is now in effect" in node.journal())
     finally:

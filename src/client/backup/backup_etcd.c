@@ -52,17 +52,29 @@ static int write_key(void *data, const struct snapshot_record *record) {
     return backup_builder_add_key(copy->builder, record, &copy->remote->failure);
 }
 
-static int copy_lease(struct remote *remote, struct backup_builder *builder, int64_t id) {
-    _cleanup_(remote_response_free) Etcd__LeaseTimeToLiveResponse *response = NULL;
-    Etcd__LeaseTimeToLiveRequest request = ETCD__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+static int copy_some_leases(struct remote *remote, struct backup_builder *builder,
+                            Etcd__LeaseStatus *const leases[], size_t count) {
+    Etcd__LeaseTimeToLiveRequest bodies[CHANNEL_CALLS_MAX];
+    const ProtobufCMessage *requests[CHANNEL_CALLS_MAX] = {0};
+    struct bytes responses[CHANNEL_CALLS_MAX];
     int r;
 
-    request.id = id;
-    r = remote_call(remote, "/etcdserverpb.Lease/LeaseTimeToLive", &request.base,
-                    &etcd__lease_time_to_live_response__descriptor, &response);
-    if (r != 0 || response->grantedttl <= 0)
-        return r;
-    return backup_builder_add_etcd_lease(builder, id, response->grantedttl, &remote->failure);
+    for (size_t i = 0; i < count; i++) {
+        etcd__lease_time_to_live_request__init(&bodies[i]);
+        bodies[i].id = leases[i]->id;
+        requests[i] = &bodies[i].base;
+    }
+    r = remote_call_many(remote, "/etcdserverpb.Lease/LeaseTimeToLive", requests, count, responses);
+    for (size_t i = 0; r == 0 && i < count; i++) {
+        _cleanup_(remote_response_free) Etcd__LeaseTimeToLiveResponse *response = NULL;
+
+        r = remote_unpack(remote, responses[i], &etcd__lease_time_to_live_response__descriptor,
+                          &response);
+        if (r == 0 && response->grantedttl > 0)
+            r = backup_builder_add_etcd_lease(builder, leases[i]->id, response->grantedttl,
+                                              &remote->failure);
+    }
+    return r;
 }
 
 /* Adds the leases that exist now. For a lease that has ended since the copied revision, the builder
@@ -74,9 +86,10 @@ static int leases_copy(struct remote *remote, struct backup_builder *builder) {
     int r = remote_call(remote, "/etcdserverpb.Lease/LeaseLeases", &request.base,
                         &etcd__lease_leases_response__descriptor, &response);
 
-    for (size_t i = 0; r == 0 && i < response->n_leases; i++) {
+    for (size_t i = 0; r == 0 && i < response->n_leases; i += CHANNEL_CALLS_MAX) {
         progress_count("copying", i, response->n_leases, "leases");
-        r = copy_lease(remote, builder, response->leases[i]->id);
+        r = copy_some_leases(remote, builder, response->leases + i,
+                             MIN(response->n_leases - i, CHANNEL_CALLS_MAX));
     }
     return r;
 }

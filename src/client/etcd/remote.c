@@ -46,32 +46,43 @@ static int classify(struct remote *remote, int status) {
     return fail(remote, ERROR_INTERNAL, "");
 }
 
-static int send_once(struct remote *remote, const char *path, const ProtobufCMessage *request,
-                     const ProtobufCMessageDescriptor *type, void *ret) {
-    struct bytes response = {0};
-    int status = channel_call(remote->channel, path, request, &response);
-    const char *reason;
+static int send_once(struct remote *remote, const char *path,
+                     const ProtobufCMessage *const requests[], size_t count, struct bytes ret[]) {
+    int status = channel_call(remote->channel, path, requests, count, ret);
 
     remote->reached |= status >= 0 && status != GRPC_NO_STATUS;
-    if (status != GRPC_OK)
-        return classify(remote, status);
+    return status == GRPC_OK ? 0 : classify(remote, status);
+}
+
+int remote_call_many(struct remote *remote, const char *path,
+                     const ProtobufCMessage *const requests[], size_t count, struct bytes ret[]) {
+    uint64_t deadline = transport_now() + remote->timeout_ms;
+
+    for (;;) {
+        int r = send_once(remote, path, requests, count, ret);
+
+        if (r != ERROR_UNAVAILABLE || !remote->reached || transport_left(deadline) == 0)
+            return r;
+        usleep(RETRY_DELAY_MS * 1000);
+    }
+}
+
+int remote_unpack(struct remote *remote, struct bytes response,
+                  const ProtobufCMessageDescriptor *type, void *ret) {
+    const char *reason;
+
     if (unpack(type, response.data, response.size, &limits, ret, &reason) < 0)
-        return failure_set(&remote->failure, ERROR_INTERNAL, "Invalid response to %s: %s", path,
+        return failure_set(&remote->failure, ERROR_INTERNAL, "Invalid %s: %s", type->short_name,
                            reason);
     return 0;
 }
 
 int remote_call(struct remote *remote, const char *path, const ProtobufCMessage *request,
                 const ProtobufCMessageDescriptor *type, void *ret) {
-    uint64_t deadline = transport_now() + remote->timeout_ms;
+    struct bytes response = {0};
 
-    for (;;) {
-        int r = send_once(remote, path, request, type, ret);
-
-        if (r != ERROR_UNAVAILABLE || !remote->reached || transport_left(deadline) == 0)
-            return r;
-        usleep(RETRY_DELAY_MS * 1000);
-    }
+    return remote_call_many(remote, path, &request, 1, &response)
+               ?: remote_unpack(remote, response, type, ret);
 }
 
 /* etcd 3.4 has no AuthStatus. Its error for an empty login shows whether authentication is on. */

@@ -27,6 +27,12 @@ struct remote {
  */
 int remote_call(struct remote *remote, const char *path, const ProtobufCMessage *request,
                 const ProtobufCMessageDescriptor *type, void *ret);
+/* The same in two steps, for up to CHANNEL_CALLS_MAX requests in one round trip. `ret` is valid
+ * until the next call. */
+int remote_call_many(struct remote *remote, const char *path,
+                     const ProtobufCMessage *const requests[], size_t count, struct bytes ret[]);
+int remote_unpack(struct remote *remote, struct bytes response,
+                  const ProtobufCMessageDescriptor *type, void *ret);
 /* For _cleanup_() on a pointer to any response. */
 void remote_response_free(void *pointer);
 

@@ -15,10 +15,10 @@ struct channel {
     struct tcp_stream stream;
     struct grpc_connection *grpc; /* NULL: not connected */
 
-    bool complete;
+    size_t pending;
     unsigned code;
     size_t received;
-    struct buffer response;
+    struct buffer responses[CHANNEL_CALLS_MAX];
     char error[256];
 };
 
@@ -42,12 +42,14 @@ static void on_complete(void *data, const char *path, unsigned client, unsigned 
                         const uint8_t *message, size_t size) {
     struct channel *channel = data;
 
-    (void)path, (void)client;
-    channel->complete = true;
+    (void)path;
+    channel->pending--;
+    if (code == GRPC_OK) {
+        buffer_append(&channel->responses[client], message, size);
+        return;
+    }
     channel->code = code;
-    if (code == GRPC_OK)
-        buffer_append(&channel->response, message, size);
-    else if (size > 0)
+    if (size > 0)
         snprintf(channel->error, sizeof channel->error, "%.*s", (int)size, (const char *)message);
     else
         snprintf(channel->error, sizeof channel->error, "gRPC error %s", grpc_code_name(code));
@@ -80,7 +82,7 @@ static int exchange(struct channel *channel) {
 
     if (r < 0)
         return fail(channel, r, "the server ended the session, or does not speak gRPC");
-    if (channel->complete)
+    if (channel->pending == 0)
         return 0;
     stream->input.size = 0;
     r = tcp_stream_exchange(stream, transport_now() + channel->timeout_ms);
@@ -94,23 +96,29 @@ static int exchange(struct channel *channel) {
     return 0;
 }
 
-int channel_call(struct channel *channel, const char *path, const ProtobufCMessage *request,
-                 struct bytes *ret) {
+int channel_call(struct channel *channel, const char *path,
+                 const ProtobufCMessage *const requests[], size_t count, struct bytes ret[]) {
     int r = channel->grpc ? 0 : open_connection(channel);
 
     if (r < 0)
         return r;
-    channel->complete = false;
-    channel->received = channel->response.size = 0;
-    if (grpc_call(channel->grpc, path, 0, request) < 0)
-        r = fail(channel, -ECONNRESET, NULL);
-    while (r == 0 && !channel->complete)
+    check(count <= CHANNEL_CALLS_MAX);
+    channel->pending = count;
+    channel->code = GRPC_OK;
+    channel->received = 0;
+    for (size_t i = 0; r == 0 && i < count; i++) {
+        channel->responses[i].size = 0;
+        if (grpc_call(channel->grpc, path, (unsigned)i, requests[i]) < 0)
+            r = fail(channel, -ECONNRESET, NULL);
+    }
+    while (r == 0 && channel->pending > 0)
         r = exchange(channel);
     if (r < 0) {
         close_connection(channel);
         return r;
     }
-    *ret = buffer_bytes(&channel->response);
+    for (size_t i = 0; i < count; i++)
+        ret[i] = buffer_bytes(&channel->responses[i]);
     return (int)channel->code;
 }
 
@@ -130,6 +138,7 @@ struct channel *channel_new(const char *address, const struct tls_credentials *c
 
 void channel_free(struct channel *channel) {
     close_connection(channel);
-    buffer_deinit(&channel->response);
+    for (size_t i = 0; i < CHANNEL_CALLS_MAX; i++)
+        buffer_deinit(&channel->responses[i]);
     free(channel);
 }

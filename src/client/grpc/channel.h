@@ -4,7 +4,7 @@
 #include "client/grpc/grpc.h"
 #include "tls/tls.h"
 
-enum { CHANNEL_RESPONSE_MAX = 32 * 1024 * 1024 };
+enum { CHANNEL_RESPONSE_MAX = 32 * 1024 * 1024, CHANNEL_CALLS_MAX = 256 };
 
 struct channel;
 
@@ -15,10 +15,11 @@ struct channel *channel_new(const char *address, const struct tls_credentials *c
                             uint32_t timeout_ms);
 void channel_free(struct channel *channel);
 
-/* Calls a method, and returns its gRPC status code. *ret receives the encoded response, which is
- * valid until the next call. Returns -EMSGSIZE if the response exceeds CHANNEL_RESPONSE_MAX, and
- * another negative errno if the connection has failed. */
-int channel_call(struct channel *channel, const char *path, const ProtobufCMessage *request,
-                 struct bytes *ret);
+/* Calls a method with each of up to CHANNEL_CALLS_MAX requests at once. Returns the gRPC status
+ * code of a call that has failed, or GRPC_OK. `ret` receives the encoded responses, which are valid
+ * until the next call. Returns -EMSGSIZE if they exceed CHANNEL_RESPONSE_MAX together, and another
+ * negative errno if the connection has failed. */
+int channel_call(struct channel *channel, const char *path,
+                 const ProtobufCMessage *const requests[], size_t count, struct bytes ret[]);
 /* Describes why the last call failed. */
 const char *channel_error(const struct channel *channel);

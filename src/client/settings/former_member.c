@@ -45,8 +45,7 @@ int former_member_check(struct invocation *invocation) {
     struct failure failure;
     size_t count;
 
-    if (invocation->arguments->command->group == GROUP_SETUP ||
-        !acts_as_root_of_member(invocation->route))
+    if (!acts_as_root_of_member(invocation->route))
         return 0;
     count = local_nodes_list(&nodes);
     for (size_t i = 0; i < count; i++)

@@ -18,6 +18,7 @@
 #include "tls/certificates/spare.h"
 #include "tls/rotation/replaced.h"
 #include "tls/user.h"
+#include "tls/usable.h"
 
 enum { INTERVAL_MS = 10000 };
 
@@ -137,7 +138,7 @@ const char *local_admin_find_defect(const char *directory) {
     bool is_replaced;
 
     if (!directory || !is_in_home(directory) || !local_admin_is_available() ||
-        certificate_load(directory, &own, &ignored) != 0)
+        openssl_check_usable(&ignored) != 0 || certificate_load(directory, &own, &ignored) != 0)
         return NULL;
     certificate_summarize(own, &summary);
     if (strcmp(summary.identity.name, ADMINISTRATOR) != 0 ||

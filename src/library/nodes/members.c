@@ -68,6 +68,7 @@ void members_learn(struct connection *connection, const Raftkv__V1__MembersRespo
         return;
     free(client->members);
     client->members = TAKE(list);
+    client->keeper_is_outdated = true;
     endpoints_refresh(client);
 }
 

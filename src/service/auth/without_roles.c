@@ -40,7 +40,7 @@ bool without_roles_distrusts(const struct service *service, const struct asker *
  * request is refused. On any other node, only administrative writes are refused. Compaction is
  * allowed there, because without roles all callers may read and write all keys anyway. */
 static bool is_protected(const struct call *call) {
-    if (handler_needs(call->handler, call->request) != NEEDS_ADMINISTRATOR)
+    if (handler_needs(call->handler, call->request) < NEEDS_INSPECTOR)
         return false;
     return is_empty(call->service) ||
            (call->writes && call->request->body_case != RAFTKV__V1__REQUEST__BODY_COMPACT);

@@ -13,7 +13,7 @@ struct reader;
 
 #define WORK_UNKNOWN UINT64_MAX
 
-/* What the caller must be, once roles exist. */
+/* What the caller must be, once roles exist. The last two are the strictest. */
 enum request_needs {
     /* Not set, which is a bug: a test fails, and only administrators are allowed. */
     NEEDS_UNSAID,

@@ -33,9 +33,10 @@ def test_blocking_work_keeps_the_lock(node, directory, habit):
         assert ctl(node, "lock", "job", f"--timeout={LIMIT}", "--", "true").returncode == 0
 
 
+@pytest.mark.parametrize("habit", ["works", "loops"])
 @pytest.mark.parametrize("loss", ["outage", "deleted key"])
-def test_a_loss_during_the_work_ends_the_process(node, directory, loss):
-    with holder(node, directory, "works") as program:
+def test_a_loss_during_the_work_ends_the_process(node, directory, loss, habit):
+    with holder(node, directory, habit) as program:
         program.lines(1)
         if loss == "outage":
             node.kill()
@@ -46,9 +47,41 @@ def test_a_loss_during_the_work_ends_the_process(node, directory, loss):
         assert line.startswith("raftkv: locks/job is lost.") and ("renewed" in line) == (loss == "outage")
 
 
-@pytest.mark.parametrize("habit", ["polls", "loops"])
-def test_a_program_that_attends_to_the_library_is_not_ended(node, directory, habit):
-    with holder(node, directory, habit) as program:
+def test_a_loss_after_a_doubt_that_has_passed_ends_the_process(node, directory):
+    with holder(node, directory, "attends") as program:
+        worker = int(program.lines(1)[0])
+        node.kill()
+        assert program.lines(2)[1] == "doubts"
+        node.start()
+        assert program.lines(3)[2] == "resumes"
+        os.kill(worker, signal.SIGUSR2)
+        assert program.lines(4)[3] == "works"
+        assert ctl(node, "delete", "--prefix=locks/").returncode == 0
+        assert program.wait() == os.EX_TEMPFAIL
+
+
+def test_the_thread_knows_the_members_that_the_program_has_learned_of(make_cluster, directory):
+    cluster = make_cluster(1)
+    first = cluster.nodes[0]
+    with holder(first, directory, "attends") as program:
+        worker = int(program.lines(1)[0])
+        second = cluster.make_node()
+        second.start()
+        cluster.add(second)
+        # The program asks for the members every second, so it learns of the second node meanwhile.
+        assert ctl(second, "lock", "job", f"--timeout={TTL}", "--", "true").returncode == 5
+        cluster.change("remove_server", through=second, name=first.name)
+        first.wait_until_it_has_left()
+        cluster.nodes.remove(first)
+        cluster.outsiders.append(first)
+        os.kill(worker, signal.SIGUSR2)
+        assert ctl(second, "lock", "job", f"--timeout={TTL + 2}", "--", "true").returncode == 5
+        os.kill(worker, signal.SIGUSR1)
+        assert program.wait() == 0
+
+
+def test_a_program_that_asks_for_the_state_is_not_ended(node, directory):
+    with holder(node, directory, "polls") as program:
         worker = int(program.lines(1)[0])
         node.kill()
         run("sleep", str(TTL + 1))  # a process that is to be ended is gone after one TTL

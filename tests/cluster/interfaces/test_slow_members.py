@@ -9,6 +9,7 @@ import pytest
 
 from lib import python_package
 from lib.cluster import RAFTKVCTL, free_port
+from lib.ctl import ctl
 from lib.lines import MBIT, Line, Quality
 from lib.locks import Program
 from lib.proxy import Proxy
@@ -131,10 +132,7 @@ def test_a_lock_stays_held_beside_a_member_that_grows_slow(make_cluster, directo
         words = f"--endpoints={given.address}", "lock", "job", "--", "sh", "-c", "echo; exec sleep 600"
         with Program(directory, "lock", RAFTKVCTL, *words) as holder:
             holder.lines(1)
-            passed = []
-            given.on_passed = passed.append
             for round_trip in 0.6, 1.2, 2.4, 4:
                 line.set(Quality(round_trip))
-                passed.clear()
-                wait_until("it renews", lambda: len(passed) > 4 or holder.process.poll() is not None)
+                assert ctl(node, "lock", "job", "--timeout=6", "--", "true").returncode == 5, holder.said()
             assert holder.process.poll() is None, holder.said()

@@ -128,6 +128,8 @@ def test_a_stopped_member_needs_force_even_if_it_was_once_removed(network, first
     (address,) = [each["peer_address"] for each in first.ok("members", machine.name)["members"]]
     first.ok("member", "remove", machine.name)
     machine.wait_until_it_has_left()
+    for words in ("whoami",), ("invite", "--user=admin"):
+        assert "PermissionDenied" in machine.ctl(*words).stderr
     machine.launch(machine.name)
     first.ok("member", "add", "--nonvoter", machine.name, address)
     identity = machine.data / machine.name / "identity"

@@ -1,7 +1,8 @@
 /* Takes "locks/job" without a callback, prints the ID of the process that works, and works until
- * SIGUSR1. It then prints "held" or "not held".
+ * SIGUSR1. It then prints "held" or "not held". With "attends", it first runs the loop until
+ * SIGUSR2, and prints "doubts" and "resumes" when the lock's state changes, and then "works".
  *
- * Usage: blocking-holder TTL_SECONDS works|forks|polls|loops */
+ * Usage: blocking-holder TTL_SECONDS works|forks|polls|loops|attends */
 #include <poll.h>
 #include <raftkv.h>
 #include <signal.h>
@@ -13,11 +14,30 @@
 
 enum { STEP_MS = 20 };
 
-static volatile sig_atomic_t is_done;
+static volatile sig_atomic_t is_done, may_work;
 
 static void finish(int number) {
     (void)number;
     is_done = 1;
+}
+
+static void allow_work(int number) {
+    (void)number;
+    may_work = 1;
+}
+
+static void attend(struct raftkv_client *client, const struct raftkv_lock *lock) {
+    int before = RAFTKV_LOCK_HELD;
+
+    while (!may_work) {
+        const int state = raftkv_lock_get_state(lock);
+
+        if (state != before)
+            dprintf(STDOUT_FILENO, "%s\n", state == RAFTKV_LOCK_HELD ? "resumes" : "doubts");
+        before = state;
+        raftkv_client_wait(client, STEP_MS);
+    }
+    dprintf(STDOUT_FILENO, "works\n");
 }
 
 /* The parent leaves the client to the child, as a daemon does, and only waits for it. */
@@ -46,7 +66,10 @@ int main(int argc, char **argv) {
     if (strcmp(argv[2], "forks") == 0)
         continue_in_child(client);
     signal(SIGUSR1, finish);
+    signal(SIGUSR2, allow_work);
     dprintf(STDOUT_FILENO, "%d\n", (int)getpid());
+    if (strcmp(argv[2], "attends") == 0)
+        attend(client, lock);
     while (!is_done) {
         if (strcmp(argv[2], "loops") == 0)
             raftkv_client_wait(client, STEP_MS);
