@@ -49,7 +49,7 @@ static void take_push_record(struct input input) {
 
 /* The linker replaces a mirror's functions with these wrappers, which imitate a mirror with one
  * key. */
-static struct raftkv_item only_item;
+static struct raftkv_item only_item = {.value = {"v", 1}};
 typeof(raftkv_mirror_get) __wrap_raftkv_mirror_get, __wrap_raftkv_mirror_next;
 
 const struct raftkv_item *__wrap_raftkv_mirror_get(const struct raftkv_mirror *mirror,

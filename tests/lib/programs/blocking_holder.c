@@ -12,6 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "quiet_fork.h"
+
 enum { STEP_MS = 20 };
 
 static volatile sig_atomic_t is_done, may_work;
@@ -44,7 +46,7 @@ static void attend(struct raftkv_client *client, const struct raftkv_lock *lock)
 static void continue_in_child(struct raftkv_client *client) {
     int status = 1;
 
-    if (fork() == 0) {
+    if (quiet_fork() == 0) {
         raftkv_client_process(client);
         return;
     }

@@ -10,6 +10,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "quiet_fork.h"
+
 #define EXPECT(condition) expect(condition, #condition, __LINE__)
 
 enum { LONG_MS = 600000, SHORT_TTL_MS = 6000, BACKLOG = 60, CALLBACK_MS = SHORT_TTL_MS / BACKLOG };
@@ -53,7 +55,7 @@ static void child_frees(void) {
     struct raftkv_lock *lock = acquire(session);
 
     for (int one_by_one = 0; one_by_one < 2; one_by_one++) {
-        if (fork() == 0) {
+        if (quiet_fork() == 0) {
             raftkv_lock_free(one_by_one ? lock : NULL);
             raftkv_session_free(one_by_one ? session : NULL);
             raftkv_client_free(client);
@@ -69,7 +71,7 @@ static void child_frees(void) {
 
 static void child_takes_over(void) {
     acquire(long_session());
-    if (fork() != 0) {
+    if (quiet_fork() != 0) {
         wait_for_child();
         _exit(0);
     }
@@ -81,7 +83,7 @@ static void child_copies(void) {
     struct raftkv_client *inherited = client;
 
     acquire(session);
-    if (fork() == 0) {
+    if (quiet_fork() == 0) {
         EXPECT(raftkv_client_new_like(&client, inherited) == 0);
         raftkv_client_free(inherited);
         put(client, "in-the-child");
