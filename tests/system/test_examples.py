@@ -9,6 +9,7 @@ from hosts import Host, wait_until
 from packages import Packages
 
 EXAMPLES = "/usr/share/doc/raftkv-client/examples"
+NOT_FOUND = 12
 SYSTEM_BUS = "unix:path=/run/dbus/system_bus_socket"
 PAGES = ["man/raftkvctl.1.scd", "man/raftkv-bench.1.scd", "man/dbus_page.py", "docs/guide/locks.md"]
 
@@ -60,4 +61,4 @@ def test_the_examples_of_a_page_give_what_it_shows(cluster: Cluster, hosts: list
         assert [form(line) for line in said.splitlines()] == [form(line) for line in shown], command
     host.run("rm", "-r", directory)
     # Each page starts from a cluster without roles.
-    host.run("env", *variables, "raftkvctl", "role", "remove", "admin", ok=range(10))
+    host.run("env", *variables, "raftkvctl", "role", "remove", "admin", ok=(0, NOT_FOUND))
