@@ -96,6 +96,7 @@ def test_a_node_starts_and_serves_without_a_bus(host, make_node):
 def test_a_node_is_handed_a_key_that_its_user_can_not_read(host, make_node):
     """As long as it has no certificate it has no use for it; then it speaks TLS."""
     node = make_node("alone", host, settings=["Bootstrap=yes"], clients=5711, peers=5712)
+    node.configure()
     for words in ("authority", f"node alone --address={node.host.address}"):
         node.host.run("raftkvctl", "certificate", *words.split())
     node.host.run("mv", "/etc/raftkv/alone/tls.key", "/etc/raftkv/alone.key")
