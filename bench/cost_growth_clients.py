@@ -129,7 +129,7 @@ class Site:
         route = [f"--endpoints={side.endpoints[0]}"]
         if isinstance(side, Raftkv):
             route = [f"--bus={side.bus}", "--node=n0"] if job.client == "bus" else route
-            return [str(side.options.build / "src/client/raftkvctl"), *route, "--timeout=600", *words]
+            return [str(side.options.build / "src/raftkvctl/raftkvctl"), *route, "--timeout=600", *words]
         return ["etcdctl", *route, "--command-timeout=600s", *words]
 
     def requests(self) -> int:

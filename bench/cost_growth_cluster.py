@@ -47,7 +47,7 @@ class Cluster(Raftkv):
         """Runs raftkvctl. The words may contain {old} and {directory}."""
         words = [word.format(old=self.old_revision, directory=self.directory) for word in line.split()]
         endpoints = f"--endpoints={','.join(self.native_endpoints)}"
-        ended = self.call("src/client/raftkvctl", endpoints, "--timeout=600", *words)
+        ended = self.call("src/raftkvctl/raftkvctl", endpoints, "--timeout=600", *words)
         if ended.returncode != 0 and (words[0], ended.returncode) != ("diff", 6):  # 6: there are differences
             sys.exit(f"bench: raftkvctl {line}: {ended.stderr.decode()[-1000:]}")
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "bench/engine.h"
-#include "client/grpc/grpc.h"
+#include "raftkvctl/grpc/grpc.h"
 #include "proto/etcd/messages.h"
 #include "tls/tls.h"
 

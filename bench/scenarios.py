@@ -154,7 +154,7 @@ def huge(options: Namespace) -> Rows:
 
 
 def archived_time(side: BenchSide) -> float:
-    command = ("src/client/raftkvctl", f"--endpoints={side.endpoints[-1]}", "--output=json", "stats")
+    command = ("src/raftkvctl/raftkvctl", f"--endpoints={side.endpoints[-1]}", "--output=json", "stats")
     return float(json.loads(side.call(*command).stdout)["archive.time"])
 
 
@@ -166,7 +166,7 @@ def wait_for_archive(side: BenchSide) -> None:
 def puts_with_archiver(side: BenchSide, place: Path) -> Result:
     """Measures puts while an archiver runs. The archiver reads from a follower, and is the side's last
     process. It saves its base backup before the measurement starts."""
-    program = str(side.options.build / "src/client/raftkvctl")
+    program = str(side.options.build / "src/raftkvctl/raftkvctl")
     own_settings = ["env", "RAFTKV_TLS=no", "RAFTKV_CONFIG=none"]
     endpoint = f"--endpoints={side.endpoints[-1]}"
     side.spawn("archive", [*own_settings, program, endpoint, "archive", str(place)])

@@ -262,7 +262,7 @@ class BenchSide(Side):
         wanted |= {f"n{i}": ["node", f"n{i}", signed] for i in range(self.nodes)}
         for name, words in wanted.items():
             place = f"--directory={self.directory / name}"
-            self.call("src/client/raftkvctl", "certificate", *words, place).check_returncode()
+            self.call("src/raftkvctl/raftkvctl", "certificate", *words, place).check_returncode()
 
     def bench(self, load: Load, endpoints: list[str], *more: str) -> Result:
         program, operation = self.program, load.operation
@@ -376,7 +376,7 @@ class Raftkv(BenchSide):
 
     def settle(self) -> None:
         for endpoint in self.native_endpoints:
-            self.call("src/client/raftkvctl", f"--endpoints={endpoint}", "snapshot").check_returncode()
+            self.call("src/raftkvctl/raftkvctl", f"--endpoints={endpoint}", "snapshot").check_returncode()
 
     def background_work(self) -> dict[str, float]:
         statistics = self.control("stats")
@@ -386,7 +386,7 @@ class Raftkv(BenchSide):
         """What raftkvctl prints; empty when it fails."""
         self.check_alive()
         endpoint = f"--endpoints={self.native_endpoints[0]}"
-        ended = self.call("src/client/raftkvctl", endpoint, "--output=json", *words)
+        ended = self.call("src/raftkvctl/raftkvctl", endpoint, "--output=json", *words)
         return json.loads(ended.stdout) if ended.returncode == 0 else {}
 
 

@@ -52,7 +52,7 @@ def put_ms(side: BenchSide, clients: int = 1, seconds: float = 0) -> float:
 def command_ms(side: BenchSide) -> float:
     """The time of a put with the system's own command: raftkvctl or etcdctl."""
     if isinstance(side, Raftkv):
-        program, endpoints = side.options.build / "src/client/raftkvctl", side.native_endpoints
+        program, endpoints = side.options.build / "src/raftkvctl/raftkvctl", side.native_endpoints
     else:
         beside = Path(side.options.etcd).parent / "etcdctl"
         program, endpoints = beside if beside.exists() else "etcdctl", side.endpoints

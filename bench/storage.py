@@ -33,7 +33,7 @@ def read_per_listed_byte(side: Side) -> float:
 def read_per_saved_byte(side: BenchSide) -> float:
     before, file = side.io_bytes("rchar"), side.directory / "backup"
     words = [f"--endpoints={side.endpoints[0]}", "backup", str(file)]
-    side.call("src/client/raftkvctl", *words).check_returncode()
+    side.call("src/raftkvctl/raftkvctl", *words).check_returncode()
     return (side.io_bytes("rchar") - before) / file.stat().st_size
 
 

@@ -46,13 +46,14 @@ def new_files() -> dict[str, list[str]]:
 
 
 def code_of(source: str) -> list[str]:
-    """The words of a C source, without its comments."""
+    """The words of a C source, without its comments and includes."""
     literal_or_comment = r"""("(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*')|/\*(?! NOLINT).*?\*/"""
+    source = re.sub(r"^#include .*", "", source, flags=re.MULTILINE)
     return re.sub(literal_or_comment, lambda match: match[1] or " ", source, flags=re.DOTALL).split()
 
 
-def has_other_code(name: str, release: str) -> bool:
-    command = ["git", "--git-dir=.git", "show", f"{release}:{name}"]
+def has_other_code(name: str, released_as: str) -> bool:
+    command = ["git", "--git-dir=.git", "show", released_as]
     released = subprocess.run(command, cwd=REPOSITORY, capture_output=True, text=True).stdout
     return code_of(released) != code_of((REPOSITORY / name).read_text())
 
@@ -62,12 +63,15 @@ def sources_to_analyze(sources: list[str]) -> list[str]:
     release. Selects all in the test run for a release, and if the Git history is missing."""
     release = re.findall(r"Released at commit (\w+)", (REPOSITORY / "debian/changelog").read_text())[0]
     git = "git --git-dir=.git"
-    command = f"{git} diff --name-only {release} -- && {git} ls-files --others --exclude-standard"
+    command = f"{git} diff --name-status --find-renames -l0 {release} --"
+    command += f" && {git} ls-files --others --exclude-standard"
     changed = subprocess.run(command, shell=True, cwd=REPOSITORY, capture_output=True, text=True)
     if sets.is_full() or changed.returncode:
         return sources
-    candidates = sorted(set(sources) & set(changed.stdout.splitlines()))
-    return [name for name in candidates if has_other_code(name, release)]
+    rows = [line.split("\t") for line in changed.stdout.splitlines()]
+    former_names = {row[-1]: row[1] if len(row) == 3 else row[-1] for row in rows}
+    candidates = sorted(set(sources) & set(former_names))
+    return [name for name in candidates if has_other_code(name, f"{release}:{former_names[name]}")]
 
 
 def run(command: list[str]) -> str:

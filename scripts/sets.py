@@ -8,7 +8,7 @@ import unrun
 # `scripts/deps short`, and neither root nor the Git history.
 SHORT_PROGRAMS = [
     "src/daemon/raftkvd",
-    "src/client/raftkvctl",
+    "src/raftkvctl/raftkvctl",
     "bench/raftkv-bench",
     "tests/lib/programs/library-user",
     "tests/lib/programs/library-holder",

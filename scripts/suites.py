@@ -35,8 +35,8 @@ THREAD_TESTS = [
     "tests/cluster/storage/test_verify_and_usage.py",
 ]
 THREAD_TARGETS = ["src/daemon/raftkvd", "tests/lib/programs/failing-disk.so", "tests/unit/test_lanes"]
-THREAD_CLIENTS = ["src/client/raftkvctl", "bench/raftkv-bench"]  # these come from build-test
-VM_PROGRAMS = ["src/daemon/raftkvd", "src/client/raftkvctl", "bench/raftkv-bench"]
+THREAD_CLIENTS = ["src/raftkvctl/raftkvctl", "bench/raftkv-bench"]  # these come from build-test
+VM_PROGRAMS = ["src/daemon/raftkvd", "src/raftkvctl/raftkvctl", "bench/raftkv-bench"]
 VM_PROGRAMS += ["src/etcd_command/raftkv-etcd"]
 # These system tests boot their own hosts, so they form a separate suite that can run beside the other system
 # tests.

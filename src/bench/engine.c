@@ -14,7 +14,7 @@
 
 #include "bench/reach.h"
 #include "bench/schedule.h"
-#include "client/transport/transport.h"
+#include "raftkvctl/transport/transport.h"
 
 #define SECOND UINT64_C(1000000000)
 #define MILLISECOND UINT64_C(1000000)

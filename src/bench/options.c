@@ -12,7 +12,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/version.h"
-#include "client/transport/transport.h"
+#include "raftkvctl/transport/transport.h"
 
 enum { RATE_MAX = 1000000 };
 

@@ -7,7 +7,7 @@
 #include "bench/options.h"
 #include "bench/raftkv_protocol.h"
 #include "bench/report.h"
-#include "client/transport/transport.h"
+#include "raftkvctl/transport/transport.h"
 #include "library/raftkv.h"
 
 #define DEFAULT_ENDPOINT "127.0.0.1:4711"

@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "client/transport/tcp_stream.h"
+#include "raftkvctl/transport/tcp_stream.h"
 
 enum { STEP_MS = 2000 }; /* the timeout for the name lookup, and again for connecting */
 

@@ -9,8 +9,8 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/starts_with.h"
-#include "client/dbus/bus_messages.h"
-#include "client/dbus/systemd.h"
+#include "raftkvctl/dbus/bus_messages.h"
+#include "raftkvctl/dbus/systemd.h"
 
 #define LOGIN "org.freedesktop.login1"
 #define LOGIN_MANAGER LOGIN, "/org/freedesktop/login1", LOGIN ".Manager"

@@ -10,7 +10,7 @@
 #include "base/cluster/turn_key.h"
 #include "base/escape.h"
 #include "base/memory.h"
-#include "client/dbus/bus.h"
+#include "raftkvctl/dbus/bus.h"
 #include "proto/bytes.h"
 #include "turn/system.h"
 

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "client/transport/transport.h"
+#include "raftkvctl/transport/transport.h"
 #include "turn/decision.h"
 
 struct turn {

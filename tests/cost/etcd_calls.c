@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "api/etcd/etcd.h"
-#include "client/grpc/grpc.h"
+#include "raftkvctl/grpc/grpc.h"
 #include "tests/support/worlds/node_world.h"
 
 enum { TURNS_MAX = 10000 };

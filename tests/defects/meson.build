@@ -1,5 +1,5 @@
 # The deliberate defects, and the copies of the sources that contain them. README.md explains both.
-defect_tables = files('client.txt', 'kv.txt', 'library.txt', 'net.txt', 'node.txt', 'raft.txt', 'service.txt', 'store.txt')
+defect_tables = files('kv.txt', 'library.txt', 'net.txt', 'node.txt', 'raft.txt', 'raftkvctl.txt', 'service.txt', 'store.txt')
 generate_defects = find_program('generate.py')
 listed = run_command(generate_defects, 'list', defect_tables, check: false, env: {'PYTHONDONTWRITEBYTECODE': '1'})
 if listed.returncode() != 0

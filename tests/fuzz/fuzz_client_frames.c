@@ -9,7 +9,7 @@
 
 #include "base/limits.h"
 #include "base/utf8.h"
-#include "client/output/text.h"
+#include "raftkvctl/output/text.h"
 #include "fuzz.h"
 #include "net/frame.h"
 #include "proto/unpack.h"

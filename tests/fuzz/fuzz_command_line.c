@@ -5,7 +5,7 @@
  */
 #include <errno.h>
 
-#include "client/commands/commands.h"
+#include "raftkvctl/commands/commands.h"
 #include "fuzz.h"
 
 enum { WORDS_MAX = 32 };

@@ -3,7 +3,7 @@
  *
  * Input: 1 byte (the size of the pieces), the stream.
  */
-#include "client/grpc/grpc.h"
+#include "raftkvctl/grpc/grpc.h"
 #include "fuzz.h"
 #include "kv.pb-c.h"
 

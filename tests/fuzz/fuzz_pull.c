@@ -8,13 +8,13 @@
 #include <fcntl.h>
 
 #include "base/cleanup.h"
-#include "client/output/text.h"
-#include "client/pull/held_version.h"
-#include "client/pull/key_files.h"
-#include "client/pull/manifest.h"
-#include "client/pull/permission_table.h"
-#include "client/pull/unit_settings.h"
-#include "client/rollout/record.h"
+#include "raftkvctl/output/text.h"
+#include "raftkvctl/pull/held_version.h"
+#include "raftkvctl/pull/key_files.h"
+#include "raftkvctl/pull/manifest.h"
+#include "raftkvctl/pull/permission_table.h"
+#include "raftkvctl/pull/unit_settings.h"
+#include "raftkvctl/rollout/record.h"
 #include "fuzz.h"
 #include "seeds.h"
 

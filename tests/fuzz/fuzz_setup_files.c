@@ -5,7 +5,7 @@
  * Input: 1 byte (enum setup_file), the content.
  */
 #include "base/saved_endpoints.h"
-#include "client/setup/marker.h"
+#include "raftkvctl/setup/marker.h"
 #include "fuzz.h"
 #include "seeds.h"
 #include "tls/rotation/replaced.h"

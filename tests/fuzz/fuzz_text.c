@@ -16,7 +16,7 @@
 #include "base/moment.h"
 #include "proto/dbus/text.h"
 #include "base/utf8.h"
-#include "client/output/text.h"
+#include "raftkvctl/output/text.h"
 #include "config/option_values.h"
 #include "fuzz.h"
 

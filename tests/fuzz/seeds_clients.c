@@ -1,5 +1,5 @@
 /* Seeds of the targets ticket, dbus, client_input, pull and command_line. */
-#include "client/commands/commands.h"
+#include "raftkvctl/commands/commands.h"
 #include "fuzz.h"
 #include "proto/dbus/mapping.h"
 #include "seeds.h"

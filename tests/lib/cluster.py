@@ -19,7 +19,7 @@ from lib.scratch import parent_of_test_directories
 from lib.waiting import BUILD, LIMIT, wait_until
 
 RAFTKVD = BUILD / "src/daemon/raftkvd"
-RAFTKVCTL = BUILD / "src/client/raftkvctl"
+RAFTKVCTL = BUILD / "src/raftkvctl/raftkvctl"
 RAFTKV_BENCH = BUILD / "bench/raftkv-bench"
 
 EXIT_STATUS_REMOVED = 3

@@ -72,7 +72,7 @@ class Machine(Namespaces):
 
     def use_programs(self, programs):
         """`programs` is the directory src of a build. raftkvctl finds raftkvd through PATH."""
-        self.raftkvctl, self.raftkvd = programs / "client/raftkvctl", programs / "daemon/raftkvd"
+        self.raftkvctl, self.raftkvd = programs / "raftkvctl/raftkvctl", programs / "daemon/raftkvd"
         self.variables["PATH"] = f"{self.raftkvd.parent}:{os.environ['PATH']}"
 
     def write_hosts(self, *lines):

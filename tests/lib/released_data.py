@@ -128,7 +128,7 @@ def record(release):
         data = fill_released_node(node, release)
         data.save(place)
         if ending == "stop":
-            data.ctl(build_any_release(release) / "src/client/raftkvctl", node, "backup", place / "backup")
+            data.ctl(build_any_release(release) / "src/raftkvctl/raftkvctl", node, "backup", place / "backup")
         getattr(node, ending)()
     files = ["-C", directory, "--exclude=ballast", *ENDINGS]  # that file only reserves space
     run("tar", "-cJf", RECORDED / f"{release}.tar.xz", *files, check=True)

@@ -46,9 +46,9 @@ def host(work, installed_root):
     host.run(
         "sh", "-ec",
         f"""
-        mkdir -p {PLACE}/built/src/daemon {PLACE}/built/src/client {PLACE}/built/bench {PLACE}/tmp
+        mkdir -p {PLACE}/built/src/daemon {PLACE}/built/src/raftkvctl {PLACE}/built/bench {PLACE}/tmp
         ln -s /usr/sbin/raftkvd {PLACE}/built/src/daemon
-        ln -s /usr/bin/raftkvctl {PLACE}/built/src/client
+        ln -s /usr/bin/raftkvctl {PLACE}/built/src/raftkvctl
         ln -s /usr/bin/raftkv-bench {PLACE}/built/bench
         """,
     )  # fmt: skip

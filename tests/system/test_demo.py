@@ -20,9 +20,9 @@ def demo(hosts):
     host.run(
         "sh", "-ec",
         """
-        mkdir -p /root/built/src/daemon /root/built/src/client /root/built/systemd
+        mkdir -p /root/built/src/daemon /root/built/src/raftkvctl /root/built/systemd
         ln -sf /usr/sbin/raftkvd /root/built/src/daemon
-        ln -sf /usr/bin/raftkvctl /root/built/src/client
+        ln -sf /usr/bin/raftkvctl /root/built/src/raftkvctl
         ln -sf "$(systemctl show --property=FragmentPath --value raftkv@x.service)" /root/built/systemd
         """,
     )  # fmt: skip

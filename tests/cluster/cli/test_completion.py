@@ -18,7 +18,7 @@ from lib.rights import needs_namespaces
 from lib.waiting import LIMIT, wait_until
 
 COMPLETIONS = {
-    "raftkvctl": REPOSITORY / "src/client/completion",
+    "raftkvctl": REPOSITORY / "src/raftkvctl/completion",
     "raftkv-etcd": REPOSITORY / "src/etcd_command/completion",
 }
 # As the key TAB would, but for all that is possible.

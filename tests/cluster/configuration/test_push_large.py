@@ -89,7 +89,7 @@ def test_an_interrupted_push_is_rejected_until_it_is_finished(site):
 
 
 def test_a_released_pull_rejects_half_a_push(site):
-    old = [build_release(LATEST) / "src/client/raftkvctl", *site.ctl.where]
+    old = [build_release(LATEST) / "src/raftkvctl/raftkvctl", *site.ctl.where]
     old += ["pull", site.prefix, site.target]
     with halted_push(site) as resume:
         assert run(*old).returncode == INVALID

@@ -89,6 +89,6 @@ def test_the_example_builds_and_prints_what_is_shown(tree, make_cluster):
         "RAFTKV_ENDPOINTS": cluster.followers()[0].client_address,
         "DBUS_SYSTEM_BUS_ADDRESS": cluster.bus.address,
     }
-    with Shell(tree, "PATH=$PWD/build/src/client:$PATH", **variables) as shell:
+    with Shell(tree, "PATH=$PWD/build/src/raftkvctl:$PATH", **variables) as shell:
         for _, command, shown in using:
             assert shell.run(command) == shown, command

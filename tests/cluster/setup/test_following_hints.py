@@ -27,9 +27,9 @@ def messages_in(path):
 
 
 def test_every_hint_in_the_sources_is_followed():
-    client = REPOSITORY / "src/client"
+    client = REPOSITORY / "src/raftkvctl"
     assert parse(messages_in(client / "setup/hazards.c"))[1] == []
-    for path in *client.glob("setup/*.[ch]"), client / "certificates/certificate_revoke.c":
+    for path in *client.glob("setup/*.[ch]"), *client.glob("rotation/*.[ch]"), client / "certificates/certificate_revoke.c":
         assert parse(messages_in(path), f'(?=")({COMMAND})|: raftkvctl ')[1] == []
     tests = "".join(path.read_text() for path in REPOSITORY.glob("tests/cluster/*/*.py"))
     assert [name for name in TESTED if f"def {name}(" not in tests] == []
@@ -38,7 +38,7 @@ def test_every_hint_in_the_sources_is_followed():
 
 def test_each_advice_to_remove_this_machines_member_allows_for_a_replacement():
     """A machine that cannot reach its cluster does not know whether its name is another machine's by now."""
-    setup = REPOSITORY / "src/client/setup"
+    setup = REPOSITORY / "src/raftkvctl/setup"
     source = "".join((setup / name).read_text() for name in ("hazards.h", "hazards.c", "leave.c"))
     caveat = r"replacement has|another machine's address|ONLY_FORCE|NO_REMOVAL"
     removal = r"member remove (?:\{node\}|%s)|remove the member from"

@@ -56,7 +56,7 @@ SCRIPTS = list(read_scripts())
 
 @pytest.fixture(scope="module")
 def released():
-    return build_release(LATEST) / "src/client/raftkvctl"
+    return build_release(LATEST) / "src/raftkvctl/raftkvctl"
 
 
 # ---- comparing ----

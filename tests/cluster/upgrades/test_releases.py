@@ -22,7 +22,7 @@ def daemon_of(release):
 
 
 def client_of(release):
-    return build_release(release) / "src/client/raftkvctl"
+    return build_release(release) / "src/raftkvctl/raftkvctl"
 
 
 # ---- stored data ----

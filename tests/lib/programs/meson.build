@@ -78,7 +78,7 @@ shared_module('pull-faults', 'pull_faults.c', name_prefix: '', c_args: '-fno-san
 # For test_random_rollouts.py.
 executable(
   'raftkvctl-defects',
-  '../../../src/client/raftkvctl.c',
+  '../../../src/raftkvctl/raftkvctl.c',
   objects: [defect_objects['rollouts'], defect_from_environment],
   link_with: client_libraries,
   dependencies: [dep_proto, client_dependencies],

@@ -132,7 +132,7 @@ def record_archive(recording, programs, directory):
         (node,), points = cluster.nodes, {}
         with Archiver(directory, f"--endpoints={node.client_address}") as archiver:
             for value in b"first", b"second":
-                points |= archive_a_change(archiver, node, value, program=programs / "client/raftkvctl")
+                points |= archive_a_change(archiver, node, value, program=programs / "raftkvctl/raftkvctl")
         node.stop()
         keep(directory, node)
     return dict(points=points)

@@ -8,7 +8,7 @@
 
 #include "api/rpc/rpc.h"
 #include "base/limits.h"
-#include "client/grpc/grpc.h"
+#include "raftkvctl/grpc/grpc.h"
 #include "kv.pb-c.h"
 #include "net/http/private.h"
 #include "proto/encode.h"

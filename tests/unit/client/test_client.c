@@ -13,12 +13,12 @@
 #include "base/base64.h"
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "client/certificates/certificate.h"
-#include "client/commands/commands.h"
-#include "client/core/help.h"
-#include "client/core/option_rules.h"
-#include "client/output/output.h"
-#include "client/output/text.h"
+#include "raftkvctl/certificates/certificate.h"
+#include "raftkvctl/commands/commands.h"
+#include "raftkvctl/core/help.h"
+#include "raftkvctl/core/option_rules.h"
+#include "raftkvctl/output/output.h"
+#include "raftkvctl/output/text.h"
 #include "proto/bytes.h"
 
 enum { ARGUMENTS_MAX = 16 };

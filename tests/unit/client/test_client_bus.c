@@ -14,8 +14,8 @@
 #include <systemd/sd-bus.h>
 
 #include "base/without_const.h"
-#include "client/dbus/bus.h"
-#include "client/transport/transport.h"
+#include "raftkvctl/dbus/bus.h"
+#include "raftkvctl/transport/transport.h"
 
 enum { TIMEOUT_MS = 60 * 1000 }; /* only a test that fails waits that long */
 

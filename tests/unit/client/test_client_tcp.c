@@ -18,7 +18,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/without_const.h"
-#include "client/transport/transport.h"
+#include "raftkvctl/transport/transport.h"
 
 enum { TIMEOUT_MS = 60 * 1000 }; /* only a test that fails waits that long */
 

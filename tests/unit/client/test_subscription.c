@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "client/dbus/systemd.h"
-#include "client/singleton/subscription.h"
+#include "raftkvctl/dbus/systemd.h"
+#include "raftkvctl/singleton/subscription.h"
 
 #define UNIT UNIT_PATHS "/app"
 #define PROPERTIES "org.freedesktop.DBus.Properties"

@@ -22,9 +22,9 @@ def faults_of_client(client):
     layers = re.findall(r"^ \*   (\w[\w, ]*)$", (client / "raftkvctl.c").read_text(), re.MULTILINE)
     depth = {name: number for number, layer in enumerate(layers) for name in layer.split(", ")}
     for file in sorted(client.glob("*/*.[ch]")):
-        for used in set(re.findall(r'#include "client/(\w+)/', file.read_text())) - {file.parent.name}:
+        for used in set(re.findall(r'#include "raftkvctl/(\w+)/', file.read_text())) - {file.parent.name}:
             if depth[used] <= depth[file.parent.name]:
-                yield f"{file} includes client/{used}, which is not below its folder"
+                yield f"{file} includes raftkvctl/{used}, which is not below its folder"
 
 
 def faults_of_libraft(sources):
@@ -36,7 +36,7 @@ def faults_of_libraft(sources):
 
 def faults_of(repository):
     yield from faults_of_libraft(repository / "src")
-    yield from faults_of_client(repository / "src/client")
+    yield from faults_of_client(repository / "src/raftkvctl")
     rows = ROW.findall((repository / PAGE).read_text())
     order = [name for name, _ in rows]
     folders = sorted(path.name for path in (repository / "src").iterdir() if path.is_dir())
@@ -51,7 +51,7 @@ def faults_of(repository):
             yield f"src/{name} includes folders above it: {sorted(above)}"
     if included_by(repository / "src/base") or included_by(repository / "proto") - {"base"}:
         yield "src/base may include no other folder, and proto only src/base"
-    for file in (repository / "src/client").rglob("*.[ch]"):
+    for file in (repository / "src/raftkvctl").rglob("*.[ch]"):
         if re.search(r'#include "library/(?!raftkv\.h|internal\.h)', file.read_text()):
             yield f"{file} may include only raftkv.h and internal.h of the library"
 

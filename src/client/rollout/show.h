@@ -1,6 +1,0 @@
-#pragma once
-
-#include "client/rollout/fleet.h"
-
-/* Prints the machines, their problems and the last pushes. */
-void fleet_show(const struct fleet *fleet);

@@ -1,9 +1,0 @@
-/* join: sets up a node or a user from an invitation token. task->name must be the name in that
- * token. */
-#pragma once
-
-#include "base/cluster/invitation_token.h"
-#include "client/setup/task.h"
-
-int join_as_node(struct task *task, const struct invitation_token *token);
-int join_as_user(struct task *task, const struct invitation_token *token);

@@ -1,0 +1,141 @@
+#include "raftkvctl/bulk/directory_keys.h"
+
+#include <errno.h>
+#include <fnmatch.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/limits.h"
+#include "base/temporary.h"
+#include "raftkvctl/input/walk.h"
+
+/* Links that lead to one directory twice at each level would never end otherwise. */
+enum { FOLLOWED_DIRECTORIES_MAX = 10000 };
+
+struct directory_reader {
+    struct directory_keys *keys;
+    const char *top;
+    mode_t top_mode;
+    unsigned followed_directories;
+    struct buffer value;
+};
+
+static void reader_deinit(struct directory_reader *reader) {
+    buffer_deinit(&reader->value);
+}
+
+/* Whether the file's own mode, or that of a pushed directory above it, keeps other users out. */
+static bool is_private(const struct directory_reader *reader, const struct walk_entry *file) {
+    for (const struct walk_entry *above = file->parent; above; above = above->parent)
+        if (!(above->status.stx_mode & S_IXOTH))
+            return true;
+    return !(reader->top_mode & S_IXOTH) || !(file->status.stx_mode & S_IROTH);
+}
+
+static unsigned mode_of(const struct directory_reader *reader, const struct walk_entry *file) {
+    bool is_executable = file->status.stx_mode & (S_IXUSR | S_IXGRP | S_IXOTH);
+
+    return (is_private(reader, file) ? FILE_PRIVATE : 0) | (is_executable ? FILE_EXECUTABLE : 0);
+}
+
+static int check_file(const char *top, const struct walk_entry *entry, const char *key,
+                      unsigned mode, struct failure *failure) {
+    const size_t size_max = KEY_SIZE_MAX - (mode != 0 ? strlen(FILE_MODES_ROOT) : 0);
+
+    if (S_ISLNK(entry->status.stx_mode))
+        return failure_set(
+            failure, ERROR_INVALID_ARGUMENT,
+            "%s/%s is a symbolic link, not a regular file. To push what it leads to, "
+            "use --dereference. To leave it out, use --exclude=.",
+            top, entry->path);
+    if (!S_ISREG(entry->status.stx_mode))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%s/%s is not a regular file. To leave it out, use --exclude=.", top,
+                           entry->path);
+    if (strlen(key) > size_max || entry->depth > FILE_DEPTH_MAX)
+        return failure_set(failure, ERROR_TOO_LARGE,
+                           "A key may have %zu bytes and be %d directories deep. This path is too "
+                           "long: %s/%s",
+                           size_max, FILE_DEPTH_MAX, top, entry->path);
+    return 0;
+}
+
+static int read_entry(void *data, struct walk_entry *entry, struct failure *failure) {
+    struct directory_reader *reader = data;
+    struct directory_keys *keys = reader->keys;
+    int followed = keys->selection.dereference ? walk_entry_follow(entry) : 0;
+    bool is_directory = S_ISDIR(entry->status.stx_mode);
+    _cleanup_free_ char *key =
+        xasprintf("%s%s%s", keys->selection.prefix, entry->path, is_directory ? "/" : "");
+    const unsigned mode = mode_of(reader, entry);
+    _cleanup_close_ int fd = -1;
+    int r;
+
+    entry->skip = exclusions_match(&keys->exclusions, key) || strcmp(entry->name, ".git") == 0 ||
+                  (is_directory && fnmatch(".?*" PULL_WORK_SUFFIX, entry->name, 0) == 0);
+    if (!entry->skip && followed < 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The symbolic link %s/%s cannot be followed: %s. To leave it out, use "
+                           "--exclude=.",
+                           reader->top, entry->path, strerror(-followed));
+    if (!entry->skip && is_directory && entry->is_followed &&
+        ++reader->followed_directories > FOLLOWED_DIRECTORIES_MAX)
+        return failure_set(failure, ERROR_TOO_LARGE,
+                           "--dereference follows at most %d links to directories, and %s/%s is "
+                           "one more. To leave some out, use --exclude=.",
+                           FOLLOWED_DIRECTORIES_MAX, reader->top, entry->path);
+    if (entry->skip || is_directory)
+        return 0;
+    r = check_file(reader->top, entry, key, mode, failure);
+    if (r != 0)
+        return r;
+    fd = walk_entry_open(entry);
+    if (fd < 0)
+        return fd;
+    reader->value.size = 0;
+    r = fd_read(fd, &reader->value, VALUE_SIZE_MAX + 1);
+    if (r < 0)
+        return r;
+    if (reader->value.size > VALUE_SIZE_MAX)
+        return failure_set(failure, ERROR_TOO_LARGE,
+                           "%s/%s is larger than %d MiB, the limit for a value.", reader->top,
+                           entry->path, VALUE_SIZE_MAX >> 20);
+    if (mode != 0)
+        file_modes_add(&keys->modes, text_bytes(key), mode);
+    keys->count++;
+    return sorter_add(keys->sorted, text_bytes(key), buffer_bytes(&reader->value), failure);
+}
+
+int directory_keys_read(struct directory_keys *keys, const struct arguments *arguments,
+                        const char *prefix, struct failure *failure) {
+    const char *path = arguments->positional[0];
+    _cleanup_(reader_deinit) struct directory_reader reader = {.keys = keys, .top = path};
+    const struct directory_walk walk = {.visit = read_entry, .data = &reader, .top = path};
+    _cleanup_close_ int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct stat status;
+    int r;
+
+    if (fd < 0 || fstat(fd, &status) < 0)
+        return failure_at_path(failure, -errno, path, NULL);
+    reader.top_mode = status.st_mode;
+    keys->sorted = sorter_new(temporary_directory(), SORTER_MEMORY_DEFAULT);
+    keys->selection = *arguments;
+    keys->selection.positional_count = 0;
+    keys->selection.prefix = prefix;
+    exclusions_init(&keys->exclusions, arguments, prefix, fd);
+    keys->selection.exclude = keys->exclusions.patterns;
+    r = directory_walk(fd, &walk, failure);
+    file_modes_sort(&keys->modes);
+    if (r != 0 || keys->count > 0)
+        return r;
+    return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                       "%s has no file to push. An empty directory is refused, because it would "
+                       "delete all keys below %s.",
+                       path, prefix);
+}
+
+void directory_keys_deinit(struct directory_keys *keys) {
+    file_modes_deinit(&keys->modes);
+    exclusions_deinit(&keys->exclusions);
+    sorter_free(keys->sorted);
+}

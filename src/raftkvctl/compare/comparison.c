@@ -1,0 +1,111 @@
+#include "raftkvctl/compare/comparison.h"
+
+#include "raftkvctl/compare/selection.h"
+#include "raftkvctl/core/point.h"
+
+typedef Raftkv__V1__KeyValue KeyValue;
+
+static int compare_fields(ProtobufCBinaryData a, ProtobufCBinaryData b) {
+    return bytes_compare((struct bytes){a.data, a.len}, (struct bytes){b.data, b.len});
+}
+
+/* Selects the lower of the two current keys, on the sides that have it. */
+static void select_key(struct comparison *comparison) {
+    const KeyValue *before = comparison->before.item, *after = comparison->after.item;
+    int order = before && after ? compare_fields(before->key, after->key) : 0;
+
+    comparison->old_item = order <= 0 ? before : NULL;
+    comparison->new_item = order >= 0 ? after : NULL;
+    if (comparison->new_item && comparison->new_item->lease == 0)
+        comparison->new_without_lease++;
+}
+
+static bool has_same_mode(const struct comparison *comparison, struct bytes key) {
+    return !comparison->compares_modes || file_modes_find(&comparison->old_modes, key) ==
+                                              file_modes_find(&comparison->new_modes, key);
+}
+
+static bool is_unchanged(const struct comparison *comparison) {
+    const KeyValue *before = comparison->old_item, *after = comparison->new_item;
+
+    return before && after && before->lease == after->lease &&
+           compare_fields(before->value, after->value) == 0 &&
+           has_same_mode(comparison, (struct bytes){before->key.data, before->key.len});
+}
+
+int comparison_next(struct comparison *comparison) {
+    do {
+        int status = comparison->old_item ? key_stream_advance(&comparison->before) : 0;
+
+        if (status == 0 && comparison->new_item)
+            status = key_stream_advance(&comparison->after);
+        if (status != 0)
+            return status;
+        if (comparison->keys++ % 1000 == 0)
+            progress_count("comparing", comparison->keys - 1, 0, "keys");
+        select_key(comparison);
+    } while (is_unchanged(comparison));
+    return 0;
+}
+
+/* Call it after opening `after`, so that a mode is never older than its key. */
+static int read_latest_modes(struct comparison *comparison, struct invocation *invocation) {
+    int status = file_modes_read(&comparison->new_modes, invocation, NULL, (struct point){0});
+
+    comparison->compares_modes =
+        !comparison->old_modes.is_unknown && !comparison->new_modes.is_unknown;
+    return status;
+}
+
+static int read_modes(struct comparison *comparison, struct invocation *invocation) {
+    const struct key_stream *before = &comparison->before;
+    bool is_backup = before->path && before->source.kind != BACKUP_SOURCE_ARCHIVE;
+    const struct point point = {.revision = is_backup ? 0 : before->revision};
+
+    return file_modes_read(&comparison->old_modes, invocation, before->path, point)
+               ?: read_latest_modes(comparison, invocation);
+}
+
+int comparison_open(struct comparison *comparison, struct invocation *invocation, struct point from,
+                    struct point to) {
+    const char *source = invocation->arguments->source;
+    int status = source ? key_stream_open_source(&comparison->before, invocation, source, from)
+                        : key_stream_open_cluster(&comparison->before, invocation, from);
+    bool within_archive =
+        comparison->before.source.kind == BACKUP_SOURCE_ARCHIVE && !point_is_empty(to);
+
+    if (status == 0 && source)
+        status = point_show_origin(invocation, &comparison->before.source, !within_archive);
+    if (status != 0)
+        return status;
+    if (within_archive)
+        status = key_stream_open_source(&comparison->after, invocation, source, to);
+    else
+        status = key_stream_open_cluster(&comparison->after, invocation, to);
+    if (status == 0 && comparison->compares_modes)
+        status = read_modes(comparison, invocation);
+    if (status != 0)
+        return status;
+    if (!comparison->before.item && !comparison->after.item)
+        warning("%s", selection_explain_empty(invocation->arguments));
+    return comparison_next(comparison);
+}
+
+int comparison_open_sorted(struct comparison *comparison, struct invocation *invocation,
+                           struct sorter *before) {
+    int status = key_stream_open_sorted(&comparison->before, invocation, before);
+
+    if (status != 0)
+        return status;
+    status = key_stream_open_cluster(&comparison->after, invocation, (struct point){0});
+    if (status == 0)
+        status = read_latest_modes(comparison, invocation);
+    return status != 0 ? status : comparison_next(comparison);
+}
+
+void comparison_close(struct comparison *comparison) {
+    key_stream_close(&comparison->before);
+    key_stream_close(&comparison->after);
+    file_modes_deinit(&comparison->old_modes);
+    file_modes_deinit(&comparison->new_modes);
+}

@@ -1,0 +1,48 @@
+/*
+ * compare: finds the differences between two states of the selected keys, in bounded memory. It
+ * never writes a key. May use core and the folders below it, and backup_source.
+ *
+ * Functions that return an int return an exit status.
+ */
+#pragma once
+
+#include "raftkvctl/compare/file_modes.h"
+#include "raftkvctl/compare/key_stream.h"
+
+/* Two sorted streams of keys that are being compared. An open comparison must not be moved in
+ * memory. A zeroed one is closed. */
+struct comparison {
+    struct key_stream before, after;
+    /* The modes of pushed files on each side. They are compared only if both are known. */
+    struct file_modes old_modes, new_modes;
+    /* To compare modes, set this before comparison_open(), and pass an empty `to`. */
+    bool compares_modes;
+    /* The old and the new version of the key that currently differs. One is NULL if its side lacks
+     * the key, and both are NULL after the last difference. */
+    const Raftkv__V1__KeyValue *old_item, *new_item;
+    uint64_t keys;              /* how many keys have been compared */
+    uint64_t new_without_lease; /* how many compared keys have no lease in the new state */
+};
+
+/*
+ * Opens a comparison between the keys at `from` and those at `to`, and moves to the first
+ * difference. Each point is a revision or a time; an empty point means the latest state. The option
+ * --source decides where the keys are read:
+ *
+ * - Without it, both sides come from the cluster.
+ * - With a backup, `from` comes from the backup, and `to` from the cluster.
+ * - With an archive, both sides come from the archive, but an empty `to` means the cluster.
+ */
+int comparison_open(struct comparison *comparison, struct invocation *invocation, struct point from,
+                    struct point to);
+/* Opens a comparison between the keys in a sorter and the cluster's latest state, and moves to the
+ * first difference. The sorter is borrowed. The caller sets `old_modes` first. */
+int comparison_open_sorted(struct comparison *comparison, struct invocation *invocation,
+                           struct sorter *before);
+/* Moves to the next key whose existence, value, lease or mode differs. */
+int comparison_next(struct comparison *comparison);
+void comparison_close(struct comparison *comparison);
+
+static inline bool comparison_ended(const struct comparison *comparison) {
+    return !comparison->old_item && !comparison->new_item;
+}

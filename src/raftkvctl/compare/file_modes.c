@@ -1,0 +1,126 @@
+#include "raftkvctl/compare/file_modes.h"
+
+#include <sys/stat.h>
+
+#include "base/limits.h"
+#include "base/without_const.h"
+#include "raftkvctl/compare/key_stream.h"
+#include "raftkvctl/compare/selection.h"
+#include "proto/bytes.h"
+
+struct file_mode_row {
+    struct bytes key;
+    unsigned mode;
+};
+
+const char *file_mode_text(unsigned mode) {
+    static const char *const texts[] = {
+        [0] = "644",
+        [FILE_PRIVATE] = "600",
+        [FILE_EXECUTABLE] = "755",
+        [FILE_PRIVATE | FILE_EXECUTABLE] = "700",
+    };
+
+    return texts[mode];
+}
+
+/* ---- the table ---- */
+
+static size_t row_count(const struct file_modes *modes) {
+    return modes->rows.size / sizeof(struct file_mode_row);
+}
+
+static int compare_rows(const void *a, const void *b) {
+    return bytes_compare(((const struct file_mode_row *)a)->key,
+                         ((const struct file_mode_row *)b)->key);
+}
+
+void file_modes_add(struct file_modes *modes, struct bytes key, unsigned mode) {
+    const struct file_mode_row row = {{xmemdup(key.data, key.size), key.size}, mode};
+
+    buffer_append(&modes->rows, &row, sizeof row);
+    modes->has_private |= (mode & FILE_PRIVATE) != 0;
+}
+
+void file_modes_add_stored(struct file_modes *modes, struct bytes key, struct bytes value) {
+    const size_t skipped = strlen(FILE_MODES_ROOT);
+    unsigned mode = FILE_PRIVATE; /* the safe reading of a value that push has not written */
+
+    for (unsigned known = 0; known <= (FILE_PRIVATE | FILE_EXECUTABLE); known++)
+        if (bytes_compare(value, text_bytes(file_mode_text(known))) == 0)
+            mode = known;
+    if (key.size > skipped)
+        file_modes_add(modes, (struct bytes){key.data + skipped, key.size - skipped}, mode);
+}
+
+void file_modes_sort(struct file_modes *modes) {
+    if (row_count(modes) > 0)
+        qsort(modes->rows.data, row_count(modes), sizeof(struct file_mode_row), compare_rows);
+}
+
+unsigned file_modes_find(const struct file_modes *modes, struct bytes key) {
+    const struct file_mode_row wanted = {.key = key}, *row;
+
+    if (row_count(modes) == 0)
+        return 0;
+    row = bsearch(&wanted, modes->rows.data, row_count(modes), sizeof wanted, compare_rows);
+    return row ? row->mode : 0;
+}
+
+void file_modes_deinit(struct file_modes *modes) {
+    const struct file_mode_row *rows = (const void *)modes->rows.data;
+
+    for (size_t i = 0; i < row_count(modes); i++)
+        free(without_const(rows[i].key.data));
+    buffer_deinit(&modes->rows);
+    *modes = (struct file_modes){0};
+}
+
+/* ---- reading ---- */
+
+static bool can_be_read_again(const char *path) {
+    struct stat status;
+
+    return strcmp(path, "-") != 0 && stat(path, &status) == 0 &&
+           (S_ISREG(status.st_mode) || S_ISDIR(status.st_mode));
+}
+
+static int read_selected(struct file_modes *modes, struct invocation *invocation, const char *path,
+                         struct point point) {
+    _cleanup_(key_stream_close) struct key_stream stream = {0};
+    int status = path ? key_stream_reopen_source(&stream, invocation, path, point)
+                      : key_stream_open_cluster(&stream, invocation, point);
+
+    for (; status == 0 && stream.item; status = key_stream_advance(&stream))
+        file_modes_add_stored(modes, bytes_in(stream.item->key), bytes_in(stream.item->value));
+    return status;
+}
+
+int file_modes_read(struct file_modes *modes, struct invocation *invocation, const char *path,
+                    struct point point) {
+    const struct arguments *arguments = invocation->arguments;
+    const struct bytes start = selection_prefix(arguments);
+    _cleanup_free_ char *prefix =
+        xasprintf(FILE_MODES_ROOT "%.*s", (int)start.size, (const char *)start.data);
+    struct arguments selection = *arguments;
+    int status;
+
+    modes->is_unknown = path && !can_be_read_again(path);
+    if (modes->is_unknown || strlen(prefix) > KEY_SIZE_MAX)
+        return 0;
+    selection.match = selection.exclude = (struct word_list){0};
+    if (selection_key(arguments))
+        selection.positional = &prefix;
+    else
+        selection.prefix = prefix;
+    invocation->arguments = &selection;
+    status = read_selected(modes, invocation, path, point);
+    invocation->arguments = arguments;
+    if (status != error_exit_status(ERROR_PERMISSION_DENIED))
+        return status;
+    free(TAKE(invocation->failure.message));
+    invocation->failure.code = ERROR_OK;
+    file_modes_deinit(modes);
+    modes->is_unknown = true;
+    return 0;
+}

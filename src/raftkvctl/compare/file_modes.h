@@ -1,0 +1,38 @@
+/*
+ * Which pushed files are private or executable. Each such file has a second key, below
+ * FILE_MODES_ROOT, whose value is 600, 700 or 755. That key cannot be below the pushed prefix,
+ * where programs and pulls of all releases take every key for a file. It is always written in one
+ * transaction with the file's key, so a watch of the prefix sees each change of a mode.
+ */
+#pragma once
+
+#include "base/file_modes_root.h"
+#include "raftkvctl/core/invocation.h"
+
+/* A mode is a set of these flags. An ordinary file has none. */
+enum { FILE_PRIVATE = 1, FILE_EXECUTABLE = 2 };
+
+/* The modes of the files that have one. A zeroed table is empty. */
+struct file_modes {
+    struct buffer rows;
+    bool has_private;
+    bool is_unknown; /* the modes could not be read, and the table is empty */
+};
+
+/* Returns the mode as chmod(1) takes it, which is also the stored value. */
+const char *file_mode_text(unsigned mode);
+
+/* Call file_modes_sort() before the next lookup, unless the keys were added in ascending order. */
+void file_modes_add(struct file_modes *modes, struct bytes key, unsigned mode);
+/* Like file_modes_add(), for a key below FILE_MODES_ROOT and its value. */
+void file_modes_add_stored(struct file_modes *modes, struct bytes key, struct bytes value);
+void file_modes_sort(struct file_modes *modes);
+unsigned file_modes_find(const struct file_modes *modes, struct bytes key);
+/* Leaves an empty table. */
+void file_modes_deinit(struct file_modes *modes);
+
+/* Reads the modes of the selected keys at `point`, from the backup or archive `path`, or from the
+ * cluster if `path` is NULL. Returns an exit status. The modes are unknown if `path` is a pipe,
+ * which can be read only once, or if a node before release 0.13.0 denies access to them. */
+int file_modes_read(struct file_modes *modes, struct invocation *invocation, const char *path,
+                    struct point point);

@@ -1,0 +1,55 @@
+/* key_stream: reads the selected keys in ascending order, from the cluster at one revision, or from
+ * a backup, an archive or a sorter. Functions that return an int return an exit status. */
+#pragma once
+
+#include "backup/backup_source.h"
+#include "base/sorter.h"
+#include "raftkvctl/core/invocation.h"
+
+/* The properties that distinguish two leases with the same ID. The fields are those of
+ * raftkv.v1.Lease. */
+struct lease_identity {
+    uint64_t id, granted, ttl_ms, owner;
+    bool of_other_user;
+};
+
+/* A reader of the selected keys, in ascending order. An open stream must not be moved in memory. A
+ * zeroed stream is closed. */
+struct key_stream {
+    struct invocation *invocation;
+    uint64_t revision;
+    const Raftkv__V1__KeyValue *item; /* the current key; NULL after the last */
+
+    const char *path; /* the backup or archive; NULL when reading the cluster */
+    struct backup_source source;
+    Raftkv__V1__KeyValue record;
+    struct buffer leases; /* an array of struct lease_identity, sorted by ID */
+
+    /* The sorter that supplies the keys (borrowed), or NULL if they come from elsewhere. */
+    struct sorter *sorted;
+
+    bool is_latest, names_only;
+    uint64_t page_revision;
+    Response *page;
+    size_t next; /* the index of the next item in `page` */
+};
+
+/* Each key_stream_open_...() function opens a stream at its first key. An empty point means the
+ * latest state. If the cluster compacts that state while it is being read, the stream continues at
+ * a later revision, but stream->revision keeps the revision at which it began. */
+int key_stream_open_cluster(struct key_stream *stream, struct invocation *invocation,
+                            struct point point);
+int key_stream_open_source(struct key_stream *stream, struct invocation *invocation,
+                           const char *path, struct point point);
+/* For a source that has been opened before: does not repeat what the user has been told of it. */
+int key_stream_reopen_source(struct key_stream *stream, struct invocation *invocation,
+                             const char *path, struct point point);
+int key_stream_open_sorted(struct key_stream *stream, struct invocation *invocation,
+                           struct sorter *sorted);
+/* Opens a stream of the cluster's latest keys without their values. It includes the keys that
+ * --match or --exclude would leave out. */
+int key_stream_open_names(struct key_stream *stream, struct invocation *invocation);
+int key_stream_advance(struct key_stream *stream);
+/* Returns the lease with this ID in the stream's backup or archive, or NULL if there is none. */
+const struct lease_identity *key_stream_find_lease(const struct key_stream *stream, uint64_t id);
+void key_stream_close(struct key_stream *stream);

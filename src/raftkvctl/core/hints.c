@@ -1,0 +1,305 @@
+/*
+ * Hints name raftkvctl's commands and options, so they are not part of the nodes' error messages,
+ * which all clients get. A hint is selected by a substring of the error message, which works with
+ * older nodes too. tests/cluster/cli/test_hints.py provokes the errors.
+ */
+#include "raftkvctl/core/hints.h"
+
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/cluster/alarm.h"
+#include "base/memory.h"
+#include "base/shell.h"
+#include "base/user_name.h"
+#include "raftkvctl/output/suggestion.h"
+#include "raftkvctl/output/text.h"
+#include "raftkvctl/transport/route.h"
+#include "proto/health.h"
+#include "tls/certificates/files.h"
+
+#define SEE_CERTIFICATES \
+    "To get one, see \"raftkvctl help invite\" or \"raftkvctl help certificate\"."
+#define GET_CERTIFICATE_WITH(command) \
+    SEE_CERTIFICATES " On a node from init or join, root can run " command "."
+#define GET_CERTIFICATE GET_CERTIFICATE_WITH("\"raftkvctl invite --user=admin | raftkvctl join -\"")
+#define REPLACE_CERTIFICATE GET_CERTIFICATE_WITH(REPLACE_ADMIN_CERTIFICATE)
+#define SEE_ROLES "See \"raftkvctl whoami\" for your roles, and \"raftkvctl help role\"."
+#define USE_CLIENT_PORT                                                                          \
+    "Check that the endpoint is the node's client port (ListenClients=, usually 4711), and not " \
+    "its "
+#define REPLACE_MEMBER "stop it, remove it, move its data directory away, and add it again."
+
+/* A row in a table of hints. The first row that matches an error is used. */
+struct hint {
+    enum error_code code; /* ERROR_OK: any */
+    const char *part;     /* a substring of the error message */
+    const char *text;
+};
+
+static const struct hint of_errors[] = {
+    {ERROR_UNAUTHENTICATED, "this port requires TLS",
+     "Put ca.crt, and your certificate and key, in ~/.config/raftkv or "
+     "$RAFTKV_TLS, or use --cacert, --cert and --key. " GET_CERTIFICATE},
+    {ERROR_UNAUTHENTICATED, "There is no user ",
+     "The name in your certificate is not a user. An administrator can add it with \"raftkvctl "
+     "user set NAME ROLE\"; on a node's machine, root can with --bus=system --node=NODE."},
+    {ERROR_UNAUTHENTICATED, "log in with a password",
+     "Use --user=NAME, or set User= in raftkv-client.conf(5)."},
+    {ERROR_UNAUTHENTICATED, "does not belong to one",
+     "An administrator can assign it with \"raftkvctl user set NAME ROLE --account=ID\"."},
+    {ERROR_UNAUTHENTICATED, "Invalid user name or password",
+     "To set a new password, run \"raftkvctl --bus=system --node=NODE user password NAME\" as root "
+     "on a node's machine."},
+    {ERROR_PERMISSION_DENIED, " may not read ", SEE_ROLES},
+    {ERROR_PERMISSION_DENIED, " may not write ", SEE_ROLES},
+    {ERROR_PERMISSION_DENIED, "is not an administrator", SEE_ROLES},
+    {ERROR_PERMISSION_DENIED, "polkit", "Run the command as root, or connect with --endpoints=."},
+    {ERROR_PERMISSION_DENIED, "interactive authentication",
+     "Run the command as root, or connect with --endpoints=."},
+    {ERROR_ALREADY_EXISTS, "is in use by member",
+     "See \"raftkvctl member list\". To replace that member, run \"raftkvctl member remove NAME\" "
+     "first."},
+    {ERROR_UNAVAILABLE, "closed the connection before it answered",
+     "The node may have stopped. " USE_CLIENT_PORT "peer port."},
+    {ERROR_UNAVAILABLE, " sent an invalid response.",
+     USE_CLIENT_PORT "etcd, peer or metrics port."},
+    {ERROR_NO_LEADER, "No leader was",
+     "A majority of the voters must be running and connected. See \"raftkvctl "
+     "status\". " SEE_RECOVERY},
+    {ERROR_WOULD_LOSE_QUORUM, "with a working disk",
+     "Fix the disks of the voters with disk-slow or no-space in \"raftkvctl status\", or remove "
+     "those first. If a voter is catching up, try again later."},
+    {ERROR_WOULD_LOSE_QUORUM, "are responding",
+     "Start the voters that do not answer in \"raftkvctl status\", or remove those first."},
+    {ERROR_CONFIGURATION_CONFLICT, "",
+     "The members have changed. Check \"raftkvctl member list\", and use its configuration index."},
+    {ERROR_NO_SPACE, "exceed the quota",
+     "Delete keys, or raise QuotaBytes=. \"raftkvctl usage\" shows which keys are large."},
+    {ERROR_NO_SPACE, "",
+     "\"raftkvctl status\" shows whose disk is full, and \"raftkvctl usage\" which keys are "
+     "large."},
+    {0},
+};
+
+static const struct hint of_tls[] = {
+    {.part = "the other side requires a certificate",
+     "Put your certificate and key (tls.crt, tls.key) next to ca.crt. " GET_CERTIFICATE},
+    {.part = "the data from the other side is not TLS",
+     "You have a ca.crt, but the node does not use TLS. Restart it if it has a certificate by now, "
+     "or set RAFTKV_TLS=no."},
+    {.part = "is from an untrusted CA",
+     "Your ca.crt lacks the node's CA. Check the endpoint, or get the cluster's ca.crt. If the CA "
+     "was replaced, you need a new invitation."},
+    {.part = "of the other side has expired",
+     "Check the clocks. If the CA from init has expired, run \"raftkvctl certificate rotate\" as "
+     "root on each member."},
+    {.part = "does not match the host name or address",
+     "Connect with a name or address that the node's certificate lists. \"raftkvctl certificate "
+     "show\" prints them."},
+    {.part = "does not trust the CA of our certificate",
+     "You need a certificate from this cluster's CA. " GET_CERTIFICATE},
+    {.part = "reports that our certificate has expired",
+     "You need a new certificate; root on a node's machine can run \"raftkvctl certificate "
+     "renew\". " REPLACE_CERTIFICATE},
+    {.part = "reports that our certificate has",
+     "You need a new certificate. " REPLACE_CERTIFICATE},
+    {.part = "the other side rejected our certificate",
+     USE_CLIENT_PORT
+     "peer port. Your certificate may also not be valid yet, so check the clocks. If it was "
+     "issued while a clock was ahead, you need a new one, as from a new invitation."},
+    {.part = "is not from the CA that the token names",
+     "If the CA was replaced after the token was created, you need a new invitation."},
+    {0},
+};
+
+static const struct hint of_addresses[] = {
+    {.part = "Connection refused",
+     "Nothing listens there. Check that the node is running, and its ListenClients=."},
+    {.part = "Connection timed out",
+     "Check that the machine is up, and that no firewall blocks the port."},
+    {.part = "No route to host",
+     "Check that the machine is up, and that no firewall blocks the port."},
+    {.part = "Name or service not known", "Check the host name."},
+    {.part = "There is no node ",
+     "Check that the node is running. \"busctl list\" shows it as org.raftkv1.NAME."},
+    {0},
+};
+
+static const char *const of_alarms[ALARM_COUNT] = {
+    [ALARM_DATA_DIFFERS] =
+        "The member's data differs from that of the others. Run \"raftkvctl verify\". If it still "
+        "differs and does not repair itself, " REPLACE_MEMBER,
+    [ALARM_FILE_DAMAGED] =
+        "The member's journal names the file. Unless it repairs itself, " REPLACE_MEMBER,
+    [ALARM_REPAIR_BLOCKED] = "The member's journal says what its repair waits for.",
+    [ALARM_REPAIRING] = "The member is getting its data from the others. No action is needed.",
+    [ALARM_REPAIRED] = "Check the member's disk, memory and kernel log, unless its data was only "
+                       "out of date. The alarm ends after a day.",
+    [ALARM_DISK_SLOW] = "Check the member's storage and its kernel log.",
+    [ALARM_QUOTA_REACHED] = "Delete keys, or raise QuotaBytes=; see \"raftkvctl usage\".",
+    [ALARM_QUOTA_NEAR] = "Find out which keys grow with \"raftkvctl usage\", or raise QuotaBytes=.",
+    [ALARM_NO_SPACE] =
+        "Free some space on the member's disk, or delete keys; see \"raftkvctl usage\".",
+    [ALARM_CERTIFICATE_ENDS] =
+        "Check the member's clock. If the CA expires, replace it with \"raftkvctl certificate "
+        "rotate\", or by hand if it is "
+        "not from init. Otherwise renew the certificate that the node's journal names, and reload "
+        "the node.",
+    [ALARM_NO_SPACE_FOR_SNAPSHOT] =
+        "Free enough space on the member's disk for a second copy of the data.",
+    [ALARM_OTHER_CLUSTER] = "Two clusters may be accepting writes. Stop the nodes of the one that "
+                            "you do not want to keep, and let them join the other.",
+    [ALARM_WRITES_LOST] = "Disk images were restored, and this member has kept later writes. "
+                          "\"raftkvctl health\" shows the commands that bring them back.",
+    [ALARM_OLD_CA_TRUSTED] = "Repeat \"raftkvctl certificate rotate\". If you have replaced the CA "
+                             "by hand, remove the old one from the node's ca.crt, and reload it.",
+    [ALARM_OVERLOADED] = "Find the source of the large reads with \"raftkvctl clients\".",
+};
+
+static bool print_hint(FILE *file, const struct hint *hints, enum error_code code,
+                       const char *message) {
+    for (; hints->text; hints++)
+        if ((hints->code == ERROR_OK || hints->code == code) && strstr(message, hints->part)) {
+            fprintf(file, "raftkvctl: hint: %s\n", hints->text);
+            return true;
+        }
+    return false;
+}
+
+void hint_for_error(FILE *file, enum error_code code, const char *message) {
+    print_hint(file, of_errors, code, message);
+}
+
+bool message_rejects_certificate(const char *message) {
+    return strstr(message, "reports that our certificate has") ||
+           strstr(message, "does not trust the CA of our certificate");
+}
+
+/* Prints a hint on getting a new certificate, unless the user is admin, and returns whether it did.
+ * The hints in of_tls[] tell how to replace admin's certificate, which does not help another
+ * user. */
+static bool print_hint_for_user(FILE *file, const struct tls_choice *tls) {
+    _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
+    _cleanup_free_ char *directory = tls_directory_of_user(tls), *name = NULL, *place = NULL;
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    struct failure ignored;
+
+    if (!directory || certificate_load(directory, &certificate, &ignored) != 0) {
+        fputs(
+            "raftkvctl: hint: You need a new certificate from this cluster's CA. " SEE_CERTIFICATES
+            "\n",
+            file);
+        return true;
+    }
+    certificate_summarize(certificate, &summary);
+    if (strcmp(summary.identity.name, ADMINISTRATOR) == 0)
+        return false;
+    name = shell_word(summary.identity.name);
+    place = shell_word(directory);
+    fprintf(file,
+            "raftkvctl: hint: You need a new certificate from this cluster's CA. Ask an "
+            "administrator to run \"raftkvctl invite --user=%s\", and run \"raftkvctl join --force "
+            "--directory=%s\" here. Without invitations, see \"raftkvctl help "
+            "certificate\".\n",
+            name, place);
+    return true;
+}
+
+/* Prints a hint if a node has refused a certificate as expired that is still valid here. */
+static void print_hint_for_clock(FILE *file, const char *message, const struct tls_choice *tls) {
+    _cleanup_free_ char *directory = tls_directory_of_user(tls);
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    struct failure ignored;
+
+    if (strstr(message, "reports that our certificate has expired") && directory &&
+        certificate_load(directory, &certificate, &ignored) == 0 &&
+        wall_span_has(certificate_validity(certificate), time(NULL)))
+        fprintf(file,
+                "raftkvctl: hint: By this machine's clock, your certificate is valid until %s. "
+                "Check the clocks first.\n",
+                certificate_time(certificate_validity(certificate).until).text);
+}
+
+void hint_for_unreachable(FILE *file, const char *message, const char *origin,
+                          const struct tls_choice *tls) {
+    print_hint_for_clock(file, message, tls);
+    if (message_rejects_certificate(message) && print_hint_for_user(file, tls))
+        return;
+    if (print_hint(file, of_tls, ERROR_OK, message) ||
+        print_hint(file, of_errors, ERROR_UNAUTHENTICATED, message))
+        return;
+    if (!origin || strcmp(origin, ORIGIN_REMOVED) != 0)
+        print_hint(file, of_addresses, ERROR_OK, message);
+    if (origin)
+        fprintf(file, "raftkvctl: hint: %s\n", origin);
+}
+
+char *hint_for_prefix(const char *command, const char *key) {
+    size_t length = strlen(key);
+    _cleanup_free_ char *prefix = NULL, *rest = NULL, *line = NULL;
+
+    if (length == 0 || !strchr("/*", key[length - 1]) || strcmp(key, "*") == 0 ||
+        !isatty(STDERR_FILENO))
+        return xstrdup("");
+    prefix = shell_word_of_bytes(
+        (struct bytes){(const uint8_t *)key, length - (key[length - 1] == '*')});
+    rest = xasprintf("%s%s",
+                     strcmp(command, "list") != 0 ? "--prefix="
+                     : *key == '-'                ? "-- "
+                                                  : "",
+                     prefix);
+    line = suggestion(command, rest);
+    return xasprintf("raftkvctl: hint: %s For all keys with that prefix, use \"%s\".\n",
+                     key[length - 1] == '*' ? "\"*\" is not a wildcard."
+                                            : "The argument names a single key.",
+                     line);
+}
+
+static bool any_member_has(const Raftkv__V1__StatusResponse *status, enum alarm alarm) {
+    for (size_t i = 0; i < status->n_members; i++)
+        if (health_has_alarm(status->members[i], alarm))
+            return true;
+    return health_has_alarm(status->self, alarm);
+}
+
+/* Whether any voter may still have all the data. A voter qualifies if it has neither `alarm` nor
+ * the alarm repair-blocked, which means that it lacks some data. A voter that does not answer
+ * qualifies too. */
+static bool has_intact_voter(const Raftkv__V1__StatusResponse *status, enum alarm alarm) {
+    for (size_t i = 0; i < status->n_members; i++)
+        if (status->members[i]->role == RAFTKV__V1__ROLE__ROLE_VOTER &&
+            !health_has_alarm(status->members[i], alarm) &&
+            !health_has_alarm(status->members[i], ALARM_REPAIR_BLOCKED))
+            return true;
+    return false;
+}
+
+static const char *advice_for(const Raftkv__V1__StatusResponse *status, enum alarm alarm) {
+    if (alarm != ALARM_FILE_DAMAGED || has_intact_voter(status, alarm))
+        return of_alarms[alarm];
+    return "The member's journal names the file. No voter is known to be intact, so keep the data "
+           "directory, and take a backup now. If that fails, stop the member, run \"raftkvd "
+           "--salvage=FILE DATA-DIR\", and restore FILE.";
+}
+
+void hints_for_alarms(FILE *file, size_t line_width, const Raftkv__V1__StatusResponse *status) {
+    for (enum alarm alarm = 0; alarm < ALARM_COUNT; alarm++)
+        if (any_member_has(status, alarm))
+            text_print_wrapped(file, line_width, "raftkvctl: hint: Alarm %s: %s", alarm_name(alarm),
+                               advice_for(status, alarm));
+}
+
+void hint_for_lost_majority(FILE *file, const Raftkv__V1__StatusResponse *status) {
+    size_t voters = 0, answering = 0;
+
+    for (size_t i = 0; i < status->n_members; i++) {
+        bool is_voter = status->members[i]->role == RAFTKV__V1__ROLE__ROLE_VOTER;
+
+        voters += is_voter;
+        answering += is_voter && status->members[i]->answers;
+    }
+    if (voters > 0 && answering <= voters / 2)
+        fputs("raftkvctl: hint: " SEE_RECOVERY "\n", file);
+}

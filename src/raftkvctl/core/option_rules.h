@@ -1,0 +1,13 @@
+/* Rules for options that a command accepts, but not in every combination or for every action. */
+#pragma once
+
+#include "raftkvctl/core/options.h"
+
+/* The options that say how to reach a node. */
+#define OPTIONS_ROUTE OPTION_ENDPOINTS, OPTION_BUS, OPTION_NODE, OPTION_TIMEOUT
+
+/*
+ * Reports each given option that would be ignored. Returns -EINVAL if the command would then do
+ * something other than what was asked. An option that is merely redundant gets a warning.
+ */
+int option_rules_check(const struct arguments *arguments, FILE *errors);

@@ -1,0 +1,25 @@
+/*
+ * Reads the keys that "raftkvctl list --output=json", "etcdctl get -w json" or "consul kv export"
+ * printed. All three use the members "key" and "value" but encode them differently, so input that
+ * cannot be identified is refused. So is an export that was made with --keys-only.
+ */
+#pragma once
+
+#include "raftkvctl/input/source.h"
+#include "proto/unpack.h"
+
+struct export_item {
+    ProtobufCBinaryData key, value; /* malloc'd */
+    bool leased;
+};
+
+/* Receives each item from export_read(). The item is valid only during the call. A result other
+ * than 0 stops the reading. */
+typedef int export_taker(void *data, const struct export_item *item, struct failure *failure);
+
+/*
+ * Reads one or more exports up to the end of the source, and calls `take` for all items after the
+ * first `skip`. Returns 0, the result of `take`, ERROR_INVALID_ARGUMENT, or a negative errno.
+ */
+int export_read(struct source *source, uint64_t skip, export_taker *take, void *data,
+                struct failure *failure);

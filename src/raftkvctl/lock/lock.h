@@ -1,0 +1,10 @@
+/*
+ * lock: the commands lock and elect. The locking protocol itself is in libraftkv. May use core,
+ * certificates, transport, process, output and the library.
+ */
+#pragma once
+
+#include "raftkvctl/core/invocation.h"
+
+int run_lock(struct invocation *invocation, const struct arguments *arguments);
+int run_elect(struct invocation *invocation, const struct arguments *arguments);

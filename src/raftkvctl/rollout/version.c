@@ -1,0 +1,94 @@
+#include "raftkvctl/rollout/version.h"
+
+#include <endian.h>
+#include <openssl/rand.h>
+#include <openssl/sha.h>
+
+#include "base/base64.h"
+#include "base/check.h"
+#include "raftkvctl/output/text.h"
+
+/* Encrypted text is the nonce, the tag and the ciphertext of AES-256-GCM. */
+enum { NONCE_SIZE = 12, TAG_SIZE = 16, HEADER_SIZE = NONCE_SIZE + TAG_SIZE };
+
+static void add_bytes(struct version_builder *builder, struct raftkv_bytes bytes) {
+    uint64_t size = htole64(bytes.size);
+
+    if (!builder->digest) {
+        builder->digest = EVP_MD_CTX_new();
+        check(builder->digest && EVP_DigestInit_ex(builder->digest, EVP_sha256(), NULL));
+    }
+    check(EVP_DigestUpdate(builder->digest, &size, sizeof size) &&
+          EVP_DigestUpdate(builder->digest, bytes.data, bytes.size));
+}
+
+void version_add(struct version_builder *builder, const struct raftkv_item *item) {
+    add_bytes(builder, item->key);
+    add_bytes(builder, item->value);
+    builder->key_count++;
+}
+
+struct rollout_version version_finish(struct version_builder *builder) {
+    struct rollout_version version = {.key_count = builder->key_count};
+    uint8_t public[SHA256_DIGEST_LENGTH];
+
+    add_bytes(builder, raftkv_text("raftkv rollout 1"));
+    check(EVP_DigestFinal_ex(builder->digest, version.secret, NULL));
+    EVP_MD_CTX_free(TAKE(builder->digest));
+    check(SHA256(version.secret, sizeof version.secret, public));
+    for (size_t i = 0; i < sizeof version.id.text / 2; i++)
+        snprintf(version.id.text + 2 * i, 3, "%02x", public[i]);
+    return version;
+}
+
+struct rollout_version version_of_mirror(const struct raftkv_mirror *mirror) {
+    struct version_builder builder = {0};
+
+    for (const struct raftkv_item *item = raftkv_mirror_next(mirror, (struct raftkv_bytes){0});
+         item; item = raftkv_mirror_next(mirror, item->key))
+        if (item->lease == 0)
+            version_add(&builder, item);
+    return version_finish(&builder);
+}
+
+/* ---- encryption ---- */
+
+/* Encrypts or decrypts `message` in place, and returns whether that has succeeded. `size` includes
+ * the header. */
+static bool run_cipher(const struct rollout_version *version, uint8_t *message, size_t size,
+                       bool encrypts) {
+    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
+    uint8_t *tag = message + NONCE_SIZE, *text = message + HEADER_SIZE;
+    int written = 0;
+    bool ok =
+        cipher &&
+        EVP_CipherInit_ex(cipher, EVP_aes_256_gcm(), NULL, version->secret, message, encrypts) &&
+        EVP_CipherUpdate(cipher, text, &written, text, (int)(size - HEADER_SIZE)) &&
+        (encrypts || EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_SET_TAG, TAG_SIZE, tag) > 0) &&
+        EVP_CipherFinal_ex(cipher, text + written, &written) &&
+        (!encrypts || EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_GET_TAG, TAG_SIZE, tag) > 0);
+
+    EVP_CIPHER_CTX_free(cipher);
+    return ok;
+}
+
+char *version_encrypt(const struct rollout_version *version, struct bytes text) {
+    size_t size = HEADER_SIZE + text.size;
+    _cleanup_free_ uint8_t *message = xmalloc(size);
+
+    memcpy(message + HEADER_SIZE, text.data, text.size);
+    if (version->key_count == 0 || RAND_bytes(message, NONCE_SIZE) != 1 ||
+        !run_cipher(version, message, size, true))
+        return NULL;
+    return text_base64(message, size);
+}
+
+char *version_decrypt(const struct rollout_version *version, const char *encrypted) {
+    _cleanup_free_ uint8_t *message = xmalloc(base64_decoded_max(strlen(encrypted)) + 1);
+    size_t size;
+
+    if (!base64_decode_strict(text_bytes(encrypted), message, &size) || size <= HEADER_SIZE ||
+        !run_cipher(version, message, size, false))
+        return NULL;
+    return xasprintf("%.*s", (int)(size - HEADER_SIZE), (const char *)message + HEADER_SIZE);
+}

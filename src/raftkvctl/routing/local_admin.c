@@ -1,0 +1,189 @@
+#include "raftkvctl/routing/local_admin.h"
+
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/environment.h"
+#include "base/file.h"
+#include "base/user_name.h"
+#include "base/without_const.h"
+#include "config/local_nodes.h"
+#include "config/parser.h"
+#include "library/internal.h"
+#include "tls/certificates/crl.h"
+#include "tls/certificates/files.h"
+#include "tls/certificates/serial.h"
+#include "tls/certificates/spare.h"
+#include "tls/rotation/replaced.h"
+#include "tls/user.h"
+#include "tls/usable.h"
+
+enum { INTERVAL_MS = 10000 };
+
+static const char not_valid_yet[] = "is not valid yet, so this machine's clock is or was wrong";
+
+static bool sign(const char *directory, struct buffer *text) {
+    const struct subject identity = {CERTIFICATE_USER, .name = without_const(ADMINISTRATOR)};
+    /* Claim the latest possible time of issue, so that no revocation of admin's certificates
+     * applies to this certificate. A revocation must not lock out root, who has the CA's key
+     * anyway. */
+    const struct terms terms = {.lifetime = CERTIFICATE_LIFETIME_DEFAULT,
+                                .first_issued = SERIAL_TIME_MAX};
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    /* If signing fails, the node's refusal explains how to get a certificate. */
+    struct failure ignored;
+
+    if (authority_load(directory, &authority, &ignored) != 0 ||
+        certificate_key_new(&key, &ignored) != 0 ||
+        certificate_issue(&identity, key, &authority, NULL, &terms, &certificate, &ignored) != 0)
+        return false;
+    certificate_to_pem(certificate, text);
+    certificate_key_to_pem(key, text);
+    return true;
+}
+
+/* Whether the CA's key file has been replaced since the last call. A new certificate is then needed
+ * at once, because in a rotation the nodes drop the old CA right after they install the new one. */
+static bool has_new_key(const char *authority) {
+    static ino_t known;
+    _cleanup_free_ char *key = certificate_path(authority, FILE_AUTHORITY_KEY);
+    ino_t before = known;
+    struct stat status;
+
+    if (stat(key, &status) == 0)
+        known = status.st_ino;
+    return known != before;
+}
+
+/* Returns the descriptor of an in-memory file that holds a recent certificate and its key, or -1.
+ * The descriptor's number stays the same when the certificate is renewed, because all clients in
+ * the process refer to the file by that number. */
+static int current_file(const char *authority) {
+    static int current = -1;
+    static uint64_t next_at;
+    _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
+    _cleanup_close_ int fd = -1;
+
+    if (!has_new_key(authority) && loop_now() < next_at)
+        return current;
+    next_at = loop_now() + INTERVAL_MS;
+    fd = memfd_create("certificate", MFD_CLOEXEC);
+    if (fd >= 0 && fchmod(fd, 0600) == 0 && sign(authority, &text) &&
+        fd_write(fd, buffer_bytes(&text)) == 0)
+        current = current < 0 ? fcntl(fd, F_DUPFD_CLOEXEC, 3) : dup3(fd, current, O_CLOEXEC);
+    return current;
+}
+
+static void certify(const struct login *login, struct raftkv_client *client) {
+    int fd = path_exists(login->trusted) ? current_file(CONFIG_AUTHORITY_DIRECTORY) : -1;
+    _cleanup_free_ char *path = xasprintf("/proc/self/fd/%d", fd);
+
+    if (fd >= 0)
+        raftkv_client_set_tls(client, login->trusted, path, path);
+}
+
+bool local_admin_is_available(void) {
+    return geteuid() == 0 && authority_is_shared(CONFIG_AUTHORITY_DIRECTORY);
+}
+
+static bool is_in_home(const char *directory) {
+    _cleanup_free_ char *home = tls_directory_in_home(OWN_ENVIRONMENT);
+    struct stat a, b;
+
+    return home && stat(home, &a) == 0 && stat(directory, &b) == 0 && a.st_dev == b.st_dev &&
+           a.st_ino == b.st_ino;
+}
+
+static bool is_of_current_authority(X509 *certificate) {
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    struct failure ignored;
+
+    return authority_load(CONFIG_AUTHORITY_DIRECTORY, &authority, &ignored) == 0 &&
+           certificate_is_signed_by(certificate, authority.certificate);
+}
+
+bool local_admin_is_from_set_up(const char *directory) {
+    _cleanup_(certificate_free) X509 *own = NULL;
+    struct certificate_id id;
+    struct failure ignored;
+
+    if (!directory || certificate_load(directory, &own, &ignored) != 0)
+        return false;
+    id = certificate_identify(own);
+    return strcmp(id.holder, ADMINISTRATOR) == 0 && id.invitation == 0 && is_in_home(directory) &&
+           certificate_terms(own, 0).renewable && is_of_current_authority(own);
+}
+
+void local_admin_load_crls_of_nodes(STACK_OF(X509_CRL) * *crls) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    size_t count = local_nodes_list(&nodes);
+    struct failure ignored;
+
+    for (size_t i = 0; i < count; i++)
+        if (!nodes[i].is_rehearsal)
+            (void)crls_load(nodes[i].data_directory, crls, &ignored);
+}
+
+const char *local_admin_find_defect(const char *directory) {
+    _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
+    _cleanup_(trust_deinit) struct trust replaced = {0};
+    _cleanup_(certificate_free) X509 *own = NULL;
+    const char *defect = NULL;
+    struct failure ignored;
+    bool is_replaced;
+
+    if (!directory || !is_in_home(directory) || !local_admin_is_available() ||
+        openssl_check_usable(&ignored) != 0 || certificate_load(directory, &own, &ignored) != 0)
+        return NULL;
+    certificate_summarize(own, &summary);
+    if (strcmp(summary.identity.name, ADMINISTRATOR) != 0 ||
+        crls_load(CONFIG_AUTHORITY_DIRECTORY, &crls, &ignored) != 0 ||
+        replaced_load(CONFIG_AUTHORITY_DIRECTORY, &replaced, &ignored) != 0)
+        return NULL;
+    local_admin_load_crls_of_nodes(&crls);
+    is_replaced = certificates_find_issuer(replaced.authorities, own);
+    if (crls_list(crls, own) || (is_replaced && crls_list(replaced.crls, own)))
+        defect = "has been revoked";
+    else if (certificate_seconds(X509_get0_notBefore(own)) > time(NULL))
+        defect = not_valid_yet;
+    return defect && (is_replaced || is_of_current_authority(own)) ? defect : NULL;
+}
+
+/* The new certificate has the same key, lifetime and time of first issue, so it escapes no
+ * revocation. A failure is left to the warning about the defect. An existing spare is never
+ * replaced: the clock may be behind now, and the spare the only certificate with the right dates.
+ */
+void local_admin_renew_early(const char *directory) {
+    const struct subject identity = {CERTIFICATE_USER, .name = without_const(ADMINISTRATOR)};
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    _cleanup_(certificate_free) X509 *own = NULL, *spare = NULL, *renewed = NULL;
+    _cleanup_free_ char *path = NULL;
+    struct failure ignored;
+    struct wall_span valid;
+    struct terms terms;
+
+    if (local_admin_find_defect(directory) != not_valid_yet ||
+        certificate_load(directory, &own, &ignored) != 0 ||
+        authority_load(CONFIG_AUTHORITY_DIRECTORY, &authority, &ignored) != 0 ||
+        !certificate_is_signed_by(own, authority.certificate))
+        return;
+    path = certificate_path(directory, FILE_CERTIFICATE);
+    spare = spare_load(path, own);
+    if (spare)
+        return;
+    valid = certificate_validity(own);
+    terms = certificate_terms(own, valid.until - valid.from);
+    if (terms.renewable && certificate_issue(&identity, X509_get0_pubkey(own), &authority, NULL,
+                                             &terms, &renewed, &ignored) == 0)
+        spare_save_renewal(directory, own, renewed, &ignored);
+}
+
+void local_admin_enable(struct login *login, const char *node) {
+    login->trusted = xasprintf(CONFIG_DIRECTORY "/%s/ca.crt", node);
+    login->certify = certify;
+}
