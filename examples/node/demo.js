@@ -1,15 +1,16 @@
-// Uses raftkv through the JSON gateway of its etcd port, with only the modules of Node.js.
+// Uses raftkv through the JSON gateway of its etcd port, with only the modules of Node.js 26.
 //
 // $ETCD_ENDPOINTS lists the URLs of the etcd ports. For https, $RAFTKV_TLS is the directory from "raftkvctl join".
 // The lock is held until you press Enter.
 "use strict";
 
-const { once } = require("events");
-const fs = require("fs");
-const http = require("http");
-const https = require("https");
-const { hostname } = require("os");
-const { setTimeout: sleep } = require("timers/promises");
+const { once } = require("node:events");
+const fs = require("node:fs");
+const http = require("node:http");
+const https = require("node:https");
+const { hostname } = require("node:os");
+const { performance } = require("node:perf_hooks");
+const { setTimeout: sleep } = require("node:timers/promises");
 
 const UNAVAILABLE = 14; // nothing was changed, and another node may succeed
 const TIMED_OUT = "etcdserver: request timed out";
@@ -17,8 +18,8 @@ const ATTEMPT_MS = 5000, CALL_MS = 20000, PAUSE_MS = 200, TTL_MS = 30000;
 
 const encode = text => Buffer.from(text).toString("base64");
 const decode = (base64 = "") => Buffer.from(base64, "base64").toString();
-const now = () => process.uptime() * 1000;
-const after = revision => String(BigInt(revision) + BigInt(1));
+const now = () => performance.now();
+const after = revision => String(BigInt(revision) + 1n);
 const failure = (message, properties) => Object.assign(new Error(message), properties);
 
 // The prefix must not be empty.
@@ -59,7 +60,7 @@ class Client {
             return http.request(url, options);
         const [ca, cert, key] = ["ca.crt", "tls.crt", "tls.key"].map(
             name => fs.readFileSync(`${this.directory}/${name}`));
-        return https.request(url, Object.assign(options, { ca, cert, key }));
+        return https.request(url, { ...options, ca, cert, key });
     }
 
     // Yields the lines of one node's response.
@@ -126,7 +127,7 @@ class Client {
             try {
                 const sentAt = now();
                 for await (const message of this.request(path, body, repeatable ? ATTEMPT_MS : CALL_MS))
-                    return Object.assign(message, { sentAt });
+                    return { ...message, sentAt };
             } catch (error) {
                 if (error.outcomeUnknown && writes) {
                     const details = { outcomeUnknown: true, temporary: repeatable && error.temporary };
@@ -151,9 +152,9 @@ class Client {
 
     // Yields each change. The value of a deleted key is null.
     async *watch(prefix) {
-        const count = Object.assign(rangeOf(prefix), { count_only: true });
+        const count = { ...rangeOf(prefix), count_only: true };
         const { header } = await this.call("kv/range", count, { repeatable: true });
-        const watch = Object.assign(rangeOf(prefix), { start_revision: after(header.revision) });
+        const watch = { ...rangeOf(prefix), start_revision: after(header.revision) };
 
         for (;; await sleep(PAUSE_MS)) {
             try {
@@ -185,7 +186,7 @@ class Client {
     // Renews the lease, and then joins the queue, waits a few seconds in it, or sets `lock.token`.
     // The call lock/lock would be shorter, but a waiter loses its place whenever that call is interrupted.
     async advance(lock) {
-        const list = Object.assign(rangeOf(lock.prefix), { sort_target: "CREATE", sort_order: "ASCEND" });
+        const list = { ...rangeOf(lock.prefix), sort_target: "CREATE", sort_order: "ASCEND" };
         const { kvs = [], header } = await this.call("kv/range", list, { repeatable: true });
         const key = encode(lock.prefix + lock.lease), place = kvs.findIndex(item => item.key === key);
 

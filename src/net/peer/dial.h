@@ -50,7 +50,7 @@ struct dial_options {
     void (*rejected)(void *data);
     /* Precedes failed() if no machine has reacted at any address. That of a paused node reacts
      * until its listen backlog is full. It must not close the dial. May be NULL. */
-    void (*unreachable)(void *data);
+    void (*not_reached)(void *data);
     /* Bytes have reached the node. Needed for purpose MEMBER. */
     void (*receipt)(void *data);
     /* As events->distrusted() of a connection. Needed if the dial stays open after up(). */

@@ -78,7 +78,7 @@ static void start_long_probe(struct link_out *link) {
     options.fallback = last_address(link);
     options.up = on_long_probe_answered;
     options.rejected = on_long_probe_rejected;
-    options.unreachable = on_long_probe_unreachable;
+    options.not_reached = on_long_probe_unreachable;
     options.failed = on_long_probe_failed;
     link->check.long_probe = dial_start(&options);
 }

@@ -355,7 +355,7 @@ static struct dial *start_dial(struct link_out *link, struct link_line *line) {
         .failed = on_failed,
         .refused = on_refused,
         .rejected = on_absent,
-        .unreachable = on_unreachable,
+        .not_reached = on_unreachable,
         .receipt = on_receipt,
         .distrusted = on_distrusted,
         .data = line,

@@ -34,7 +34,8 @@ static void attempt_deinit(struct attempt *attempt) {
     tcp_stream_close(&attempt->stream);
 }
 
-static int unreachable(const struct attempt *attempt, const char *reason, struct failure *failure) {
+static int fail_unreachable(const struct attempt *attempt, const char *reason,
+                            struct failure *failure) {
     failure_set(failure, ERROR_UNAVAILABLE, "%s: %s.", attempt->address, reason);
     return -EHOSTUNREACH;
 }
@@ -43,7 +44,7 @@ static int dial(struct attempt *attempt, struct failure *failure) {
     int r = tcp_stream_open(&attempt->stream, attempt->address, ATTEMPT_MS, GREETING_MS,
                             attempt->deadline);
 
-    return r < 0 ? unreachable(attempt, attempt->stream.reason, failure) : 0;
+    return r < 0 ? fail_unreachable(attempt, attempt->stream.reason, failure) : 0;
 }
 
 int invitation_probe(const char *address, struct failure *failure) {
@@ -73,7 +74,7 @@ static int greet(struct attempt *attempt, const struct invitation_token *token,
         reason = exchange(attempt, deadline);
     if (!reason && !tls_is_guest(attempt->stream.tls))
         reason = "this node does not accept tokens, because it does not have the CA's key";
-    return reason ? unreachable(attempt, reason, failure) : 0;
+    return reason ? fail_unreachable(attempt, reason, failure) : 0;
 }
 
 static bool is_temporary(const struct attempt *attempt, const struct failure *failure) {
