@@ -104,7 +104,7 @@ Meanwhile it is not ready, and _/livez_ answers only on
 *--listen-metrics-urls*. A member with an empty data directory
 is not repaired: as with etcd, remove it and add it again. *--raftkv-repair=false* turns repairs off.
 
-If no other member has the data, salvage it as _reference/manual-recovery.md_ describes.
+If no other member has the data, salvage it as _reference/by-hand.md#recovery_ describes.
 
 ## The service
 
@@ -155,7 +155,7 @@ restored differently never form a cluster together; they log an error and wait. 
 closes its connections once, so requests that were waiting fail and must be repeated. A member that was restored as the only
 member of its cluster may be started with any name and URLs.
 
-_reference/etcd-data.md_ says what is moved. The conversion needs temporary room for the data, in
+_guide/move-from-etcd.md#what-is-moved_ says what is moved. The conversion needs temporary room for the data, in
 *$TMPDIR* or else next to the data directory.
 
 The options *--name*, *--data-dir*, *--initial-cluster*, *--initial-cluster-token* and *--initial-advertise-peer-urls* are as
@@ -181,7 +181,7 @@ file _restore-unfinished_ in it, and the node does not start until a restore has
 
 *snapshot export* converts _BACKUP_ into a snapshot that *etcdutl snapshot restore* accepts. _BACKUP_ is a raftkv backup, "-" for
 standard input, or the directory of an archive, whose latest state is used. Authentication stays on or off.
-_reference/etcd-data.md_ says what etcd receives.
+_guide/move-from-etcd.md#what-is-moved_ says what etcd receives.
 
 Passwords cannot be converted, so warnings name the users who need a new password. Further warnings name any data that etcd
 cannot hold, or can hold only with a particular setting.

@@ -123,7 +123,7 @@ drop-in with an empty value.
 *Bootstrap*=
 	If _yes_, a node with an empty data directory creates a new cluster with itself as the only member. If _no_, it waits
 	to be added. Enable this only on the first node of a new cluster. It has no effect while the node has data. If the
-	directory is lost and no other member can reach the node, it creates a second cluster; see _reference/manual-setup.md_.
+	directory is lost and no other member can reach the node, it creates a second cluster; see _reference/by-hand.md#setup_.
 	Default: _no_.
 
 *Join*=
@@ -136,7 +136,7 @@ drop-in with an empty value.
 *InitialCluster*=
 	The voters of a new cluster: 1 to 9 _NAME=HOST:PORT_ entries with their peer addresses, separated by spaces or commas.
 	Use the same entries on all nodes, in any order. This node's entry must be the address that it advertises.
-	_reference/manual-setup.md_ says how the cluster forms, and when empty nodes form a second one. As with _Join_=, a
+	_reference/by-hand.md#setup_ says how the cluster forms, and when empty nodes form a second one. As with _Join_=, a
 	member without a leader looks for the other members at these addresses. The setting cannot be combined with
 	_Bootstrap=yes_ or _Join_=. Default: none.
 
@@ -160,14 +160,14 @@ drop-in with an empty value.
 
 *Leadership*=
 	_allow_ or _avoid_. With _avoid_, the node is a tie-breaker, such as a small machine at a third site. It votes, but
-	leads only while no other member can; see _guide/two-sites.md_. Do not set
+	leads only while no other member can; see _guide/planning.md#two-sites_. Do not set
 	this on all nodes: that only delays elections. Default: _allow_.
 	Changes take effect on reload.
 
 *Repair*=
 	Takes _no_, _yes_ or _empty_. With _no_, a damaged node does not start. With _yes_, a member gets the data from the
 	other members if its files are damaged, or if its data differs from a majority's. If the member has lost its log or
-	identity, a new member of the same name and role replaces it. _reference/damage.md_ says when a repair has to wait. With
+	identity, a new member of the same name and role replaces it. _guide/disk-space.md#damaged-files_ says when a repair has to wait. With
 	_empty_, a member is also replaced if it starts at its usual address with an empty data directory, or with neither
 	identity nor log, provided that its certificate proves its name. Note that a member whose disk is not mounted looks
 	empty too. *raftkvctl init* and *join* set _empty_. Default: _yes_.
@@ -251,7 +251,7 @@ drop-in with an empty value.
 	Changes take effect on reload.
 
 *ReserveBytes*=
-	The disk space to keep free. _reference/disk-space.md_ says what happens with less. Takes a size from 32M to 64G. Default:
+	The disk space to keep free. _guide/disk-space.md#full-disks-and-the-quota_ says what happens with less. Takes a size from 32M to 64G. Default:
 	_64M_.
 	Changes take effect on reload.
 
@@ -274,7 +274,7 @@ drop-in with an empty value.
 *LogWrites*=
 	Key prefixes, separated by spaces, such as _app/ nginx/_. The leader logs each put and delete of a key with one of these
 	prefixes at the level _notice_: the key, the revision, the user, and the client's address or account, but no value.
-	_reference/write-log.md_ describes the rate limit, and what else can be missing.
+	_guide/monitoring.md#the-log-of-writes_ describes the rate limit, and what else can be missing.
 	A prefix is printable UTF-8 without spaces and double quotes, and has no wildcards. The list may have 4095 bytes, but
 	*raftkvctl join* and a restore copy it only up to 180 bytes, and warn of a longer one. Default: none.
 	Changes take effect on reload.
@@ -337,7 +337,7 @@ To change a member's addresses, see _guide/members.md_.
 
 *QuotaBytes*=
 	The maximum total size of the current keys and values, without their history; 0 sets no limit. A write that would grow the
-	data beyond it fails with NoSpace. See _reference/disk-space.md_. The leader's setting decides about writes.
+	data beyond it fails with NoSpace. See _guide/disk-space.md#full-disks-and-the-quota_. The leader's setting decides about writes.
 	Locks and elections have a reserve of 1/32 of the quota, but at least 16K and at most 16M. The reserve is in addition to
 	the quota; with _EtcdLifecycle_=yes, it is part of the quota.
 	Takes a size from 0 to 1T. Default: _0_.
@@ -368,7 +368,7 @@ credentials (LoadCredential= in *systemd.exec*(5)), then in _/etc/raftkv/NAME/_,
 file. *raftkvctl certificate* creates them. If none of them exists, TLS is disabled. If only some exist, or one is unusable, the node
 does not start.
 
-_reference/tls.md_ lists the fields of a node certificate. A node accepts a peer only if the peer's certificate is from a
+_guide/certificates.md#tls_ lists the fields of a node certificate. A node accepts a peer only if the peer's certificate is from a
 trusted CA and matches the peer's name. A trusted CA may be an intermediate one.
 
 A reload reads the files again and closes connections whose certificates are revoked or no longer trusted. If the new files are

@@ -1199,7 +1199,7 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 	_data-differs_ is raised for a member that differs from the majority, and cleared for one that agrees. Members that are down or
 	far behind are reported as unchecked. Without *--timeout*=, the comparison may take an hour.
 
-	_guide/verify.md_ says what to do if a member differs.
+	_guide/disk-space.md#verify-the-data_ says what to do if a member differs.
 
 	The JSON output has _revision_ and _members_. A member has _name_, _verdict_ (agrees, differs or unchecked) and _detail_, and
 	also _hash_ and _keys_ if it answered.
@@ -1379,7 +1379,7 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 		on all. An unknown name fails with NotFound, and a node that the majority needs with CompareFailed, unless *--force* is given.
 
 		The command also updates the CA's certificate revocation list (CRL), _ca.crl_. If no cluster has recorded the revocation, the
-		exit status is 7: copy that file to each node, and reload the nodes; see _reference/revocation.md_.
+		exit status is 7: copy that file to each node, and reload the nodes; see _guide/certificates.md#revocation_.
 
 	*revoke* *invitation* _ID_
 		Revoke only the certificate that one machine of a user has got with this invitation.
@@ -1398,7 +1398,7 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 		and by default a minute for the users. If it gives up, run it again. Each _KEY_ is the hash of a member's public key, as
 		*show* prints it. If any _KEY_ is given, every other member must have one of these keys. The output is like that of *init*.
 
-		If the CA has expired, run it on each member; see _guide/replace-ca.md_.
+		If the CA has expired, run it on each member; see _guide/certificates.md#replace-the-ca_.
 
 	*show* [_FILE_...]
 		Show the subject, issuer and expiry date of certificates and signing requests. If _FILE_ is a node's certificate and the
@@ -1812,4 +1812,4 @@ alice/tls.crt  user  alice  2027-12-21  raftkv 2026-12-21  -
 
 *raftkv*(7), *raftkv-client.conf*(5), *raftkvd*(8), *raftkv.conf*(5), *org.raftkv1*(5)
 
-Pages such as _guide/lost-majority.md_ are in _/usr/share/doc/raftkv-client/docs_.
+Pages such as _guide/recovery.md#lost-majority_ are in _/usr/share/doc/raftkv-client/docs_.

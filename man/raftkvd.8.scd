@@ -36,7 +36,7 @@ until it is a member or has a leader. Only a node that would create a cluster al
 
 If the data directory is empty, the node creates a new cluster (_Bootstrap=yes_, _InitialCluster=_),
 requests to join one (_Join=_, subject
-to the leader's _AllowJoin=_), or waits. While it waits, requests for data fail immediately with _NoLeader_. See _reference/manual-setup.md_.
+to the leader's _AllowJoin=_), or waits. While it waits, requests for data fail immediately with _NoLeader_. See _reference/by-hand.md#setup_.
 
 To run a node as a service, use *systemctl enable --now raftkv@NAME*. The unit runs as the user raftkv and restarts the
 node after a failure, with no limit on the attempts. Its watchdog terminates the node if the event loop or the disk
@@ -48,10 +48,10 @@ may not have a leader yet. If several nodes keep timing out and restarting, ther
 starting. The unit and the boot then wait until you stop those nodes.
 
 *systemctl restart raftkv-restart@NAME* checks and restarts a running node, and returns when the node is back. With three or more voters,
-it first waits until all other voters are well and no other member restarts. Upgrades use this unit; see _reference/packages.md_.
+it first waits until all other voters are well and no other member restarts. Upgrades use this unit; see _guide/upgrades.md#what-the-packages-do_.
 
 *systemctl start raftkv-reboot* reboots the machine by the same rules, and _raftkv-reboot.path_ does so whenever a package asks for a
-reboot. See _guide/reboots.md_.
+reboot. See _guide/upgrades.md#reboots_.
 
 *systemctl clean --what=state raftkv@NAME* deletes that node's data directory. No *systemctl clean* deletes anything in _/etc/raftkv_.
 
@@ -89,7 +89,7 @@ terminal and as a service.
 	Predict whether the running node with the process ID *$MAINPID* would start again, and exit with 0 if so, or else with 78.
 	Unlike *--check-config*, this depends on the machine. Each listen address must resolve, belong to this machine, be allowed for
 	the user, and be free or held only by that node. The data directory must be the one that the node uses, and no other
-	member may run a release before 0.11.0. The unit runs this check at each reload, and upgrades use its result; see _reference/packages.md_.
+	member may run a release before 0.11.0. The unit runs this check at each reload, and upgrades use its result; see _guide/upgrades.md#what-the-packages-do_.
 
 *--verify*
 	Read the entire data directory of a stopped node, print a summary or all problems found, and exit. The exit status is 0
@@ -100,11 +100,11 @@ terminal and as a service.
 	the only member of a new cluster. The whole file is verified before anything is written. Progress is shown on a
 	terminal.
 
-	_PATH_ may also be a snapshot of etcd 3.4 to 3.7, or _member/snap/db_ of a stopped member. See _reference/etcd-data.md_.
+	_PATH_ may also be a snapshot of etcd 3.4 to 3.7, or _member/snap/db_ of a stopped member. See _guide/move-from-etcd.md#what-is-moved_.
 	The data is converted in *$TMPDIR* or /var/tmp, which needs room for it.
 
 	If _PATH_ is a directory written by *raftkvctl archive*, the state at the end of that archive is restored. See
-	_reference/backups.md_. The state is built in *$TMPDIR* or /var/tmp, which needs room for the data, and for twice the
+	_guide/backups.md#guarantees-and-limits_. The state is built in *$TMPDIR* or /var/tmp, which needs room for the data, and for twice the
 	changes since the archive's last base (full backup).
 
 *--until*=_POINT_
@@ -126,7 +126,7 @@ terminal and as a service.
 	For this option and *--verify*, an argument that contains a slash is taken as _DATA-DIR_, not as a name. _DATA-DIR_ is
 	the data directory of a node or of *raftkv-etcd*(8). No configuration is read then.
 
-	_reference/manual-recovery.md_ explains the lines that start with _Missing_. The exit status is 7 if
+	_reference/by-hand.md#recovery_ explains the lines that start with _Missing_. The exit status is 7 if
 	anything is missing, or if the node has the alarm _data-differs_.
 
 *--min-revision*=_N_

@@ -48,7 +48,7 @@ groups:
           summary: 'The members have different settings or CRLs'
           description: >-
             The cluster's behavior depends on which member leads or answers. "raftkvctl health" names the
-            differences. Give all members the same values, as in guide/running.md.
+            differences. Give all members the same values, as in guide/members.md.
 
       - alert: RaftkvNotReady
         expr: raftkv_ready == 0 and raftkv_voters > 0
@@ -151,7 +151,7 @@ groups:
           description: >-
             This member may return wrong data. Run "raftkvctl verify" to confirm it, take a backup from
             another member, and keep a copy of the data directory for analysis. Then check the machine's
-            memory and disk, and replace the member as in guide/verify.md.
+            memory and disk, and replace the member as in guide/disk-space.md#verify-the-data.
 
       - alert: RaftkvRepairBlocked
         expr: raftkv_alarm{alarm="repair-blocked"} == 1
@@ -161,7 +161,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is damaged and cannot repair itself'
           description: >-
-            "raftkvctl status" says what it waits for, or what you must do; see reference/damage.md.
+            "raftkvctl status" says what it waits for, or what you must do; see guide/disk-space.md#damaged-files.
 
       - alert: RaftkvRepairSlow
         expr: raftkv_alarm{alarm="repairing"} == 1
@@ -195,7 +195,7 @@ groups:
             The node may not start again, so take a backup before you stop it. The journal names the file.
             Check the machine's disk. If another voter is intact, replace the member as in guide/recovery.md;
             otherwise salvage it. If only .history files
-            are affected, "raftkvctl compact" is enough; see reference/damage.md.
+            are affected, "raftkvctl compact" is enough; see guide/disk-space.md#damaged-files.
 
       - alert: RaftkvDiskTooSlow
         expr: raftkv_alarm{alarm="disk-slow"} == 1
@@ -279,7 +279,7 @@ groups:
           summary: '{{ $labels.instance }} has not finished replacing its CA'
           description: >-
             Anyone with the old CA's key may still have access. Repeat "raftkvctl certificate rotate". See
-            guide/replace-ca.md.
+            guide/certificates.md#replace-the-ca.
 
       - alert: RaftkvOverloaded
         expr: raftkv_alarm{alarm="overloaded"} == 1

@@ -150,11 +150,15 @@ def spellings(page: str) -> dict[Path, set[str]]:
     return found
 
 
+def pages_in(statement: Statement) -> set[str]:
+    return {string.partition("#")[0] for string in statement.strings}
+
+
 def tests_that_read(page: str) -> set[str]:
     tests = set()
     for path, strings in spellings(page).items():
         if Path(page).stem in python_files()[path]:  # parsing all files would take seconds
-            readers = [statement for statement in statements_of(path) if statement.strings & strings]
+            readers = [statement for statement in statements_of(path) if pages_in(statement) & strings]
             if readers and is_test(path):
                 tests.add(name_of(path))
             elif readers:

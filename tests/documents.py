@@ -6,8 +6,26 @@ from pathlib import Path
 REPOSITORY = Path(__file__).resolve().parents[1]
 
 
+def anchor_of(heading):
+    return re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
+
+
 def document(path):
-    return (REPOSITORY / path).read_text()
+    """A file's text. For PAGE#ANCHOR, only that "##" part, with its headings one rank higher, as if it were a page."""
+    file, _, anchor = str(path).partition("#")
+    text = (REPOSITORY / file).read_text()
+    if not anchor:
+        return text
+    lines, is_code, is_inside = [], False, False
+    for line in text.splitlines(keepends=True):
+        is_code ^= line.lstrip().startswith("```")
+        is_heading = not is_code and re.match(r"##+ ", line)
+        if is_heading and line.startswith("## "):
+            is_inside = anchor_of(line[3:].strip()) == anchor
+        if is_inside:
+            lines.append(line[1:] if is_heading else line)
+    assert lines, f"{file} has no part {anchor}"
+    return "".join(lines)
 
 
 def section(path, heading):
@@ -44,7 +62,7 @@ def entering(text, token):
 def examples(page):
     """Each command in the examples of a manual page or of a page of docs, with the output that it shows."""
     if page.startswith("docs/"):
-        listed = blocks((REPOSITORY / page).read_text(), "console")
+        listed = blocks(document(page), "console")
     else:
         listed = blocks(section(page, "# EXAMPLES"))
     return [(command, shown) for block in listed for _, command, shown in commands(block)]
@@ -82,8 +100,8 @@ def journal_fields():
 
 
 def documented_rights(title="## Requests over TCP and D-Bus"):
-    """Maps each request in a table of docs/reference/permissions.md to a letter (y or n) for each column."""
-    table = section("docs/reference/permissions.md", title)
+    """Maps each request in a table of docs/reference/protocol.md#permissions to a letter (y or n) for each column."""
+    table = section("docs/reference/protocol.md#permissions", title)
     lines = [line for line in table.splitlines() if line.startswith("| ")]
     rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in lines]
     return {name: "".join(cell[0] for cell in who) for names, *who in rows[1:] for name in names.split("; ")}

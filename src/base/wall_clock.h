@@ -1,7 +1,7 @@
 /*
  * wall_clock: the rules for decisions that depend on the date. A machine may boot with any date,
- * and have it corrected at any time, without a notice. docs/internals/clocks.md lists who uses the
- * date.
+ * and have it corrected at any time, without a notice. docs/internals/history.md#wrong-clocks lists
+ * who uses the date.
  *
  * 1. A decision holds for a span of dates, and is made again when the clock leaves that span in
  *    either direction.

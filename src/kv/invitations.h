@@ -1,4 +1,4 @@
-/* Invitations, each in a shared record (docs/internals/invitations.md). */
+/* Invitations, each in a shared record (docs/internals/consensus.md#invitations). */
 #pragma once
 
 #include "kv/core/result.h"

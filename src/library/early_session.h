@@ -1,6 +1,6 @@
 /* early_session: sessions that start before the grant of their lease is committed. The grant and
  * the session's first write then need only one disk sync together
- * (docs/internals/leases.md#early-grants). These functions are implemented in session.c, and are
+ * (docs/internals/history.md#early-grants). These functions are implemented in session.c, and are
  * not part of the public API. */
 #pragma once
 

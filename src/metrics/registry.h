@@ -165,7 +165,8 @@ struct metric {
     const char *labels[METRIC_LABELS_MAX];
 };
 
-/* docs/reference/metrics.md and dbus/org.raftkv1.Node.xml list the names; tests compare them. */
+/* docs/reference/alarms.md#metrics and dbus/org.raftkv1.Node.xml list the names; tests compare
+ * them. */
 extern const struct metric metric_registry[STATISTIC_COUNT];
 
 /* The name under which etcd's alerts and dashboards look for a statistic. */

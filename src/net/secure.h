@@ -7,7 +7,8 @@
  * connections, the kernel is asked once for the account that owns the other socket.
  *
  * Any client can start a handshake, so their number and their duration are limited. Their input is
- * queued, and processed in slices after that of established connections (docs/internals/tls.md).
+ * queued, and processed in slices after that of established connections
+ * (docs/internals/interfaces.md#tls).
  */
 #pragma once
 

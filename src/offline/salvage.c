@@ -1,4 +1,4 @@
-/* Makes a backup from a damaged data directory. docs/internals/offline-tools.md explains the
+/* Makes a backup from a damaged data directory. docs/internals/repair.md#offline-tools explains the
  * steps. */
 #include "offline/salvage.h"
 

@@ -1,6 +1,6 @@
 /*
  * Keeps a member's lineage in step with its log, and ignores leaders and candidates whose log has
- * diverged from it (docs/internals/rollbacks.md).
+ * diverged from it (docs/internals/repair.md#rolled-back-disks).
  */
 #include <endian.h>
 #include <inttypes.h>

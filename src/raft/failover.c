@@ -1,5 +1,5 @@
 /*
- * Early elections (docs/internals/membership.md#early-elections). All followers notice the loss of
+ * Early elections (docs/internals/consensus.md#early-elections). All followers notice the loss of
  * their leader at about the same time. They agree on a candidate, instead of each waiting for a
  * random time.
  *

@@ -1,6 +1,7 @@
 /*
  * lineage: the terms of a member's entries, each with the random id that its leader gave it. Two
- * lineages show where two logs differ, even if a term was used twice (docs/internals/rollbacks.md).
+ * lineages show where two logs differ, even if a term was used twice
+ * (docs/internals/repair.md#rolled-back-disks).
  */
 #pragma once
 

@@ -57,7 +57,7 @@ void repairing_start_replacement(struct member *member) {
     membership_identify(member, member->change->peer_address, IDENTIFY_TIMEOUT_MS, replace);
 }
 
-/* Works around hazard L4 (docs/internals/libraft.md): rebuilds libraft's progress array when a
+/* Works around hazard L4 (docs/internals/libraries.md): rebuilds libraft's progress array when a
  * change replaces a member. */
 void repairing_reset_progress(struct member *member, const struct configuration *configuration) {
     uint64_t unused = 1;

@@ -1,6 +1,6 @@
 /*
  * restrictions: the reasons why a member must not vote or serve because its data directory is, or
- * may be, a copy or out of date (docs/internals/rollbacks.md#restrictions). Each is set and cleared
+ * may be, a copy or out of date (docs/internals/repair.md#restrictions). Each is set and cleared
  * by one module of the node, so the end of one reason never lifts another.
  */
 #pragma once

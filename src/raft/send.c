@@ -1,5 +1,5 @@
 /*
- * send: messages to other members (docs/internals/replication.md#sending-entries).
+ * send: messages to other members (docs/internals/consensus.md#sending-entries).
  *
  * libraft only finds the place where a server's log and the leader's agree. From there a pipeline sends
  * each entry once, from memory or from the log, as the link has room. It goes back only when the

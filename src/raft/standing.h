@@ -1,7 +1,7 @@
 /*
  * standing: the summary of its log and its member list that a member sends in its hello. The
  * functions here build this member's standing, and compare it with those of other members
- * (docs/internals/rollbacks.md).
+ * (docs/internals/repair.md#rolled-back-disks).
  */
 #pragma once
 

@@ -1,6 +1,6 @@
 /*
  * Detects that this leader's disk is slower than those of a majority, and finds a voter that would
- * commit writes faster as the leader (docs/internals/membership.md#a-slower-disk).
+ * commit writes faster as the leader (docs/internals/consensus.md#a-slower-disk).
  *
  * 1. Each member times the writes of its log.
  * 2. About once a second, the leader starts a comparison: it requests each voter's median write

@@ -1,6 +1,6 @@
 /*
  * A member with an impairment leaves leadership to a healthier one
- * (docs/internals/membership.md#members-that-should-not-lead).
+ * (docs/internals/consensus.md#members-that-should-not-lead).
  *
  * 1. Followers report their impairments, and how slow their disks are, with every AppendEntries
  *    result.

@@ -2,7 +2,7 @@
  * The condition of a node, and what it may serve in that condition. Requests, probes, the status,
  * the unit's text and the etcd port all ask here, so they cannot disagree. The condition is derived
  * from other facts (core/current_condition.c), and is neither stored nor sent to other nodes.
- * docs/internals/conditions.md has a picture.
+ * docs/internals/architecture.md#conditions has a picture.
  */
 #pragma once
 
@@ -19,7 +19,8 @@ struct service;
 enum obstacle {
     OBSTACLE_DUPLICATE,    /* membership: its directory is a copy, or holds a second cluster */
     OBSTACLE_REMOVED,      /* membership: it has learned of its removal, now or before a restart */
-    OBSTACLE_ROLLED_BACK,  /* membership: it is suspect; see docs/internals/rollbacks.md */
+    OBSTACLE_ROLLED_BACK,  /* membership: it is suspect; see
+                              docs/internals/repair.md#rolled-back-disks */
     OBSTACLE_DATA_DIFFERS, /* it has the alarm data-differs */
     OBSTACLE_DISK_DEAD,    /* a disk operation has run for so long that only a restart helps */
     OBSTACLE_DISK_HANGS,   /* a disk operation has run for DUE_MS, and blocks requests */

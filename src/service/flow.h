@@ -1,6 +1,6 @@
 /* A flow is the path on which responses reach one caller, such as a connection. Requests whose
  * responses may be large wait in the service while their flow is full
- * (docs/internals/backpressure.md). */
+ * (docs/internals/load.md). */
 #pragma once
 
 #include <stdbool.h>

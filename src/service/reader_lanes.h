@@ -1,6 +1,6 @@
 /*
  * reader_lanes: runs several read jobs at a time, each on a view of the state. The jobs may wait
- * for the disk (docs/internals/backpressure.md). A job holds a view only while it runs. Call these
+ * for the disk (docs/internals/load.md). A job holds a view only while it runs. Call these
  * functions on the loop thread.
  */
 #pragma once

@@ -15,7 +15,7 @@ from lib.cluster import free_port
 from lib.etcd_command import RAFTKV_ETCD
 from lib.waiting import LIMIT, wait_until
 
-PATRONI_GUIDE = "docs/guide/patroni-installers.md"
+PATRONI_GUIDE = "docs/guide/patroni.md#autobase-and-pigsty"
 ETCDCTL = ("etcdctl", f"--dial-timeout={LIMIT}s", f"--command-timeout={LIMIT}s")
 EVERY_HOST = "DNS:localhost,IP:127.0.0.1,IP:127.0.0.11,IP:127.0.0.12,IP:127.0.0.13"
 
@@ -124,7 +124,11 @@ class Installation:
 class Kubespray(Installation):
     """Every certificate names all hosts. Once the cluster runs, its state becomes "existing"."""
 
-    guide, name_pattern, token = ("docs/guide/kubespray.md", "# kubespray"), "etcd{}", "k8s_etcd"
+    guide, name_pattern, token = (
+        ("docs/guide/kubernetes.md#with-kubespray", "# kubespray"),
+        "etcd{}",
+        "k8s_etcd",
+    )
 
     def sign(self, member):
         self.authority.sign(member.etc, f"etcd-member-{member.name}", hosts=EVERY_HOST)

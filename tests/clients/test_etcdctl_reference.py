@@ -1,4 +1,5 @@
-"""Runs both commands in each row of docs/reference/etcdctl.md, and compares what they show and change."""
+"""Runs both commands in each row of docs/reference/etcd-api.md#from-etcdctl-to-raftkvctl, and compares
+what they show and change."""
 
 import json
 import re
@@ -10,7 +11,7 @@ from lib.cluster import RAFTKVCTL, Node, run
 from lib.locks import Program, queue, waits_for
 from lib.waiting import LIMIT, PATIENT, wait_until
 
-PAGE = "docs/reference/etcdctl.md"
+PAGE = "docs/reference/etcd-api.md#from-etcdctl-to-raftkvctl"
 KEYS = ["app", "app/a", "app/b", "app/c", *(f"app/d{number}" for number in range(9)), "once", "ttl"]
 ROWS = re.findall(r"^\| `([^`]+)` \| `(raftkvctl [^`]+)` \|", document(PAGE), re.MULTILINE)
 # "snapshot restore" needs its own machine, and etcdctl writes a directory for etcd: see tests/etcd.

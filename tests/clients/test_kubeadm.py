@@ -20,7 +20,7 @@ pytestmark = [
     needs_namespaces,
 ]
 
-GUIDE = "docs/guide/kubernetes.md"
+GUIDE = "docs/guide/kubernetes.md#with-kubeadm"
 MOVE = section(GUIDE, "## Move a kubeadm cluster")
 SHELL_SETTINGS = blocks(MOVE, "sh")[0]
 MEMBERS = re.search("^members=(.*)", SHELL_SETTINGS, re.MULTILINE)[1]

@@ -1,4 +1,4 @@
-"""A Kubernetes control plane on three nodes, as docs/guide/kubernetes-external.md describes."""
+"""A Kubernetes control plane on three nodes, as docs/guide/kubernetes.md#with-external-nodes describes."""
 
 import re
 import shlex
@@ -20,7 +20,7 @@ from programs import kill_leader, with_addresses
 
 pytestmark = pytest.mark.skipif(not PATHS, reason=kubernetes_programs.MISSING)
 
-GUIDE = "docs/guide/kubernetes-external.md"
+GUIDE = "docs/guide/kubernetes.md#with-external-nodes"
 COUNTER = f"{CONFIG_MAPS}/counter"
 EVENTS = "/api/v1/namespaces/default/events"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
@@ -199,7 +199,7 @@ def contents_of_namespace(plane):
 
 
 def delete_and_revert_the_namespace(plane, programs, cluster):
-    """Follows docs/guide/kubernetes-undo.md, while the API server runs with its caches."""
+    """Follows docs/guide/kubernetes.md#bring-back-a-namespace, while the API server runs with its caches."""
 
     def is_settled():
         status = plane.get(f"{DEPLOYMENTS}/web")["status"]
@@ -214,7 +214,7 @@ def delete_and_revert_the_namespace(plane, programs, cluster):
         assert plane.kubectl(*check[1:]) == "Active"
 
     title = "# Bring back a Kubernetes namespace"
-    history, *reverts, check = guide_commands(title, "docs/guide/kubernetes-undo.md")
+    history, *reverts, check = guide_commands(title, "docs/guide/kubernetes.md#bring-back-a-namespace")
     endpoints = ",".join(node.client_address for node in cluster.running())
     variables = {"RAFTKV_TLS": "no", "RAFTKV_ENDPOINTS": endpoints}
     pods = plane.pods()
@@ -258,7 +258,9 @@ def test_a_control_plane_moves_from_etcd_with_its_resource_versions(plane, progr
         settings = plane.get(f"{CONFIG_MAPS}/settings")
         plane.server.kill()
 
-        [block] = blocks(section("docs/reference/backup-etcd.md", "## Move the data"), "console")
+        [block] = blocks(
+            section("docs/guide/move-from-etcd.md#copy-a-running-etcd", "## Move the data"), "console"
+        )
         tools = {"raftkvctl": [RAFTKVCTL], "raftkvd": [RAFTKVD, f"--config={first.configuration}"]}
         for _, command, _ in commands(block):
             name, *words = command.replace("http://192.0.2.1:2379", etcd.url).split()

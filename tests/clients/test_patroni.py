@@ -22,7 +22,7 @@ from lib.machines import form_cluster, stop, write
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
 
-GUIDE = "docs/guide/patroni.md"
+GUIDE = "docs/guide/patroni.md#set-up-patroni"
 [SETTINGS] = blocks(section(GUIDE, "## Configure Patroni"), "yaml")
 LOCK = "/service/shop/leader"
 # PostgreSQL refuses to run as root.
@@ -121,7 +121,9 @@ class GuideStore:
         write(etc / "passwd", f"postgres:x:{USER.pw_uid}:{USER.pw_gid}::/:/bin/sh")
         write(etc / "group", f"postgres:x:{USER.pw_gid}:")
         self.reader = GuideReader(self.members, pg1=host)
-        self.reader.follow_on_each_member(section("docs/guide/programs.md", "## Open the etcd port"))
+        self.reader.follow_on_each_member(
+            section("docs/guide/programs.md#over-the-network", "## Open the etcd port")
+        )
         self.reader.follow(section(GUIDE, "## Give Patroni a certificate"))
         self.settings = yaml.safe_load(SETTINGS.replace("/etc/", f"{etc}/"))["etcd3"]
 

@@ -20,7 +20,7 @@ from programs import Programs, build_go
 
 pytestmark = needs_mounts
 
-GUIDE, OPEN_PORT = "docs/guide/programs.md", "## Open the etcd port"
+GUIDE, OPEN_PORT = "docs/guide/programs.md#over-the-network", "## Open the etcd port"
 NOT_ACQUIRED = 5
 DEMOS = {
     "python": "python3 python/demo.py",
@@ -184,7 +184,7 @@ def follow_on_dbus(developer, heading):
     """Follows a section of the D-Bus guide, and returns its last command. The section that needs polkit is
     tested in tests/system/test_front_page.py."""
     said = ""
-    for name, command, shown in steps(section("docs/guide/dbus.md", heading)):
+    for name, command, shown in steps(section("docs/guide/programs.md#d-bus", heading)):
         command = re.sub(r"(?<=modify_revision t )\d+", said.rpartition(" ")[2], command)
         said = developer.type(name, command)
         assert list(map(form, said.splitlines())) == list(map(form, shown))
@@ -210,7 +210,7 @@ def test_members_are_changed_on_dbus_as_shown(developer):
 
 
 def test_a_watch_on_dbus_gives_text_and_keeps_other_values(developer):
-    first, [block] = developer.first, blocks(section("docs/guide/dbus.md", "## Watch keys"), "sh")
+    first, [block] = developer.first, blocks(section("docs/guide/programs.md#d-bus", "## Watch keys"), "sh")
     commands = block.replace("/usr/share/doc/raftkv-client", f"'{REPOSITORY}'").splitlines()
     with start(first, "watch", f"exec {commands[0]}") as watch:
         with start(first, "monitor", f"exec {commands[1]}") as monitor:

@@ -14,12 +14,12 @@ from lib.cluster import run
 from lib.machines import write
 from lib.waiting import wait_until
 
-PARTS = ["Start", "Use", "Operate", "Emergencies", "Instead of etcd", "Reference", "Internals"]
+PARTS = ["Start", "Use", "Operate", "Emergencies", "Instead of etcd", "Reference"]
 FIRST_RESULTS = {
     "add node": "guide/members.html",
     "protobuf client": "guide/(programs|one-machine).html",
     "quick start": "guide/one-machine.html",
-    "uninstall": "guide/retire.html",
+    "uninstall": "guide/members.html",
     "forward to leader": "guide/one-machine.html|man/raftkv.7.html",
     "AddVoter": "man/org.raftkv1.5.html",
 }
@@ -58,20 +58,20 @@ def test_a_reader_finds_guides_and_manual_pages_without_another_server(url, dire
     with chromium(directory) as browser:
         browser.get(f"{url}?q=majority")
         assert of_each(".md-tabs__link", "textContent.trim()") == ["Contents", *PARTS, "Manual pages"]
-        assert f"{url}guide/restore.html" in of_each("article a", "href")
+        assert f"{url}guide/recovery.html" in of_each("article a", "href")
         loaded = of_each("script[src], img", "src") + of_each("link", "href")
         assert loaded and all(address.startswith(url) for address in loaded)
-        wait_until("it finds the guide", lambda: "guide/lost-majority.html" in str(results()))
+        wait_until("it finds the guide", lambda: "guide/recovery.html" in str(results()))
         search("ScrubSec")
         wait_until("it finds the setting", lambda: "#scrubsec" in str(results()))
         for words, page in FIRST_RESULTS.items():
             links = search(words)
             assert re.search(page, links[0]), (words, links)
 
-        browser.get(f"{url}guide/undo.html")
+        browser.get(f"{url}guide/recovery.html")
         assert f"{url}man/raftkvctl.1.html" in of_each("article a", "href")
 
-        browser.get(f"{url}guide/stolen-laptop.html")
+        browser.get(f"{url}guide/certificates.html")
         wait_until("blocks have buttons", lambda: of_each(".md-clipboard", "title"))
         browser.execute_script("document.oncopy = event => { window.copied = event.target.value }")
         browser.find_element("css selector", ".md-clipboard").click()

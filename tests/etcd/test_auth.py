@@ -23,7 +23,7 @@ def log_in(client, name):
 
 def test_the_etcdctl_commands_of_the_guide_enable_access_control(make_cluster):
     node = make_cluster(1).nodes[0]
-    guide = section("docs/reference/access-control.md", "## Users on the etcd port")
+    guide = section("docs/guide/users.md#access-control", "## Users on the etcd port")
     for _, command, _ in commands(blocks(guide, "console")[0]):
         etcdctl(node, *command.replace("secret", PASSWORD).split()[1:])
     root, shop = f"--user=root:{PASSWORD}", f"--user=shop:{PASSWORD}"

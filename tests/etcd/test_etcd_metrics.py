@@ -72,7 +72,7 @@ def test_the_leader_has_every_documented_series(cluster, connect):
     wait_until("a round trip is measured", lambda: series_of(leader).get(trips))
     series = wait_until("the state is measured", lambda: "keys" in (found := series_of(leader)) and found)
 
-    table = section("docs/reference/metrics.md", "## etcd's names").partition("\n### ")[0]
+    table = section("docs/reference/alarms.md#metrics", "## etcd's names").partition("\n### ")[0]
     documented = set(re.findall(r"^\| `(\w+)", table, re.MULTILINE))
     registered = re.findall(r'{"(\w+)", STATISTIC', (REPOSITORY / "src/metrics/registry.c").read_text())
     assert documented == set(registered)

@@ -22,7 +22,7 @@ from lib.real_etcd import RealEtcd
 from lib.values import MIB
 from lib.waiting import LIMIT, wait_until
 
-GUIDE = "docs/reference/backup-etcd.md"
+GUIDE = "docs/guide/move-from-etcd.md#copy-a-running-etcd"
 ALL = {"key": b"\0", "range_end": b"\0"}
 PASSWORD = "correct-horse"
 UNSUPPORTED = 27

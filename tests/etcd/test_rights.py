@@ -1,4 +1,4 @@
-"""The table of who may call which method, in docs/reference/permissions.md."""
+"""The table of who may call which method, in docs/reference/protocol.md#permissions."""
 
 import re
 

@@ -148,7 +148,9 @@ def test_revisions_can_continue_just_above_those_of_etcd(old, members, connect, 
 
 
 def test_the_guides_move_prints_no_advice(old, directory):
-    script = "".join(blocks(section("docs/guide/move-from-etcd.md", "## Move with a snapshot"), "sh"))
+    script = "".join(
+        blocks(section("docs/guide/move-from-etcd.md#move-from-etcd", "## Move with a snapshot"), "sh")
+    )
     script = script.replace("etcdctl snapshot save", 'cp "$0"').replace("/var/lib/", "")
     script = script.replace("etcdutl", "raftkv-etcd")
     shutil.copytree(old.database.parents[1], directory / "etcd/member")
@@ -161,10 +163,10 @@ def test_the_guides_move_prints_no_advice(old, directory):
 each_restore_of_the_guides = pytest.mark.parametrize(
     "guide, heading",
     [
-        ("move-from-etcd.md", "### With raftkv-etcd"),
-        ("kubernetes.md", "## Move a kubeadm cluster"),
-        ("kubernetes.md", "## Back up and restore"),
-        ("kubernetes.md", "## Go back to etcd"),
+        ("move-from-etcd.md#move-from-etcd", "### With raftkv-etcd"),
+        ("kubernetes.md#with-kubeadm", "## Move a kubeadm cluster"),
+        ("kubernetes.md#with-kubeadm", "## Back up and restore"),
+        ("kubernetes.md#with-kubeadm", "## Go back to etcd"),
     ],
 )
 
@@ -213,7 +215,7 @@ def test_the_restore_of_kubernetes_reads_raftkvs_format(old, members, connect, d
     (directory / "manifests").mkdir()
     (directory / "kube-apiserver.yaml").touch()
     (directory / "etcd.yaml").write_text("".join(f"- {word}\n" for word in member.command()))
-    guide = "docs/guide/kubernetes.md"
+    guide = "docs/guide/kubernetes.md#with-kubeadm"
     flag = re.search(r"(?m)^flag\(\).*\n", section(guide, "## Move a kubeadm cluster"))[0]
     script = flag + blocks(section(guide, "## Back up and restore"), "sh")[-1]
     variables = {"snapshot": str(saved), "members": initial_cluster([member]), "manifests": "manifests"}
@@ -231,7 +233,9 @@ def test_etcd_starts_only_after_the_move_is_undone(old, members, connect, direct
     member.start()
     member.stop()
     etcd = RealEtcd(directory, "--heartbeat-interval=10", "--election-timeout=100")
-    [block] = blocks(section("docs/guide/back-to-etcd.md", "## Return to etcd's old data"), "sh")
+    [block] = blocks(
+        section("docs/guide/move-from-etcd.md#go-back-to-etcd", "## Return to etcd's old data"), "sh"
+    )
     undo = ["sh", "-c", block.replace("/var/lib", str(directory))]
     # If the old data is elsewhere, the steps must not leave a directory in which etcd starts empty.
     assert run(*undo).returncode != 0 and sorted(os.listdir(top)) == ["proxy", "raftkv"]
@@ -264,7 +268,9 @@ def test_the_remains_of_a_restore_with_etcds_tool_are_recognized(members, connec
     member.start()
     etcdctl(member, "put", "key", "value")
     etcdctl(member, "snapshot", "save", file)
-    [check] = blocks(section("docs/guide/move-from-etcd.md", "## Check the jobs around etcd"), "yaml")
+    [check] = blocks(
+        section("docs/guide/move-from-etcd.md#move-from-etcd", "## Check the jobs around etcd"), "yaml"
+    )
     words = json.loads(check.partition("test:")[2].replace("127.0.0.1:2379", member.etcd_address))[2:]
     assert run(RAFTKVCTL, *words).returncode == 0
     member.stop()

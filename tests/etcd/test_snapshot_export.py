@@ -80,8 +80,12 @@ def test_the_guide_leads_back_with_revisions_and_leases(make_cluster, connect, p
     ours.call("Put", key=b"gone")
     last = ours.call("DeleteRange", key=b"gone").header.revision
 
-    script = "".join(blocks(section("docs/guide/back-to-etcd.md", "## Export a snapshot"), "sh"))
-    script += "\n" + blocks(section("docs/guide/move-from-etcd.md", "### With raftkv-etcd"), "sh")[0]
+    script = "".join(
+        blocks(section("docs/guide/move-from-etcd.md#go-back-to-etcd", "## Export a snapshot"), "sh")
+    )
+    script += (
+        "\n" + blocks(section("docs/guide/move-from-etcd.md#move-from-etcd", "### With raftkv-etcd"), "sh")[0]
+    )
     (place / "etcd").mkdir()
     script = script.replace("etcdutl", shlex.quote(str(ETCDUTL)))
     script = script.replace("raftkv-etcd", shlex.quote(str(RAFTKV_ETCD)))

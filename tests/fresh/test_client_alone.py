@@ -52,7 +52,7 @@ def test_the_wheel_passes_the_tests_of_the_package_in_a_virtual_environment(syst
 
 
 def test_the_library_builds_and_installs_by_itself(system):
-    [recipe] = blocks(section("docs/guide/other-systems.md", "## Build only libraftkv"), "sh")
+    [recipe] = blocks(section("docs/guide/install.md#other-linux-systems", "## Build only libraftkv"), "sh")
     system.run("apt-get -qq update", "root")
     system.run(recipe, system.user)
     assert not any((system.root / "usr/include" / name).exists() for name in ("db.h", "uv.h", "systemd"))

@@ -51,7 +51,9 @@ def test_the_short_run_and_the_tests_of_the_python_package_pass(system):
 
 @pytest.mark.parametrize("system", IMITATIONS, indirect=True)
 def test_the_packages_build_and_install(system):
-    build, install = blocks(section("docs/guide/install.md", "## Install the packages"), "console")[:2]
+    build, install = blocks(
+        section("docs/guide/install.md#debian-and-ubuntu", "## Install the packages"), "console"
+    )[:2]
     script = "\n".join(command for _, command, _ in [*commands(build), *commands(install)])
     lines = system.measure("the packages", f"{script} --yes\n/usr/sbin/raftkvd --version")
     assert any(line.startswith("raftkvd ") for line in lines)

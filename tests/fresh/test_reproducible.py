@@ -12,7 +12,7 @@ from lib.other_systems import why_not
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(why_not()), reason=why_not() or "")]
 
-[RECIPE] = blocks(section("docs/reference/packages.md", "## Verify a build"), "sh")
+[RECIPE] = blocks(section("docs/guide/upgrades.md#what-the-packages-do", "## Verify a build"), "sh")
 # Runs a command with a clock that is a day ahead. It cannot be behind, because the files keep their real
 # times. It cannot be far ahead either, because apt would refuse its lists as expired.
 TOMORROW = ["env", "NO_FAKE_STAT=1", "faketime", "-f", "+25h"]

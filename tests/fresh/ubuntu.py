@@ -1,6 +1,6 @@
-"""Gives a new Debian system the traits of an Ubuntu release that matter to raftkv, so that the tests need no
-Ubuntu mirror. docs/reference/systems.md lists the traits. Nothing that scripts/deps has to install is
-installed here: Ubuntu's versions of libraries are offered to apt."""
+"""Gives a new Debian system the traits of an Ubuntu release that matter to raftkv, so that the tests need
+no Ubuntu mirror. docs/reference/comparison.md#tested-systems-and-sizes lists the traits. Nothing that
+scripts/deps has to install is installed here: Ubuntu's versions of libraries are offered to apt."""
 
 import re
 import shutil
@@ -19,7 +19,7 @@ exec /usr/bin/gcc -Wformat -Wformat-security -fstack-clash-protection $fortify "
 ARCHIVE = "srv/archive"
 LIBRARIES = {"libraft0": "0.22.0", "libraft-dev": "0.22.0", "libuv1t64": "1.48.0", "libuv1-dev": "1.48.0"}
 NO_LLHTTP = "Package: libllhttp*\nPin: version *\nPin-Priority: -1\n"
-# Edits of libraft 0.22.1 that bring back the faults in docs/internals/libraft.md: pattern and replacement.
+# Edits of libraft 0.22.1 that bring back the faults in docs/internals/libraries.md: pattern and replacement.
 RAFT_FAULTS = {
     "replication.c": (r"(TrailSnapshot\(.*, )trailing", r"\1r->legacy.snapshot_trailing"),
     "raft.c": (r"r->io = NULL;", r"\g<0> r->legacy.snapshot_trailing = DEFAULT_SNAPSHOT_TRAILING;"),

@@ -6,7 +6,7 @@ from advice import check_advice
 from documents import blocks, section
 from lib.cluster import RAFTKVCTL, RAFTKVD, run
 
-BY_HAND = "docs/reference/manual-recovery.md"
+BY_HAND = "docs/reference/by-hand.md#recovery"
 
 
 def block_by_hand(heading):

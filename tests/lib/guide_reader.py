@@ -17,7 +17,7 @@ def steps(text):
 
 
 def first_steps(page):
-    return document(f"docs/guide/{page}.md").partition("\n## ")[0]
+    return document(f"docs/guide/{page}").partition("\n## ")[0]
 
 
 class GuideReader:

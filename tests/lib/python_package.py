@@ -16,7 +16,7 @@ from lib.cluster import environment
 from lib.processes import start_child
 from lib.waiting import BUILD, SANITIZED
 
-GUIDE = "docs/guide/python.md"
+GUIDE = "docs/guide/python.md#use-the-package"
 IS_INSTALLED = bool(os.environ.get("RAFTKV_INSTALLED_PACKAGE"))
 OF_SOURCE = {"PYTHONPATH": str(REPOSITORY / "python"), "LD_LIBRARY_PATH": str(BUILD / "src/library")}
 VARIABLES = {} if IS_INSTALLED else OF_SOURCE

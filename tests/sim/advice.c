@@ -36,7 +36,7 @@ static const struct {
     {MESSAGE_MEMBER_REPLACED, BAD_DISK},
     {MESSAGE_LOGS_DIVERGED, BAD_DISK},
     {MESSAGE_ROLLBACK_WAITS, BAD_DISK},
-    /* A delayed rejection looks like hazard L41 of docs/internals/libraft.md. */
+    /* A delayed rejection looks like hazard L41 of docs/internals/libraries.md. */
     {MESSAGE_ROLLBACK_ACCEPTED, BAD_DISK | EXCUSE_STRAY},
     {MESSAGE_NODE_IS_COPY, ANY_EXCUSE},
     {MESSAGE_SECOND_CLUSTER, TWO_SIDES},

@@ -6,7 +6,7 @@
 /*
  * Corrupts, zeroes, truncates or removes files, removes or empties directories, or wipes the disk.
  * The only damage that it never causes is damage that looks like a torn write
- * (docs/reference/damage.md#after-a-crash).
+ * (docs/guide/disk-space.md#after-a-crash).
  */
 void damage_anything(struct machine *machine);
 /* Corrupts or zeroes the last log records of a machine that is off, even if the result looks like a

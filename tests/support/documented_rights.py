@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Writes the first table of docs/reference/permissions.md as the initializers of a C array."""
+"""Writes the first table of docs/reference/protocol.md#permissions as the initializers of a C array."""
 
 import sys
 from pathlib import Path

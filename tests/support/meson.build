@@ -13,7 +13,7 @@ test_dependencies = [cmocka, dep_proto, libdb, libprotobuf_c, libraft, libsystem
 
 # What the documents state, as initializers of C arrays.
 documented = {}
-foreach name, page : {'fields': 'man/raftkvd.8.scd', 'rights': 'docs/reference/permissions.md'}
+foreach name, page : {'fields': 'man/raftkvd.8.scd', 'rights': 'docs/reference/protocol.md'}
   documented += {
     name: custom_target(
       output: 'documented_@0@.inc'.format(name),

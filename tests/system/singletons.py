@@ -14,7 +14,10 @@ from documents import blocks, document, entering, section
 from hosts import NETWORK, wait_until
 
 GUIDES = [
-    f"docs/guide/{name}.md" for name in ("singleton", "singleton-examples", "configuration", "rollouts")
+    "docs/guide/singleton.md#run-a-unit-on-one-machine",
+    "docs/guide/singleton.md#examples",
+    "docs/guide/configuration.md#push-and-pull",
+    "docs/guide/configuration.md#rollouts",
 ]
 ADDRESS, ADDRESS_OF_NGINX = f"{NETWORK}.200", f"{NETWORK}.201"
 TTL = 6  # seconds

@@ -11,10 +11,10 @@ from hosts import Host, wait_until
 from roots import pristine_root, suites
 from singletons import type_command
 
-GUIDE = section("docs/guide/backups.md", "## Scheduled backups").replace("db-1", "nodeA")
+GUIDE = section("docs/guide/backups.md#take-backups", "## Scheduled backups").replace("db-1", "nodeA")
 SERVICE, TIMER = "raftkv-backup@nodeA.service", "raftkv-backup@nodeA.timer"
 PLACE = "/var/backups/raftkv/nodeA"
-ARCHIVE_GUIDE = document("docs/guide/archive.md").replace("db-1", "nodeA")
+ARCHIVE_GUIDE = document("docs/guide/backups.md#continuous-archive").replace("db-1", "nodeA")
 ARCHIVER, ARCHIVE = "raftkv-archive@nodeA.service", f"{PLACE}.archive"
 
 

@@ -81,7 +81,7 @@ def test_a_push_is_served_and_can_be_undone(machines):
 
 def test_the_first_two_commands_of_the_guide(machines):
     first, *_, web = machines
-    block = blocks(document("docs/guide/configuration.md"), "sh")[0]
+    block = blocks(document("docs/guide/configuration.md#push-and-pull"), "sh")[0]
     push, pull = block.splitlines()
     web.run("systemctl", "stop", UNIT)
     web.run("systemd-run", "--unit=by-hand", "sh", "-c", f"exec {pull}")

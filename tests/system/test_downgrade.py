@@ -52,9 +52,11 @@ def rotate(host):
 
 
 def change_settings(members):
-    change, check = blocks(section("docs/guide/running.md", "## Change a setting"), "sh")
-    [quota] = blocks(section("docs/guide/disk-space.md", "## Limit the size of the data"), "sh")
-    log_writes = blocks(section("docs/guide/on-call.md", "## Who changed this key?"), "sh")[0]
+    change, check = blocks(section("docs/guide/members.md#run-a-node", "## Change a setting"), "sh")
+    [quota] = blocks(section("docs/guide/disk-space.md#disk-space", "## Limit the size of the data"), "sh")
+    log_writes = blocks(
+        section("docs/guide/monitoring.md#three-questions-on-call", "## Who changed this key?"), "sh"
+    )[0]
     for host in members:
         host.run("sh", "-ec", log_writes + quota + change)
         wait_until("it is in effect", lambda: "HistorySec=1d is now" in host.run("sh", "-ec", check))

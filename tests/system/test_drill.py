@@ -18,7 +18,7 @@ systemd-notify --ready
 [ ! -e /run/broken ] || { sleep "$(cat /run/broken)"; exit 1; }
 exec sleep infinity
 """
-RESTORE = "docs/guide/restore.md"
+RESTORE = "docs/guide/recovery.md#restore-a-backup"
 
 
 @pytest.fixture
@@ -51,7 +51,7 @@ def type_all(host, text, prompt):
 
 
 def add_members(first, others):
-    text = section("docs/guide/members.md", "## Add a node")
+    text = section("docs/guide/members.md#add-or-move-a-member", "## Add a node")
     for host in others:
         [token] = type_all(first, text.replace("invite db-4", f"invite {host.name}"), "db-1")
         type_all(host, entering(text, token.strip()), "db-4")
@@ -59,8 +59,8 @@ def add_members(first, others):
 
 
 def keep_copies(host):
-    type_all(host, section("docs/guide/backups.md", "## Scheduled backups"), "")
-    type_all(host, document("docs/guide/archive.md"), "")
+    type_all(host, section("docs/guide/backups.md#take-backups", "## Scheduled backups"), "")
+    type_all(host, document("docs/guide/backups.md#continuous-archive"), "")
 
 
 def run_report(hosts, pushes):
@@ -75,7 +75,7 @@ def run_report(hosts, pushes):
 
 
 def set_up_application(member, web):
-    text = document("docs/guide/applications.md")
+    text = document("docs/guide/install.md#add-an-application-or-a-person")
     token = type_all(member, text, "db-1")[-1].strip()
     type_all(web, entering(text, token), "web")
     rights = "read-write:locks/report.service/ read:report/ read-write:.rollouts/report/"
@@ -124,7 +124,7 @@ def test_all_members_are_lost_and_the_site_comes_back_at_other_addresses(boot):
     *old, web = boot(221, 222, 223, 224)
     type_command(old[0], "raftkvctl init")
     add_members(old[0], old[1:])
-    type_all(old[0], section("docs/guide/backups.md", "## Save the CA"), "")
+    type_all(old[0], section("docs/guide/backups.md#take-backups", "## Save the CA"), "")
     set_up_application(old[0], web)
     keep_copies(old[0])
     run_report([*old, web], pushes=old[0])

@@ -51,7 +51,7 @@ def play(site, directory, *options):
         python.chmod(0o755)
         lines += ["[shop]" if name == "web" else "[raftkv]", f"{name} ansible_python_interpreter={python}"]
     (directory / "inventory").write_text("\n".join(lines))
-    text = blocks(document("docs/guide/ansible.md"), "yaml")[0]
+    text = blocks(document("docs/guide/install.md#ansible"), "yaml")[0]
     (directory / "play.yml").write_text(text)
     variables = {**os.environ, "ANSIBLE_PIPELINING": "1", "HOME": str(directory), "LC_ALL": "C.UTF-8"}
     result = subprocess.run(
@@ -123,7 +123,7 @@ def lose_the_cluster(first, second, third, load, packages):
         host.run("systemctl", "stop", "raftkv.target", "raftkv@*")
     first.run("apt-get", "-y", "purge", "raftkv")
     packages.install(first)
-    block = blocks(document("docs/guide/restore.md"), "console")[0]
+    block = blocks(document("docs/guide/recovery.md#restore-a-backup"), "console")[0]
     words = [*block.removeprefix("db-1# ").split(), "--name=db-1"]
     interrupt(first, words, after="Wrote")
     assert "users keep their certificates" in first.run(*words)

@@ -9,7 +9,7 @@ from documents import REPOSITORY, blocks, document, entering, section
 from hosts import Host, wait_until
 from singletons import each, type_command
 
-CERTIFICATE = "docs/guide/applications.md"
+CERTIFICATE = "docs/guide/install.md#add-an-application-or-a-person"
 PROGRAM = """import raftkv
 with raftkv.Client(config="/etc/shop/raftkv/client.conf") as store:
     store.update("app/visits", lambda old: str(int(old or 0) + 1))
@@ -80,7 +80,9 @@ def check_python_package(reader):
 
 def check_access_over_dbus(reader):
     """The part of the D-Bus guide that needs polkit, and so a booted host."""
-    text = section("docs/guide/dbus.md", "## Access for a user other than root").replace("db-1", "nodeA")
+    text = section("docs/guide/programs.md#d-bus", "## Access for a user other than root").replace(
+        "db-1", "nodeA"
+    )
     [rule], [block], host = blocks(text, "js"), blocks(text, "console"), reader.nodes[0]
     host.write(re.search("`(/etc/polkit.*?)`", text)[1], rule)
     wait_until("polkit has read the rule", lambda: reader.type(block) is not None)
@@ -97,7 +99,7 @@ def test_the_front_page_works_from_top_to_bottom(reader):
     assert reader.nodes[2].run("raftkvctl", "get", "app/colour") == "green\n"
 
     assert f"[a certificate]({CERTIFICATE})" in page
-    for block in blocks(document("docs/guide/applications.md"), "console"):
+    for block in blocks(document("docs/guide/install.md#add-an-application-or-a-person"), "console"):
         reader.type(block)
     reader.nodes[0].run("raftkvctl", "put", "app/colour", "not yet set by the protobuf client")
     reader.type(protobuf)

@@ -9,11 +9,11 @@ from contextlib import ExitStack, contextmanager
 import pytest
 import yaml
 
-from documents import REPOSITORY, blocks, commands, section
+from documents import REPOSITORY, blocks, commands, document, section
 from hosts import LIMIT, wait_until
 from lib.certificates import Authority
 
-GUIDE, CONTAINERS = "docs/guide/kubernetes.md", "docs/guide/containers.md"
+GUIDE, CONTAINERS = "docs/guide/kubernetes.md#with-kubeadm", "docs/guide/containers.md"
 CLIENT, PEER, METRICS = "127.0.0.1:2379", "127.0.0.1:2380", "127.0.0.1:2381"
 TLS = ["cert-file=/pki/tls.crt", "key-file=/pki/tls.key", "trusted-ca-file=/pki/ca.crt", "client-cert-auth"]
 COMMAND = [
@@ -66,7 +66,7 @@ def test_the_image_runs_etcds_command_and_keeps_its_data(packages, directory):
     name = run(REPOSITORY / "scripts/image", packages.files[0].parent, archive).strip()
     [block] = blocks(section(GUIDE, "## Build the image"), "console")
     assert commands(block)[-1][2] == [name]
-    tags = re.findall(r"(?:imageTag: |raftkv/etcd:)(\d\S+)", (REPOSITORY / GUIDE).read_text())
+    tags = re.findall(r"(?:imageTag: |raftkv/etcd:)(\d\S+)", document(GUIDE))
     assert set(tags) == {name.partition(":")[2]}
 
     run("tar", "--extract", f"--file={archive}", f"--directory={directory}/layout")

@@ -84,7 +84,7 @@ class Site:
 
     def follow_page(self, name):
         """Follows the page down to its first heading."""
-        for block in blocks(document(f"docs/guide/{name}.md").partition("\n## ")[0], "console"):
+        for block in blocks(document(f"docs/guide/{name}").partition("\n## ")[0], "console"):
             self.follow(block)
 
     def patroni(self, name):
@@ -102,7 +102,7 @@ def expiry_of(host, directory):
 
 
 def of_guide(heading):
-    return blocks(section("docs/guide/install.md", heading), "console")
+    return blocks(section("docs/guide/install.md#debian-and-ubuntu", heading), "console")
 
 
 def forms(text):
@@ -162,7 +162,7 @@ def refuse_a_foreign_token(site):
     first, second = site.hosts["db-1"], site.hosts["db-2"]
     first.boot()
     wait_until("it knows of its removal", lambda: first.show("raftkv@db-1.service", "ExecMainStatus") == "3")
-    site.follow_page("retire")
+    site.follow_page("members.md#retire-a-machine")
     assert first.run("sh", "-c", "find /etc/systemd/system -name 'raftkv*@*'; ls /var/lib/raftkv") == ""
     first.run("raftkvctl", "init", "--name=other")
     token = first.run("raftkvctl", "invite", "db-2")
@@ -175,7 +175,7 @@ def refuse_a_foreign_token(site):
 
 def test_the_guide_leads_to_a_cluster_that_outlives_its_certificates_and_its_first_host(site):
     set_up_the_cluster(site)
-    site.follow_page("applications")
+    site.follow_page("install.md#add-an-application-or-a-person")
     assert "may not read" in site.web.fails(*AS_SHOP, "get", "greeting", user="www-data").output
 
     with Load(site.web) as load:
@@ -186,7 +186,7 @@ def test_the_guide_leads_to_a_cluster_that_outlives_its_certificates_and_its_fir
         site.hosts["db-1"].power_off()
         lost, written = time.time(), load.written
         wait_until("writes go on", lambda: load.written > written + 1 or load.failures)
-        site.follow_page("replace")
+        site.follow_page("members.md#replace-a-machine")
 
         def renewed():
             times = [site.patroni(name) for name in ("db-2", "db-3", "db-4")] + [site.shop_expires()]

@@ -15,7 +15,7 @@ pytestmark = [
     pytest.mark.skipif(not COMPLETE.exists(), reason="needs micromamba, for the kubelet"),
 ]
 
-GUIDE = "docs/guide/kubernetes.md"
+GUIDE = "docs/guide/kubernetes.md#with-kubeadm"
 
 
 @pytest.fixture

@@ -1,4 +1,5 @@
-"""The commands of docs/guide/on-call.md answer its three questions after a change of leader."""
+"""The commands of docs/guide/monitoring.md#three-questions-on-call answer its three questions after a
+change of leader."""
 
 import json
 import re
@@ -11,7 +12,7 @@ from documents import blocks, section
 from hosts import Host, wait_until
 from singletons import each, form_cluster
 
-PAGE = "docs/guide/on-call.md"
+PAGE = "docs/guide/monitoring.md#three-questions-on-call"
 ENABLE, SEARCH, HISTORY = blocks(section(PAGE, "## Who changed this key?"), "sh")
 [CLIENTS] = blocks(section(PAGE, "## Which machine is hammering us?"), "sh")
 [QUEUE] = blocks(section(PAGE, "## Why is my job waiting?"), "sh")

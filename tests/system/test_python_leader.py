@@ -9,7 +9,7 @@ from hosts import Host, wait_until
 
 pytestmark = pytest.mark.long
 
-RECIPE = section("docs/guide/python.md", "### End the process")
+RECIPE = section("docs/guide/python.md#use-the-package", "### End the process")
 OUTAGE_SECONDS = 60
 
 

@@ -15,11 +15,11 @@ def of_page(page, heading):
 
 
 BUILD, INSTALL, *REST = [
-    *of_page("install.md", "## Install the packages"),
+    *of_page("install.md#debian-and-ubuntu", "## Install the packages"),
     *of_page("one-machine.md", "## As units"),
     *of_page("one-machine.md", "## The tour"),
     *of_page("one-machine.md", "## Units: restart, journal, reload"),
-    *of_page("retire.md", "## Remove the packages"),
+    *of_page("members.md#retire-a-machine", "## Remove the packages"),
 ]
 
 

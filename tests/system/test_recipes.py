@@ -10,7 +10,7 @@ from hosts import Host, wait_until
 from roots import pristine_root, suites
 from singletons import UNITS, Singleton, each, follow, follow_text, form_cluster, on_disk, type_command
 
-REBOOTS, COPIES = "docs/guide/reboots.md", "docs/guide/encrypted-copies.md"
+REBOOTS, COPIES = "docs/guide/upgrades.md#reboots", "docs/guide/backups.md#encrypted-copies"
 VAULT = "/home/copies/raftkv"
 INVALID, NOT_FOUND = 11, 12
 

@@ -103,7 +103,7 @@ def test_two_of_three_serve_while_a_third_of_the_pushes_fail_at_the_reload(machi
 
 def test_the_first_two_commands_of_the_guide(machines):
     member, web, *_ = machines
-    block = blocks(document("docs/guide/rollouts.md"), "sh")[0]
+    block = blocks(document("docs/guide/configuration.md#rollouts"), "sh")[0]
     pull, push_and_wait = block.splitlines()
     web.run("systemctl", "stop", "raftkv-pull@nginx")
     wait_until("it is absent", lambda: "absent" in states(member))

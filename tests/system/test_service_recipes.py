@@ -188,7 +188,7 @@ def members(work, installed_root):
 @pytest.mark.long
 def test_no_member_reboots_while_another_node_hangs_keeps_dying_or_is_starting(members):
     first, _, sick = members
-    guide, unit = "docs/guide/reboots.md", f"raftkv@{sick.name}.service"
+    guide, unit = "docs/guide/upgrades.md#reboots", f"raftkv@{sick.name}.service"
 
     def configure(*settings):
         sick.write(f"{UNITS}/{unit}.d/sick.conf", "\n".join(["[Service]", *settings, ""]))

@@ -1,4 +1,5 @@
-"""Follows docs/guide/other-systems.md on a host that lacks the libraries which the archive contains."""
+"""Follows docs/guide/install.md#other-linux-systems on a host that lacks the libraries which the archive
+contains."""
 
 import json
 import platform
@@ -17,7 +18,7 @@ from roots import codename
 
 pytestmark = pytest.mark.skipif(codename() != "bookworm", reason="needs Debian 12, to build the archive")
 
-GUIDE = "docs/guide/other-systems.md"
+GUIDE = "docs/guide/install.md#other-linux-systems"
 # The archive's libraries that the host lacks. The host keeps libcrypt and zlib, because it needs them itself.
 ABSENT = ("db-5", "raft", "uv", "protobuf-c", "json-c", "nghttp2", "http_parser", "yaml")
 UNIT = "raftkv@first.service"

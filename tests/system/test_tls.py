@@ -1,4 +1,4 @@
-"""A cluster with TLS on fresh hosts, set up as in docs/reference/manual-setup.md."""
+"""A cluster with TLS on fresh hosts, set up as in docs/reference/by-hand.md."""
 
 import json
 import subprocess
@@ -38,7 +38,7 @@ def machines(work, installed_root):
         host.write("/etc/hosts", "127.0.0.1 localhost\n" + names)
     for number, host in enumerate(hosts, 1):
         host.write(f"/etc/raftkv/db{number}.conf.d/patient.conf", "[Raft]\nElectionTimeoutSec=5s\n")
-    guide = section("docs/reference/manual-setup.md", "## Between two machines")
+    guide = section("docs/reference/by-hand.md#setup", "## Between two machines")
     first, other, add = blocks(guide, "console")
     follow(first, hosts[0], hosts)
     for name, host in zip(("db2", "db3"), hosts[1:]):

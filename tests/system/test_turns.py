@@ -17,8 +17,8 @@ from roots import pristine_root, suites
 from singletons import UNITS, each, follow_text, form_cluster
 
 on_each_release = pytest.mark.parametrize("suite", suites())
-INSTALL, AWAIT_VERSION = blocks(document("docs/guide/upgrades.md"), "sh")[:2]
-REBOOTS = "docs/guide/reboots.md"
+INSTALL, AWAIT_VERSION = blocks(document("docs/guide/upgrades.md#upgrades"), "sh")[:2]
+REBOOTS = "docs/guide/upgrades.md#reboots"
 TURN = "reboot/turn"
 TCP = 6  # the hosts have no /etc/protocols
 ROLLOUT = 400  # seconds; only a test that fails waits that long
@@ -380,7 +380,7 @@ def test_a_reboot_and_a_restart_wait_for_each_other(site):
     rebooting.copy_in(released, "/root/released.deb")
     rebooting.run("dpkg", "--extract", "/root/released.deb", "/old")
     rebooting.run("install", "/old/usr/share/doc/raftkv-client/examples/reboot-in-turn", "/usr/local/sbin")
-    old_guide = rebooting.run("cat", "/old/usr/share/doc/raftkv-client/docs/guide/reboots.md")
+    old_guide = rebooting.run("cat", "/old/usr/share/doc/raftkv-client/docs/guide/upgrades.md#reboots")
     for text in blocks(old_guide, "ini"):
         rebooting.write(text.split()[1], text)
     rebooting.run("systemctl", "enable", "reboot-in-turn.service")
@@ -504,7 +504,7 @@ def test_unattended_upgrades_installs_everywhere_at_once_and_a_reboot_follows(si
 @pytest.mark.long
 def test_the_ansible_play_ends_when_all_members_run_the_new_version(site, tmp_path):
     hosts = site.form(suites()[0], released=True)
-    [play] = blocks(section("docs/guide/ansible.md", "## Upgrade"), "yaml")
+    [play] = blocks(section("docs/guide/install.md#ansible", "## Upgrade"), "yaml")
     assert AWAIT_VERSION in play
     lines = ["[raftkv]"]
     for host in hosts:

@@ -175,7 +175,7 @@ def test_cleaning_an_instance_leaves_what_the_others_use(host, make_node):
 
 def test_one_file_and_one_command_change_all_running_nodes(host, make_node):
     file = "/etc/raftkv/conf.d/history.conf"
-    change, _ = blocks(section("docs/guide/running.md", "## Change a setting"), "sh")
+    change, _ = blocks(section("docs/guide/members.md#run-a-node", "## Change a setting"), "sh")
     *running, stopped = [
         make_node(name, host, settings=["Bootstrap=yes"], clients=port, peers=port + 1)
         for name, port in (("left", 5711), ("right", 6711), ("resting", 7711))

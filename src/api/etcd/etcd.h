@@ -1,7 +1,8 @@
 /*
- * api/etcd: etcd's v3 services as an adapter onto the request path (docs/internals/etcd.md). It
- * translates messages and errors, and never stores data or decides who may do what. It may use
- * base, proto, metrics, format, http, api/rpc, service, offline/export and libuv.
+ * api/etcd: etcd's v3 services as an adapter onto the request path
+ * (docs/internals/interfaces.md#the-etcd-adapter). It translates messages and errors, and never
+ * stores data or decides who may do what. It may use base, proto, metrics, format, http, api/rpc,
+ * service, offline/export and libuv.
  */
 #pragma once
 

@@ -1,4 +1,5 @@
-/* The limits on one request; docs/reference/http.md states them for users. */
+/* The limits on one request; docs/reference/errors-and-limits.md#grpc-json-and-http states them for
+ * users. */
 #pragma once
 
 #include "base/limits.h"

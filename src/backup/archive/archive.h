@@ -1,7 +1,7 @@
 /*
- * archive: the files of a continuous archive (docs/internals/archive.md): their names and contents,
- * the spans that they cover, and the state at a point. It never talks to a cluster and never
- * prints. May use base, proto and backup/format.
+ * archive: the files of a continuous archive (docs/internals/history.md#the-archive): their names
+ * and contents, the spans that they cover, and the state at a point. It never talks to a cluster
+ * and never prints. May use base, proto and backup/format.
  *
  * The functions in this header list an archive's directory. They return 0, or a positive enum
  * error_code with a failure that names the file; a full disk is ERROR_NO_SPACE.

@@ -1,6 +1,7 @@
 /*
  * An invitation token holds all that a new node or user needs to find the cluster, to authenticate
- * it, and to prove that they were invited. docs/internals/invitations.md describes the format.
+ * it, and to prove that they were invited. docs/internals/consensus.md#invitations describes the
+ * format.
  */
 #pragma once
 

@@ -1,5 +1,5 @@
 /* A standing is the summary of its log that a node sends to other nodes. Members need it after a
- * disk was rolled back to an older state; see docs/internals/rollbacks.md. */
+ * disk was rolled back to an older state; see docs/internals/repair.md#rolled-back-disks. */
 #pragma once
 
 #include <stdbool.h>

@@ -380,7 +380,7 @@ int kv_read_lease_keys(struct state *state, uint64_t lease, struct bytes from, s
     return 0;
 }
 
-/* ---- checkpoints of lease time (docs/internals/leases.md) ---- */
+/* ---- checkpoints of lease time (docs/internals/history.md#lease-time) ---- */
 
 static struct bytes clock_name(struct buffer *memory) {
     return shared_name(SHARED_CLOCK, 0, (struct bytes){0}, memory);

@@ -1,4 +1,5 @@
-/* The limits of the HTTP server; docs/reference/http.md states them for users. */
+/* The limits of the HTTP server; docs/reference/errors-and-limits.md#grpc-json-and-http states them
+ * for users. */
 #pragma once
 
 enum {

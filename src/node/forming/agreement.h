@@ -2,7 +2,7 @@
  * agreement: how the empty nodes of InitialCluster= choose one cluster id and first configuration.
  * This is single-decree Paxos (Lamport, "Paxos Made Simple", 2001) without messages of its own:
  * each node publishes its durable struct formation in its identity, and acts on what the others
- * publish. These functions only compute. docs/internals/membership.md has the safety argument.
+ * publish. These functions only compute. docs/internals/consensus.md has the safety argument.
  */
 #pragma once
 

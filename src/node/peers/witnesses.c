@@ -1,5 +1,5 @@
 /* witnesses: draws conclusions from the standings of the other nodes of this cluster
- * (docs/internals/rollbacks.md#witnesses). This member does not help to elect a candidate that
+ * (docs/internals/repair.md#witnesses). This member does not help to elect a candidate that
  * lacks the writes of a reachable voter. It stops serving if a witness with another history has a
  * later member list. */
 #include <string.h>

@@ -1,6 +1,6 @@
 /*
  * Finds out which writes the closed files of a damaged member hold, so that they can be compared
- * with the cluster's before a repair replaces them (docs/internals/rollbacks.md#lost-writes).
+ * with the cluster's before a repair replaces them (docs/internals/repair.md#lost-writes).
  */
 #include <errno.h>
 #include <sys/param.h>

@@ -1,6 +1,7 @@
 /*
- * lineage_file: keeps the member's lineage when the log is compacted (docs/internals/rollbacks.md).
- * The file is optional: without it, a node knows only the terms in its log.
+ * lineage_file: keeps the member's lineage when the log is compacted
+ * (docs/internals/repair.md#rolled-back-disks). The file is optional: without it, a node knows only
+ * the terms in its log.
  */
 #include <errno.h>
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 /*
  * saved_commit: keeps the commit index across a crash, so that the member still defends its writes
- * against restored members (docs/internals/rollbacks.md#the-saved-commit-index).
+ * against restored members (docs/internals/repair.md#the-saved-commit-index).
  */
 #include <errno.h>
 

@@ -1,4 +1,4 @@
-/* Decodes and validates the records of an old state (docs/internals/migration.md). */
+/* Decodes and validates the records of an old state (docs/internals/disk-format.md#migration). */
 #pragma once
 
 #include "offline/migrate/old_state.h"

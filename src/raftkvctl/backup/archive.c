@@ -1,4 +1,5 @@
-/* archive: keeps every change of a cluster in a directory. See docs/internals/archive.md. */
+/* archive: keeps every change of a cluster in a directory. See
+ * docs/internals/history.md#the-archive. */
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>

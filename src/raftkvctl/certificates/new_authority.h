@@ -1,5 +1,5 @@
 /* new_authority: updates a user's TLS files when "raftkvctl certificate rotate" replaces the
- * cluster's CA; see docs/internals/rotation.md. */
+ * cluster's CA; see docs/internals/interfaces.md#rotation-of-the-ca. */
 #pragma once
 
 #include "raftkvctl/transport/transport.h"

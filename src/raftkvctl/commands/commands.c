@@ -98,7 +98,7 @@ const struct command commands[] = {
      "must stay off.\n\n"
      "It asks for confirmation, keeps a copy of the old data, and can be repeated after an "
      "interruption. It refuses while there is a leader. Without --force, it also refuses if "
-     "another survivor has newer data. See guide/lost-majority.md.",
+     "another survivor has newer data. See guide/recovery.md#lost-majority.",
      OPTIONS(OPTION_NODE_NAME, OPTION_DIRECTORY, OPTION_YES, OPTION_FORCE), 0, 0, run_recover,
      GROUP_BACKUP,
      .examples = "raftkvctl recover\n"

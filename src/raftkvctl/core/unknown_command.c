@@ -1,5 +1,5 @@
 /* Guesses what was meant by a command that does not exist: one of etcdctl's
- * (docs/reference/etcdctl.md), or a typo. */
+ * (docs/reference/etcd-api.md#from-etcdctl-to-raftkvctl), or a typo. */
 #include <errno.h>
 #include <string.h>
 #include <sys/param.h>

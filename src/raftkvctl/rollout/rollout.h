@@ -2,8 +2,8 @@
  * rollout: machines that run "pull --follow" report which version they have, and can take turns to
  * install a new one. This folder has those reports, the rules for the turns, and the commands that
  * show a rollout. It touches no file, and writes no key below a pushed prefix. May use compare,
- * core and the folders below it. docs/internals/rollouts.md describes the design. Functions return
- * an exit status.
+ * core and the folders below it. docs/internals/clients.md#rollouts describes the design. Functions
+ * return an exit status.
  */
 #pragma once
 

@@ -1,4 +1,5 @@
-/* certificate rotate: replaces the CA. docs/internals/rotation.md gives the reason for each step.
+/* certificate rotate: replaces the CA. docs/internals/interfaces.md#rotation-of-the-ca gives the
+ * reason for each step.
  */
 #include "base/text_join.h"
 #include "raftkvctl/certificates/new_authority.h"

@@ -28,7 +28,7 @@
     "join again."
 #define DISABLE_UNITS \
     "Disable and stop them, and the units that they run. To take them along, use --force."
-#define BY_HAND "To replace the CA by hand, see reference/manual-certificates.md."
+#define BY_HAND "To replace the CA by hand, see reference/by-hand.md#certificates."
 #define KEEP_ONE                                                                                 \
     "To keep that cluster, run \"raftkvctl invite {node}\" there, and \"raftkvctl join --force " \
     "TOKEN\" here. Otherwise stop its nodes, and use --force."

@@ -428,7 +428,7 @@ void restore_begin(const struct restore *restore) {
     if (warns && node->survey.current_ca == EVIDENCE_FOR)
         notice(
             "The CA matches the backup. A backup cannot show whether this CA was replaced later; "
-            "see guide/restore.md.");
+            "see guide/recovery.md#restore-a-backup.");
     if (!(node->plan.steps & STEP_WRITE_DATA))
         return;
     if (warns) {

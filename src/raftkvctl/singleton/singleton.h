@@ -5,7 +5,7 @@
  * Two processes take part, each in a unit of its own. The supervisor (singleton.c) holds the lock,
  * starts and stops the unit, and publishes the deadlines of its lease in a file. The guard
  * (guard.c) stops the unit at those deadlines if the supervisor does not.
- * docs/internals/singleton.md gives the safety argument.
+ * docs/internals/clients.md#the-singleton gives the safety argument.
  */
 #pragma once
 

@@ -1,6 +1,6 @@
 /* The limit up to which a write may grow the data. It is the quota, plus a reserve if the write
  * takes a lock or enters an election. The leader puts the limit into Command.quota
- * (docs/internals/storage-failures.md). */
+ * (docs/internals/storage.md#failures). */
 #pragma once
 
 #include "service/core/call.h"

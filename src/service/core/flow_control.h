@@ -1,4 +1,4 @@
-/* Holds calls back until there is space for their responses (docs/internals/backpressure.md). */
+/* Holds calls back until there is space for their responses (docs/internals/load.md). */
 #pragma once
 
 #include "service/core/call.h"

@@ -1,5 +1,5 @@
 /* Executes reads of the state. They start on the state lane, many in one job. Those that need the
- * disk or further slices move to the reader lanes (docs/internals/backpressure.md). */
+ * disk or further slices move to the reader lanes (docs/internals/load.md). */
 #pragma once
 
 #include "service/core/call.h"

@@ -1,6 +1,6 @@
 /*
  * Decides which long reads run, so that an overloaded node completes as many as it can
- * (docs/internals/backpressure.md). Only a few are admitted at a time. The others wait without
+ * (docs/internals/load.md). Only a few are admitted at a time. The others wait without
  * holding a result, and are refused as soon as their callers cannot be answered in time.
  */
 #pragma once

@@ -1,5 +1,5 @@
 /*
- * A stream is a call that is answered in pages (docs/internals/backpressure.md). The stream is
+ * A stream is a call that is answered in pages (docs/internals/load.md). The stream is
  * admitted once. Each page is then a separate read, which is authorized, sliced and held back like
  * any other read. A stream that waits for its caller keeps only its reader and its pin.
  */

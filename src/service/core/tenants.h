@@ -1,5 +1,5 @@
 /*
- * A node divides its capacity among tenants (docs/internals/backpressure.md). A tenant is a user,
+ * A node divides its capacity among tenants (docs/internals/load.md). A tenant is a user,
  * or a connection while access control is off. It exists while a call, watch or connection refers
  * to it.
  */

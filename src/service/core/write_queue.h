@@ -1,5 +1,5 @@
 /*
- * Decides when the leader proposes an expensive write (docs/internals/backpressure.md). Once such a
+ * Decides when the leader proposes an expensive write (docs/internals/load.md). Once such a
  * write is in the log, all later requests wait until it is applied, so only a limited amount of
  * work may be in flight. The rest waits here, and the tenant that has been charged the least work
  * goes next.

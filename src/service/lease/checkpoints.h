@@ -1,5 +1,6 @@
 /*
- * Carries the remaining time of leases over to the next leader (docs/internals/leases.md).
+ * Carries the remaining time of leases over to the next leader
+ * (docs/internals/history.md#lease-time).
  *
  * A checkpoint is a log entry that saves the lease clock, and the expiry of leases that have become
  * idle. Before a transfer or a stop it saves the expiry of all leases. The next leader trusts a

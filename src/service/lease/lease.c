@@ -1,5 +1,5 @@
 /*
- * Keeps the serving leader's table of leases up to date (docs/internals/leases.md).
+ * Keeps the serving leader's table of leases up to date (docs/internals/history.md#lease-time).
  *
  * 1. When it starts to serve, the leader reads the lease clock and all leases from the state. An
  *    entry of its own term is applied by then, so no end or checkpoint that an earlier leader

@@ -7,7 +7,7 @@
  * log: the raft log, term and vote. All functions run on the log lane, one at a time
  * (log_store_open before there are lanes). After an error with which the node has to stop, all
  * further writing fails with that error. The format on disk and the rules of the scan at start are
- * in docs/internals/disk-format.md and docs/reference/damage.md.
+ * in docs/internals/disk-format.md and docs/guide/disk-space.md#damaged-files.
  */
 #pragma once
 

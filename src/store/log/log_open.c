@@ -273,7 +273,7 @@ static bool has_room_for_copy(const struct log_store *log) {
  * A sync may have failed in the previous process. The kernel then still shows the data, but may
  * never write those blocks, even if they are written and synced again. So the last file is replaced
  * with a copy. On a full disk, it is enough to give up the blocks after the end, provided that all
- * before it was synced. See docs/internals/crash-safety.md#after-a-failed-sync.
+ * before it was synced. See docs/internals/storage.md#after-a-failed-sync.
  */
 static int renew_last_file(const struct log_store *log, const struct opening *opening) {
     int r;

@@ -1,4 +1,4 @@
-/* The scan at start. The rules are in docs/internals/storage-failures.md. */
+/* The scan at start. The rules are in docs/internals/storage.md#failures. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>

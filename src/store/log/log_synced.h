@@ -7,7 +7,7 @@
  *
  * Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018), call this a
  * persist record. The file also names the last entry that is known to be committed
- * (docs/internals/rollbacks.md#the-saved-commit-index). All functions return a negative errno on
+ * (docs/internals/repair.md#the-saved-commit-index). All functions return a negative errno on
  * failure.
  */
 #pragma once

@@ -1,7 +1,7 @@
 /*
  * lsm: the log-structured merge tree under the state: tables in memory, sorted files (file/), and
  * the steps that write and merge them (merge/). It starts no threads, has no transactions, and
- * calls only base and store/fs. docs/internals/state.md explains the design.
+ * calls only base and store/fs. docs/internals/storage.md explains the design.
  *
  * A layout is the set of files that holds the state as of one applied index. It does not change
  * once readers have it; each flush or merge makes a new one.

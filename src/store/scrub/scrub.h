@@ -1,7 +1,7 @@
 /*
  * scrub: finds the damaged and missing files of a running node. It reads the lists of expected
  * files from the disk, so it takes no lock and delays no other lane. It repairs nothing, and may
- * use the rest of store. docs/internals/storage-failures.md explains the design.
+ * use the rest of store. docs/internals/storage.md#failures explains the design.
  */
 #pragma once
 

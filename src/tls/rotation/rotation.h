@@ -1,7 +1,7 @@
 /*
  * rotation: one replacement of the CA, and what its stages do to the files of a machine; see
- * docs/internals/rotation.md. It opens no connection. May use proto and tls/certificates. Functions
- * report errors as those of tls/certificates do.
+ * docs/internals/interfaces.md#rotation-of-the-ca. It opens no connection. May use proto and
+ * tls/certificates. Functions report errors as those of tls/certificates do.
  */
 #pragma once
 

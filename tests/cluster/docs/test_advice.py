@@ -9,7 +9,7 @@ from documents import document, section
 from lib.guide_reader import GuideReader, first_steps, steps
 from lib.machines import add_user, purge, stop
 
-ADD_SECOND = section("docs/guide/members.md", "## Add a node").replace("db-4", "db-2")
+ADD_SECOND = section("docs/guide/members.md#add-or-move-a-member", "## Add a node").replace("db-4", "db-2")
 
 
 class Administrator(GuideReader):
@@ -20,7 +20,10 @@ class Administrator(GuideReader):
         super().__init__([self.first, self.second])
         self.directory, self.obeyed = network.directory, set()
         self.type("db-1", "raftkvctl init")
-        self.follow(document("docs/guide/users.md") + document("docs/guide/certificates.md"))
+        self.follow(
+            document("docs/guide/users.md#manage-users")
+            + document("docs/guide/certificates.md#check-and-renew")
+        )
         self.shop, self.laptop = (add_user(network, self.first, name) for name in ("shop", "alice"))
         self.shop.ok("put", "app/colour", "blue")
 
@@ -39,12 +42,12 @@ class Administrator(GuideReader):
 
     def revoke_the_laptop(self):
         [stolen] = self.first.ok("certificate", "list", "alice")["certificates"]
-        self.follow(first_steps("stolen-laptop").replace("42", str(stolen["invitation"])))
+        self.follow(first_steps("certificates.md#a-stolen-laptop").replace("42", str(stolen["invitation"])))
         assert "revoked" in self.laptop.ctl("get", "app/colour").stderr
 
 
 def rehearse(admin):
-    (_, begin, _), (_, read, _), (_, end, _) = steps(first_steps("rehearsal"))
+    (_, begin, _), (_, read, _), (_, end, _) = steps(first_steps("backups.md#rehearse-a-restore"))
     admin.type("db-2", begin)
     admin.type("db-2", read.replace("get app/colour", "put app/colour red"))
     admin.second.stop("test")
@@ -54,7 +57,7 @@ def rehearse(admin):
 
 
 def remove_a_member(admin):
-    admin.follow(ADD_SECOND + section("docs/guide/verify.md", "## Compare the members"))
+    admin.follow(ADD_SECOND + section("docs/guide/disk-space.md#verify-the-data", "## Compare the members"))
     admin.type("db-1", "raftkvctl member remove db-2")
     admin.second.wait_until_it_has_left()
     with admin.obeying("a removed member has secrets", "leave"):
@@ -67,7 +70,7 @@ def restore(admin):
     admin.follow(ADD_SECOND)
     stop(admin.first, admin.second)
     purge(admin.first)
-    admin.follow(first_steps("restore"))
+    admin.follow(first_steps("recovery.md#restore-a-backup"))
     with admin.obeying("repeat revocations"):
         admin.laptop.ok("get", "app/colour")
         admin.revoke_the_laptop()
@@ -82,7 +85,7 @@ def restore(admin):
 def test_each_listed_advice_is_safe_to_follow(network):
     admin = Administrator(network)
     with admin.obeying("save the CA"):
-        admin.follow(section("docs/guide/backups.md", "## Save the CA"))
+        admin.follow(section("docs/guide/backups.md#take-backups", "## Save the CA"))
     admin.type("db-1", "raftkvctl backup /srv/raftkv.backup")
     admin.revoke_the_laptop()
     rehearse(admin)

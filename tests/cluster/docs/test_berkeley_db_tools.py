@@ -1,13 +1,13 @@
-"""Berkeley DB's tools show what docs/reference/berkeley-db-tools.md says."""
+"""Berkeley DB's tools show what docs/reference/by-hand.md#berkeley-dbs-tools says."""
 
 import re
 
-from documents import REPOSITORY, blocks
+from documents import blocks, document
 from lib.cluster import run
 
 
 def test_the_tools_read_a_copy_of_the_log_and_the_state(make_cluster, directory):
-    page = (REPOSITORY / "docs/reference/berkeley-db-tools.md").read_text()
+    page = document("docs/reference/by-hand.md#berkeley-dbs-tools")
     copy, log, state = blocks(page, "sh")
     [node] = make_cluster(1).nodes
     with node.client() as client:

@@ -12,7 +12,7 @@ from lib.waiting import wait_until
 pytestmark = needs_mounts
 
 DIFFERENT, BUSY = 6, 19
-BACKUPS = "docs/guide/backups.md"
+BACKUPS = "docs/guide/backups.md#take-backups"
 
 
 def await_health(machine):
@@ -22,7 +22,7 @@ def await_health(machine):
 def recover(machine):
     """Runs the guide's command for a lost majority, and returns the invitation tokens. Without systemd, the
     command asks for the node to be stopped, and later started."""
-    [(_, command, _)] = steps(first_steps("lost-majority"))
+    [(_, command, _)] = steps(first_steps("recovery.md#lost-majority"))
     words = [*command.split()[1:], "--yes"]
     wait_until("it has no leader", lambda: machine.ctl("health", "--timeout=1").returncode != 0)
     wait_until("it knows that", lambda: "[leader]" not in machine.ctl(*words).stderr)
@@ -36,7 +36,7 @@ def recover(machine):
 def undo_a_mistake(reader, machine):
     point = str(machine.ok("put", "app/colour", "blue")["revision"])
     machine.ok("delete", "--prefix=app/")
-    text = first_steps("undo").replace('"10 min ago"', point).replace("1041", point)
+    text = first_steps("recovery.md#undo-a-mistake").replace('"10 min ago"', point).replace("1041", point)
     (_, diff, _), (_, revert, _) = steps(text)
     assert reader.shell(machine.name, diff).returncode == DIFFERENT
     assert "reverted 1 key" in reader.type(machine.name, f"{revert} --yes")
@@ -57,7 +57,7 @@ def test_the_data_outlasts_a_mistake_a_machine_a_majority_and_the_cluster(networ
 
     stop(first)
     second.ok("get", "greeting")
-    assert reader.follow(first_steps("replace")) == "hello"
+    assert reader.follow(first_steps("members.md#replace-a-machine")) == "hello"
     await_health(fourth)
 
     stop(second, fourth)
@@ -67,8 +67,8 @@ def test_the_data_outlasts_a_mistake_a_machine_a_majority_and_the_cluster(networ
 
     stop(second, third, fourth)
     purge(first)
-    reader.follow(local(first_steps("restore")))
-    reader.follow(section("docs/guide/members.md", "## Add a node"))
+    reader.follow(local(first_steps("recovery.md#restore-a-backup")))
+    reader.follow(section("docs/guide/members.md#add-or-move-a-member", "## Add a node"))
     assert fourth.ok("get", "app/colour")["value"] == "blue"
 
 
@@ -86,7 +86,7 @@ def test_a_later_member_is_recovered_beside_an_image_with_other_members(network,
     restored.launch(restored.name)
     wait_until("it has met the later member", lambda: "other-cluster" in restored.alarms().values())
 
-    advice = section("docs/reference/copies.md", "## Images with other members")
+    advice = section("docs/guide/disk-images.md#copies-in-detail", "## Images with other members")
     assert "Stop the restored members" in advice
     stop(restored)
     set_up(restored, "join", recover(later)[restored.name])

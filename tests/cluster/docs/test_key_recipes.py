@@ -1,4 +1,4 @@
-"""The recipes for keys in docs/guide/keys.md and watches.md, and examples/load-settings."""
+"""The recipes for keys in docs/guide/keys.md, and examples/load-settings."""
 
 import os
 
@@ -83,7 +83,7 @@ def below(node, prefix):
 @pytest.mark.parametrize("name", SETTINGS)
 def test_settings_are_stored_as_they_were_typed(cluster, tmp_path, name):
     node, (text, expected) = cluster.nodes[0], SETTINGS[name]
-    [recipe] = blocks(section("docs/guide/keys.md", "## Load settings"), "sh")
+    [recipe] = blocks(section("docs/guide/keys.md#basics", "## Load settings"), "sh")
     recipe = recipe.replace("/usr/share/doc/raftkv-client", f"'{REPOSITORY}'").replace("settings.yaml", name)
     forms = ("utf-8", "\n", "app/"), ("utf-8-sig", "\r\n", "app"), ("utf-16", "\r\n", "app/")
     for encoding, newline, prefix in forms:
@@ -117,7 +117,7 @@ def test_a_wrong_file_gives_one_line_and_writes_nothing(cluster, tmp_path):
 
 def test_a_script_waits_for_a_key(cluster, tmp_path):
     node = cluster.nodes[0]
-    [recipe] = blocks(section("docs/guide/watches.md", "## Wait for a key"), "sh")
+    [recipe] = blocks(section("docs/guide/keys.md#watches", "## Wait for a key"), "sh")
     late = run("sh", "-ec", recipe.replace(" 60 ", " 0.1 "), variables=reaching(node))
     assert (late.returncode, late.stdout) == (12, "") and "NotFound" in late.stderr
     traced = recipe.replace("sleep 1", f"touch {tmp_path}/waits; sleep 1")
@@ -131,7 +131,7 @@ def test_a_script_waits_for_a_key(cluster, tmp_path):
 def test_a_prefix_is_copied(make_cluster):
     cluster = make_cluster(1)
     [node] = cluster.nodes
-    [recipe] = blocks(section("docs/guide/keys.md", "## Copy a prefix"), "sh")
+    [recipe] = blocks(section("docs/guide/keys.md#basics", "## Copy a prefix"), "sh")
     cluster.put(node, b"app/binary", b"\0\xff")
     cluster.put_each(node, [(b"app/many/%d" % number, b"") for number in range(1100)])
     permanent = below(node, b"app/")

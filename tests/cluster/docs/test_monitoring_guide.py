@@ -3,7 +3,7 @@
 import json
 import re
 
-from documents import REPOSITORY, blocks, form, section
+from documents import REPOSITORY, blocks, document, form, section
 from lib.cluster import environment, run
 from lib.guide_reader import GuideReader, steps
 from lib.machines import form_cluster, write
@@ -11,7 +11,7 @@ from lib.processes import start_process
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
 
-GUIDE = "docs/guide/monitoring.md"
+GUIDE = "docs/guide/monitoring.md#metrics-and-alerts"
 ALERT_SECONDS = 60
 
 
@@ -67,12 +67,12 @@ def test_the_rules_fire_as_intended():
 
 def test_the_documents_match_the_registry_and_the_rules():
     def found(pattern, *paths):
-        return set(re.findall(pattern, "".join((REPOSITORY / path).read_text() for path in paths)))
+        return set(re.findall(pattern, "".join(map(document, paths))))
 
     registered = found(r"raftkv_(\w+)", "src/metrics/registry.c")
-    assert found(r"\| `raftkv_(\w+)", "docs/reference/metrics.md") == registered
+    assert found(r"\| `raftkv_(\w+)", "docs/reference/alarms.md#metrics") == registered
     assert found(r"raftkv_(\w+?)(?:_bucket)?\b", "prometheus/alerts.yml") < registered
     assert found(r'alarm="(.*?)"', "prometheus/alerts.yml") == found(r'= "(.*)"', "src/base/cluster/alarm.c")
     alerts = found(r"Raftkv\w+", "prometheus/alerts.yml")
-    assert found(r"Raftkv\w+", "docs/reference/alarms.md") == alerts
+    assert found(r"Raftkv\w+", "docs/reference/alarms.md#health-and-alarms") == alerts
     assert found(r"Raftkv\w+", *REPOSITORY.glob("tests/cluster/docs/alerts/*.yml")) == alerts

@@ -11,8 +11,8 @@ from lib.cluster import RAFTKV_BENCH, RAFTKVCTL, environment
 from lib.waiting import LIMIT, wait_until
 
 PAGES = [
-    "man/raftkvctl.1.scd", "man/raftkv-bench.1.scd", "man/dbus_page.py", "docs/guide/leases.md",
-    "docs/guide/locks.md", "docs/guide/transactions.md", "docs/guide/watches.md",
+    "man/raftkvctl.1.scd", "man/raftkv-bench.1.scd", "man/dbus_page.py", "docs/guide/keys.md#leases",
+    "docs/guide/locks.md", "docs/guide/keys.md#transactions", "docs/guide/keys.md#watches",
 ]  # fmt: skip
 
 

@@ -1,5 +1,5 @@
 """What README.md and docs/ tell to do without packages, and beside the configuration, is done, and gives what it shows.
-Nodes from packages are a system test; what manual-recovery.md says is done by test_disaster.py."""
+Nodes from packages are a system test; what by-hand.md#recovery says is done by test_disaster.py."""
 
 import os
 import re
@@ -213,7 +213,7 @@ class Administrator:
 
 def test_a_node_asks_to_join_and_is_accepted_as_shown(make_cluster):
     cluster = make_cluster(1)
-    [block] = blocks(section("docs/reference/manual-setup.md", "## Let a node ask to join"))
+    [block] = blocks(section("docs/reference/by-hand.md#setup", "## Let a node ask to join"))
     asks, pending, accept = block.splitlines()
     node = cluster.make_node("nodeB")
     administrator = Administrator(cluster)
@@ -232,9 +232,9 @@ def test_the_log_is_cut_and_the_state_saved_as_shown(make_cluster):
     cluster = make_cluster(2)
     administrator = Administrator(cluster)
     with administrator.shell() as shell:
-        [cut] = blocks(section("docs/reference/disk-space.md", "## Compact the log"))[0].splitlines()
+        [cut] = blocks(section("docs/guide/disk-space.md#full-disks-and-the-quota", "## Compact the log"))[0].splitlines()
         assert re.match(r"index \d+", shell.run(administrator.own(cut))[-1])
-        [block] = blocks(section("docs/guide/backups.md", "## Take and check a backup"))
+        [block] = blocks(section("docs/guide/backups.md#take-backups", "## Take and check a backup"))
         save, check = block.splitlines()
         saved = shell.run(administrator.own(save))[-1]
         assert re.match(r"index \d+, \d+ keys", saved)
@@ -242,7 +242,7 @@ def test_the_log_is_cut_and_the_state_saved_as_shown(make_cluster):
 
 
 def test_the_examples_of_a_configuration_are_valid(directory):
-    for path, heading, kind in [("docs/guide/running.md", "## Configure a node", "ini"), ("man/raftkv.conf.5.scd", "# EXAMPLE", "")]:
+    for path, heading, kind in [("docs/guide/members.md#run-a-node", "## Configure a node", "ini"), ("man/raftkv.conf.5.scd", "# EXAMPLE", "")]:
         [example] = blocks(section(path, heading), kind)
         file = directory / "nodeA.conf"
         file.write_text(example)

@@ -1,4 +1,4 @@
-"""The alert of docs/guide/rollouts.md, from a stuck machine to Prometheus' verdict."""
+"""The alert of docs/guide/configuration.md#rollouts, from a stuck machine to Prometheus' verdict."""
 
 import json
 import os
@@ -7,7 +7,7 @@ from documents import blocks, section
 from lib.cluster import RAFTKVCTL, run
 from lib.rollouts import INCOMPLETE, Fleet
 
-RECIPE = section("docs/guide/rollouts.md", "## Alert on a stuck machine")
+RECIPE = section("docs/guide/configuration.md#rollouts", "## Alert on a stuck machine")
 
 
 def test_the_alert_fires_for_a_stuck_machine_and_without_a_cluster(make_cluster, directory):

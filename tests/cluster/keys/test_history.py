@@ -189,7 +189,7 @@ def test_the_history_expires_although_the_node_restarts_more_often(make_cluster)
 
 
 def test_the_recipe_of_the_guide_erases_a_secret(cluster):
-    recipe, _ = blocks(section("docs/guide/history.md", "## Erase a secret"), "sh")
+    recipe, _ = blocks(section("docs/guide/keys.md#history", "## Erase a secret"), "sh")
     node = cluster.followers()[0]
     with node.client() as client:
         client.put(b"database/password", b"secret")

@@ -21,7 +21,7 @@ from lib.values import MIB, random_value
 from lib.waiting import PATIENT, SANITIZED, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
-# Gigabytes of small values need the larger buffers in bounds.md.
+# Gigabytes of small values need the larger buffers in docs/internals/load.md.
 STREAM_MEMORY_MAX = 32 * MIB
 CACHES_MAX = (8 + 16 + 2 * 8) * MIB  # by default: entries, blocks of the state, and two tables
 # Twice the bound on memory. A sanitized run cannot check that bound, and is repeated without sanitizers.

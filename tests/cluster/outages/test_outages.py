@@ -1,5 +1,5 @@
 """Tests every long-lived object ("thing"), such as a lock or a watch, against every fault.
-docs/reference/outages.md says what they promise.
+docs/guide/troubleshooting.md#after-an-outage says what they promise.
 
 All things run at once, so each fault is injected once for each of its lengths."""
 

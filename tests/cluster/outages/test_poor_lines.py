@@ -1,5 +1,5 @@
 """Tests the long-lived objects ("things") of test_outages.py, and large amounts of data, over lines that stay
-poor. docs/guide/two-sites.md has the table of the lines."""
+poor. docs/guide/planning.md#two-sites has the table of the lines."""
 
 import math
 import os
@@ -172,5 +172,5 @@ def test_a_large_value_crosses_the_line(make_cluster, directory, line, size):
 
 
 def test_the_guide_has_every_line():
-    page = document("docs/guide/two-sites.md")
+    page = document("docs/guide/planning.md#two-sites")
     assert [name for name in LINES if f"| {name} |" not in page] == []

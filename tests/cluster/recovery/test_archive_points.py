@@ -98,7 +98,7 @@ def test_points_in_a_gap_or_behind_a_fault_are_refused_with_the_nearest(make_clu
 
 def run_from_guide(program, directory):
     """Runs a command of the guide that works on the copy, which is raftkv.archive in the directory."""
-    listed = blocks(section("docs/guide/archive.md", "## Archive on another machine"))
+    listed = blocks(section("docs/guide/backups.md#continuous-archive", "## Archive on another machine"))
     [command] = [block for block in listed if block.startswith(program)]
     command = command.replace("/var/backups/raftkv/db-1.", "").replace("vault.example.org:", "")
     return subprocess.run(command, shell=True, cwd=directory, timeout=LIMIT).returncode

@@ -14,9 +14,9 @@ from lib.documented import Operator, raftkvd
 from lib.waiting import wait_until
 
 EXAMPLES = [
-    ("guide/undo.md", "## From an archive or a backup"),
-    ("guide/archive.md", "## Check an archive"),
-    ("reference/backups.md", "## Points of an archive"),
+    ("guide/recovery.md#undo-a-mistake", "## From an archive or a backup"),
+    ("guide/backups.md#continuous-archive", "## Check an archive"),
+    ("guide/backups.md#guarantees-and-limits", "## Points of an archive"),
 ]
 DIFFERS, INCOMPLETE = 6, 7
 

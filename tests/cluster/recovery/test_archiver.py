@@ -393,7 +393,7 @@ def test_files_expire_while_the_disk_is_full(make_cluster, directory):
 
 
 def test_the_recipe_for_a_compaction_leaves_no_gap(make_cluster, directory):
-    _, recipe = blocks(section("docs/guide/history.md", "## Erase a secret"), "sh")
+    _, recipe = blocks(section("docs/guide/keys.md#history", "## Erase a secret"), "sh")
     cluster = make_cluster(1)
     node = cluster.nodes[0]
     variables = dict(PATH=f"{RAFTKVCTL.parent}:{os.defpath}", RAFTKV_ENDPOINTS=node.client_address)

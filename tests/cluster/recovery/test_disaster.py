@@ -1,4 +1,4 @@
-"""What is left after a disaster is verified, recovered and restored, by the commands of manual-recovery.md."""
+"""What is left after a disaster is verified, recovered and restored, by the commands of by-hand.md."""
 
 import json
 import os
@@ -127,7 +127,7 @@ def test_a_node_that_lost_the_others_is_recovered_as_documented(make_cluster):
 
 
 def end_of_log(node):
-    """By which manual-recovery.md chooses among the nodes that are left."""
+    """By which by-hand.md chooses among the nodes that are left."""
     said = raftkvd(node, "--verify")
     index, term = re.search(r"entries \d+ to (\d+), the last of term (\d+)", said).groups()
     return int(term), int(index)

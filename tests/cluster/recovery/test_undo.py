@@ -225,7 +225,7 @@ def test_a_key_does_not_return_to_a_new_lease_with_the_same_id(ctl, client):
 
 def test_the_guides_patterns_select_only_the_objects_of_one_namespace(cluster, client):
     """The patterns must also work for a namespace that is named like a resource."""
-    listed = blocks(document("docs/guide/kubernetes-undo.md"), "console")
+    listed = blocks(document("docs/guide/kubernetes.md#bring-back-a-namespace"), "console")
     reverts = [line for block in listed for _, line, _ in commands(block) if " revert " in line]
     own = "namespaces/N configmaps/N/ca.crt services/specs/N/web example.com/orders/N/a example.com/N/N/a"
     others = """namespaces/N2 configmaps/other/N services/specs/other/web events/N/a

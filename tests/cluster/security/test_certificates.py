@@ -7,7 +7,7 @@ import shlex
 
 import pytest
 
-from documents import REPOSITORY, blocks, commands
+from documents import blocks, commands, document
 from lib.cluster import RAFTKVCTL, run
 
 KEY = "-----BEGIN PRIVATE KEY-----"
@@ -195,7 +195,7 @@ def test_the_documented_commands_work(tmp_path):
     place = tmp_path / "etc"
     nearby = 'ssh() { shift; "$@"; }; scp() { test -f "$1"; }; systemctl() { :; }; set -eo pipefail; '
     path = f"{RAFTKVCTL.parent}:{os.environ['PATH']}"
-    text = (REPOSITORY / "docs/reference/manual-certificates.md").read_text()
+    text = document("docs/reference/by-hand.md#certificates")
     for block in blocks(text, "console"):
         for prompt, command, _ in commands(block):
             own = tmp_path / ("root" if prompt == "#" else "alice")

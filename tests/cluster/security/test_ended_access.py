@@ -83,7 +83,7 @@ def curl(files, path, body):
 def test_one_command_of_the_guide_locks_a_machine_out_of_all_members(network):
     members = first, second, third = form_cluster(network, 3)
     laptop, desktop = [add_user(network, first, "alice") for _ in range(2)]
-    page = blocks(document("docs/guide/stolen-laptop.md"), "console")
+    page = blocks(document("docs/guide/certificates.md#a-stolen-laptop"), "console")
     listing, one, everything, invite = [line.split()[1:] for each in page for _, line, _ in commands(each)]
     stolen, _ = second.ok(*listing)["certificates"]
     assert (stolen["host"], stolen["address"]) == (laptop.name, "192.0.2.14")
@@ -121,7 +121,10 @@ def test_one_command_of_the_guide_locks_a_machine_out_of_all_members(network):
 
 def test_the_guides_on_users_and_certificates_work(network):
     [member] = form_cluster(network, 1)
-    for block in blocks(document("docs/guide/users.md") + document("docs/guide/certificates.md"), "console"):
+    for block in blocks(
+        document("docs/guide/users.md#manage-users") + document("docs/guide/certificates.md#check-and-renew"),
+        "console",
+    ):
         for line in block.splitlines():
             member.ok(*line.removeprefix("db-1# raftkvctl ").split())
     assert [user["name"] for user in member.ok("user", "list")["users"]] == ["admin"]

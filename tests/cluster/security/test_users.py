@@ -66,7 +66,9 @@ def test_the_first_steps_of_the_manual_make_users_whom_a_backup_keeps(
     node.start()
     (directory / "raftkv.password").write_text("of the shop\n")
     person = Person(node, directory)
-    first, second = blocks(section("docs/reference/access-control.md", "## Enable access control"), "console")
+    first, second = blocks(
+        section("docs/guide/users.md#access-control", "## Enable access control"), "console"
+    )
     for _, command, _ in commands(first) + commands(second):
         said = person.follow(command)
     assert "shop  app    no" in said

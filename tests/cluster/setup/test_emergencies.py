@@ -58,8 +58,8 @@ def test_a_survivor_recovers_and_both_sides_report_the_return_of_the_others(netw
     assert "has the leader" in refusal(third.ctl("recover", "--yes", "--force"), ALREADY_EXISTS)
 
     stop(first, second)
-    wait_until("status points to the guide", lambda: "lost-majority.md" in status_on_terminal(third))
-    assert "lost-majority.md" in third.ctl("health", "--output=table", "--timeout=1").stderr
+    wait_until("status points to the guide", lambda: "recovery.md#lost-majority" in status_on_terminal(third))
+    assert "recovery.md#lost-majority" in third.ctl("health", "--output=table", "--timeout=1").stderr
     with third.terminal("recover") as terminal:
         terminal.wait_for(r"(?s)db-1 is lost.*must stay off.*Continue")
         os.write(terminal.ours, b"n\n")

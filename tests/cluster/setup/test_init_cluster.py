@@ -1,4 +1,4 @@
-"""docs/reference/manual-recovery.md, followed on machines that init and join have set up."""
+"""docs/reference/by-hand.md#recovery, followed on machines that init and join have set up."""
 
 import re
 import shutil
@@ -40,7 +40,7 @@ def follow(block, **machines):
 
 
 def add_and_check(member, empty):
-    [block] = blocks(section("docs/guide/members.md", "## Add a node"), "console")
+    [block] = blocks(section("docs/guide/members.md#add-or-move-a-member", "## Add a node"), "console")
     follow(block.replace("db-1", "nodeA").replace("db-4", "nodeC"), nodeA=member, nodeC=empty)
     assert empty.ok("get", "greeting")["value"] == "hello"
     roles = {each["name"]: each["role"] for each in empty.ok("member", "list")["members"]}

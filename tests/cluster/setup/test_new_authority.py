@@ -1,4 +1,5 @@
-"""certificate rotate, on machines without systemd. docs/internals/rotation.md says what must hold."""
+"""certificate rotate, on machines without systemd. docs/internals/interfaces.md#rotation-of-the-ca says
+what must hold."""
 
 import hashlib
 import hmac

@@ -33,7 +33,10 @@ class Guide:
         self.member.ok("backup", directory / "raftkv.backup")
         self.member.ok("put", "app/colour", "real")
         shutil.copytree(self.member.etc / "authority", directory / "authority")
-        lines = [line.replace("/srv", str(directory)) for line, _ in examples("docs/guide/rehearsal.md")]
+        lines = [
+            line.replace("/srv", str(directory))
+            for line, _ in examples("docs/guide/backups.md#rehearse-a-restore")
+        ]
         self.restore, self.read, self.leave = (line.split()[1:] for line in lines)
 
     def begin(self, machine, *options):

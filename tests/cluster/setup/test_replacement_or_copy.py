@@ -128,7 +128,9 @@ def test_replace_overrules_a_member_that_hangs(network, directory):
 
 def test_the_guides_staging_copy_replaces_nothing_and_can_be_refreshed(network, directory):
     [original], staging, shop = form_cluster(network, 1), network.add(), network.add(with_bus=False)
-    lines = [line.replace("/srv", str(directory)) for line, _ in examples("docs/guide/staging.md")]
+    lines = [
+        line.replace("/srv", str(directory)) for line, _ in examples("docs/guide/backups.md#a-staging-copy")
+    ]
     create, invite, refresh = (line.split()[1:] for line in lines)
     shutil.rmtree(staging.etc)  # staging's own settings would differ from the backup's
     add_user(network, original, "shop")

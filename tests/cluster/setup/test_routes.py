@@ -272,9 +272,11 @@ def test_a_variable_that_selects_another_target_is_refused(machines, command, li
 # The guides, as root on a machine from join
 
 
-@pytest.mark.parametrize("page", ["keys", "leases", "locks", "transactions", "watches"])
+@pytest.mark.parametrize(
+    "page", ["keys.md#basics", "keys.md#leases", "locks.md", "keys.md#transactions", "keys.md#watches"]
+)
 def test_the_examples_of_a_guide_give_what_it_shows(machines, page):
-    for command, shown in examples(f"docs/guide/{page}.md"):
+    for command, shown in examples(f"docs/guide/{page}"):
         assert list(map(form, shell(machines["joined"], command))) == list(map(form, shown)), command
 
 
@@ -290,7 +292,7 @@ def test_the_crontab_line_runs_the_job(machines, place):
 
 
 def test_the_guides_watch_runs_its_command(machines):
-    [line] = blocks(section("docs/guide/watches.md", "## Run a command for each change"), "sh")
+    [line] = blocks(section("docs/guide/keys.md#watches", "## Run a command for each change"), "sh")
     machine = machines["joined"]
     with start(machine, "watch", *shlex.split(line)[1:]) as watch:
         wait_until("it has run", lambda: machine.ok("put", "rooms/hall", "cold") and watch.said())
@@ -299,7 +301,7 @@ def test_the_guides_watch_runs_its_command(machines):
 
 
 def test_the_guides_line_waits_until_the_cluster_serves(network):
-    [line] = blocks(section("docs/guide/keys.md", "## Wait for the cluster in a script"), "sh")
+    [line] = blocks(section("docs/guide/keys.md#basics", "## Wait for the cluster in a script"), "sh")
     members = first, _ = form_cluster(network, 2)
     first.ok("put", "app/state", "served")
     places = [*members, add_user(network, first, "alice")]
@@ -319,11 +321,13 @@ def test_the_guides_line_waits_until_the_cluster_serves(network):
 
 
 def test_the_guide_on_backups_works(machines):
-    machine, guide = machines["joined"], "docs/guide/backups.md"
+    machine, guide = machines["joined"], "docs/guide/backups.md#take-backups"
     [backups] = blocks(section(guide, "## Take and check a backup"))
     for command in backups.replace("/srv/", "srv-").splitlines():
         shell(machine, command)
-    _, *words, _ = blocks(section("docs/guide/archive.md", "## Archive on another machine"))[0].split()
+    _, *words, _ = blocks(
+        section("docs/guide/backups.md#continuous-archive", "## Archive on another machine")
+    )[0].split()
     archive = machine.directory / "archive"
     with start(machine, "archiver", *words, archive):
         wait_until("there is a base", lambda: list(archive.glob("[!.]*.base")))
@@ -351,7 +355,7 @@ def test_the_documented_revocation_of_a_node_reaches_every_member(network):
         write(first.directory / f"{member.name}.pid", member.nodes[member.name].pid)
         (first.directory / member.name).symlink_to(member.etc)
     remote = 'set -e; scp() { cp "$1" "${2/:?etc?raftkv}"; }; ssh() { kill -HUP "$(cat "$1.pid")"; }; '
-    [block] = blocks(section("docs/reference/revocation.md", "## When a CRL is needed"), "console")
+    [block] = blocks(section("docs/guide/certificates.md#revocation", "## When a CRL is needed"), "console")
     for _, command, _ in commands(block):
         shell(first, remote + command)
     for endpoint in ONE, TWO, THREE:

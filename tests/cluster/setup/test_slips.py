@@ -218,9 +218,12 @@ def test_a_cluster_that_has_moved_to_another_subnet_is_pointed_to_join(network):
         machine.ip("address flush dev eth0", f"address add 198.51.100.1{machine.name[-1]}/24 dev eth0")
         machine.launch(machine.name)
     hint = machines[1].ctl("health", "--output=table", "--timeout=1").stderr
-    assert "Join=; see guide/members.md" in hint
+    assert "Join=; see guide/members.md#add-or-move-a-member" in hint
 
-    [lines] = blocks(section("docs/guide/members.md", "### When all machines get new addresses"), "ini")
+    [lines] = blocks(
+        section("docs/guide/members.md#add-or-move-a-member", "### When all machines get new addresses"),
+        "ini",
+    )
     for machine in machines:
         with (machine.etc / f"{machine.name}.conf").open("a") as file:
             file.write(lines)

@@ -75,7 +75,9 @@ def test_the_recipe_for_ext4_keeps_the_ballast_from_roots_reserve(make_node):
         for size in "1M", "4K", "4K":
             shell(f'dd if=/dev/zero bs={size} >> "$0/filler"; sync -f "$0"')
 
-    advice = section("docs/reference/disk-space.md", "## When other programs fill the disk")
+    advice = section(
+        "docs/guide/disk-space.md#full-disks-and-the-quota", "## When other programs fill the disk"
+    )
     [recipe] = re.findall("`(tune2fs .*?)`", advice)
     node = make_node(bootstrap=True, settings=["ReserveBytes=32M"])
     with own_disk(node) as disk:

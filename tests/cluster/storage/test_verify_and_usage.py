@@ -96,8 +96,11 @@ def test_many_prefixes_are_read_in_slices_and_a_range_delete_raises_no_alarm(clu
 
 
 def test_the_commands_of_the_guides_work(cluster):
-    for page, title in [("verify", "Compare the members"), ("disk-space", "Find what takes the space")]:
-        for _, command, _ in commands(blocks(section(f"docs/guide/{page}.md", f"## {title}"), "console")[0]):
+    for page, title in [
+        ("disk-space.md#verify-the-data", "Compare the members"),
+        ("disk-space.md#disk-space", "Find what takes the space"),
+    ]:
+        for _, command, _ in commands(blocks(section(f"docs/guide/{page}", f"## {title}"), "console")[0]):
             assert ctl(cluster.nodes[0], *command.split()[1:]).returncode == 0
 
 

@@ -22,7 +22,7 @@ def shell(machine, script, programs):
 def test_a_cluster_with_certificates_by_hand_gets_renewal_and_invitations(unpack_recording, network):
     recording = unpack_recording("by-hand", WITHOUT_INVITATIONS)
     first, second = recording.add_machine(network), recording.add_machine(network)
-    guide = section("docs/reference/manual-certificates.md", "## Add renewal and invitations")
+    guide = section("docs/reference/by-hand.md#certificates", "## Add renewal and invitations")
     _, on_each_node, for_users = blocks(guide, "sh")
     shell(first, on_each_node, RAFTKVCTL.parent)
     first.launch("db1")

@@ -1,5 +1,5 @@
-"""The long-lived objects that docs/reference/outages.md is about. Each is judged by its effect, never by
-what it reports about itself."""
+"""The long-lived objects that docs/guide/troubleshooting.md#after-an-outage is about. Each is judged by
+its effect, never by what it reports about itself."""
 
 import re
 import sys

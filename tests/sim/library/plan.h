@@ -11,11 +11,12 @@ enum { FAULTS_START = WORLD_START + 20 * SECOND, FAULTS_END = FAULTS_START + 2 *
 enum story {
     STORY_FAILURES,    /* members fail abruptly, but one always works */
     STORY_SLOW_MEMBER, /* members also grow slow or drop large packets, but one is always prompt */
-    STORY_POOR_LINE,   /* the client is behind a line of guide/two-sites.md, with the TTL for it */
-    STORY_FULL_LINE,   /* the client's line grows too slow for its renewals to be in time */
-    STORY_TRANSFERS,   /* large values hold up the connection for longer than the TTL */
-    STORY_BACKLOG,     /* so do events that the program handles slowly */
-    STORY_STORM,       /* any faults, at any time */
+    STORY_POOR_LINE, /* the client is behind a line of guide/planning.md#two-sites, with the TTL for
+                        it */
+    STORY_FULL_LINE, /* the client's line grows too slow for its renewals to be in time */
+    STORY_TRANSFERS, /* large values hold up the connection for longer than the TTL */
+    STORY_BACKLOG,   /* so do events that the program handles slowly */
+    STORY_STORM,     /* any faults, at any time */
     STORIES,
 };
 

@@ -10,8 +10,10 @@ from pathlib import Path
 
 SOURCES = ["src", "proto", "tests", "bench", "dbus", "debian", "systemd", "scripts", "man", "python"]
 PRINTED_BY_RELEASES = """
-    guide/certificates.md guide/disk-space.md guide/recovery.md guide/verify.md reference/damage.md
-    reference/hazards.md reference/manual-certificates.md
+    guide/certificates.md guide/disk-space.md guide/keys.md guide/lost-majority.md guide/members.md
+    guide/recovery.md guide/replace-ca.md guide/restore.md guide/running.md guide/upgrades.md guide/verify.md
+    reference/compatibility.md reference/damage.md reference/hazards.md reference/manual-certificates.md
+    reference/packages.md
 """.split()
 
 
@@ -59,10 +61,13 @@ def check_printed_pages(repository, paths):
     named = set(PRINTED_BY_RELEASES)
     for path in paths:
         text = path.read_text(errors="replace")
-        named.update(re.findall(r"\b(?:guide|reference|internals)/[\w-]+\.md", text))
-    for page in sorted(named):
-        if not (repository / "docs" / page).exists():
-            yield f"a program or a source file names docs/{page}, which does not exist"
+        if path.name == "changelog":
+            text = text.partition("\n -- ")[0]  # earlier entries name the pages of their releases
+        named.update(re.findall(r"(?<![a-z])(?:guide|reference|internals)/[\w-]+\.md(?:#[a-z0-9-]+)?", text))
+    for link in sorted(named):
+        page, _, anchor = f"docs/{link}".partition("#")
+        if not (repository / page).exists() or (anchor and anchor not in anchors(repository / page)):
+            yield f"a program or a source file names docs/{link}, which does not exist"
 
 
 def main():

@@ -8,7 +8,7 @@ import re
 import sys
 from pathlib import Path
 
-PAGE = "docs/internals/architecture.md"
+PAGE = "docs/internals/architecture.md#overview"
 ROW = re.compile(r"^\|[^|]*\| `(\w+)` \|[^|]*\|([\w, ]*)\|$", re.MULTILINE)
 
 

@@ -75,7 +75,7 @@ class Scripts(unittest.TestCase):
             self.assertEqual(result.returncode, status, version)
 
     def test_a_refusal_gives_the_guides_way_to_a_running_node(self):
-        guide = (REPOSITORY / "docs/guide/other-systems.md").read_text()
+        guide = (REPOSITORY / "docs/guide/install.md").read_text()
         for component in "main", "universe":
             programs = {"apt-get": "", "dpkg-query": "", "apt-cache": OLD_PACKAGES}
             refusal = self.deps(programs, COMPONENT=component).stderr

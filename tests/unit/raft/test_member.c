@@ -1,4 +1,4 @@
-/* What drives libraft: each hazard of docs/internals/libraft.md that the driver, not the guard, keeps
+/* What drives libraft: each hazard of docs/internals/libraries.md that the driver, not the guard, keeps
  * away has a test with its number. */
 #include "tests/support/worlds/member_world.h"
 

@@ -1,6 +1,6 @@
 /*
  * What a start says to a damaged log that was cut, and to one whose cutting was interrupted: the
- * table in docs/reference/damage.md.
+ * table in docs/guide/disk-space.md#damaged-files.
  */
 #include "base/without_const.h"
 #include "tests/support/store/log_bytes.h"

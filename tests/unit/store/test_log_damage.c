@@ -1,5 +1,5 @@
 /*
- * What a start says to a damaged log: the table in docs/reference/damage.md. Either the
+ * What a start says to a damaged log: the table in docs/guide/disk-space.md#damaged-files. Either the
  * start is refused, with the file and what is wrong with it, or the very last flush is cut off and
  * reported with its place; nothing that was flushed before goes silently.
  */
