@@ -170,22 +170,6 @@ bool local_node_is_removed(const struct local_node *node) {
            store_text_get((const char *)text.data, "removed", word, sizeof word) == 0;
 }
 
-/* Reads proc_locks(5), because a test of the lock itself could make a starting node fail. */
-bool local_node_is_running(const struct local_node *node) {
-    _cleanup_free_ char *path = xasprintf("%s/lock", node->data_directory);
-    _cleanup_fclose_ FILE *locks = fopen("/proc/locks", "re");
-    char line[256], inode[32];
-    struct stat status;
-
-    if (!locks || stat(path, &status) < 0)
-        return false;
-    snprintf(inode, sizeof inode, ":%ju ", (uintmax_t)status.st_ino);
-    while (fgets(line, sizeof line, locks))
-        if (strstr(line, "FLOCK") && strstr(line, inode))
-            return true;
-    return false;
-}
-
 uint64_t local_node_cluster_id(const struct local_node *node) {
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     uint64_t cluster_id = 0;

@@ -55,8 +55,6 @@ uint64_t local_node_cluster_id(const struct local_node *node);
 /* Whether the node's data directory says that it was removed from its cluster. False if the caller
  * may not read that directory. */
 bool local_node_is_removed(const struct local_node *node);
-/* Whether a process holds the lock of its data directory. False if that cannot be told. */
-bool local_node_is_running(const struct local_node *node);
 /* The name (malloc'd) of a member that has data in the default place but no NAME.conf, or NULL. */
 char *local_node_without_file(void);
 

@@ -16,7 +16,7 @@
 #include "tls/certificates/serial.h"
 #include "tls/certificates/signer.h"
 
-enum { TIMEOUT_MS = 5000, BUS_PROBE_MS = 1000 };
+enum { TIMEOUT_MS = 5000, BUS_PATIENCE_MS = 1000 };
 
 /* Sends a request. On success, frees *response and replaces it with the new response. */
 static int call(struct local_cluster *cluster, Request *request, Response **response) {
@@ -74,7 +74,7 @@ static void connect_through(struct local_cluster *cluster, const struct local_no
     struct route *route = &cluster->route;
 
     disconnect(cluster);
-    if (bus_probe("system", node->name, BUS_PROBE_MS) == BUS_READY) {
+    if (bus_probe("system", node->name, BUS_PATIENCE_MS) == BUS_READY) {
         route->bus = "system";
         route->node = xstrdup(node->name);
     } else {

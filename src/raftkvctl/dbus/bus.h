@@ -18,6 +18,8 @@ struct transport *transport_bus_new(const char *address, const char *node, uint6
  * those of follow_over_tcp(). */
 int follow_over_bus(struct follow *follow, struct failure *failure);
 
+enum { BUS_PROBE_MS = 250 }; /* as long as a client waits before it dials a second endpoint */
+
 enum bus_presence { BUS_ABSENT, BUS_SILENT, BUS_LEADERLESS, BUS_READY };
 /* Finds out whether a node is on the bus, answers, and has a leader. This takes one call, which
  * needs no permission and involves no other member. */

@@ -1,9 +1,12 @@
 #include "raftkvctl/routing/former_member.h"
 
+#include <sys/param.h>
+
 #include "raftkvctl/routing/local_admin.h"
 #include "raftkvctl/transport/route.h"
 #include "config/local_nodes.h"
 #include "tls/user.h"
+#include "raftkvctl/dbus/bus.h"
 
 static bool acts_as_root_of_member(const struct route *route) {
     _cleanup_free_ char *directory = NULL;
@@ -14,29 +17,44 @@ static bool acts_as_root_of_member(const struct route *route) {
     return route->login.certify || local_admin_is_from_set_up(directory);
 }
 
-/* Asks the cluster, because a node that was down has not learned of its removal. A cluster that
- * does not answer would not serve the command either. */
+/* Whether the transport's node is in this cluster, and has a leader. */
+static bool reaches_cluster(struct transport *transport, uint64_t cluster_id) {
+    _cleanup_(response_free) Response *status = NULL;
+    struct failure ignored;
+
+    return transport_get_status(transport, false, &status, &ignored) == 0 && status->status->self &&
+           status->status->self->cluster_id == cluster_id && status->status->self->leader[0];
+}
+
+/* The first to answer may be the local node, so a second node is tried. Nothing waits for a leader,
+ * because that would delay every command in an outage. */
 static bool cluster_lacks(const struct invocation *invocation, const struct local_node *node) {
     Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
-    _cleanup_(response_free) Response *status = NULL, *members = NULL;
-    struct transport *transport = route_connect(invocation->route, TRANSPORT_PROBE_MS);
+    _cleanup_(response_free) Response *members = NULL;
+    struct transport *transport = route_connect(
+        invocation->route, MIN(invocation->arguments->timeout_ms, TRANSPORT_PROBE_MS));
+    const uint64_t cluster_id = local_node_cluster_id(node);
+    bool lacks = reaches_cluster(transport, cluster_id);
     struct failure ignored;
-    bool lacks = transport_get_status(transport, false, &status, &ignored) == 0 &&
-                 status->status->self &&
-                 status->status->self->cluster_id == local_node_cluster_id(node) &&
-                 transport_call_checked(transport, REQUEST_OF(MEMBERS, members, &body), &members,
-                                        &ignored) == 0;
 
+    if (!lacks) {
+        transport_tcp_leave(transport);
+        lacks = reaches_cluster(transport, cluster_id);
+    }
+    lacks = lacks && transport_call_checked(transport, REQUEST_OF(MEMBERS, members, &body),
+                                            &members, &ignored) == 0;
     transport_free(transport);
     for (size_t i = 0; lacks && i < members->members->n_members; i++)
         lacks = strcmp(members->members->members[i]->name, node->name) != 0;
     return lacks;
 }
 
+/* A node that was down, cut off or revoked has not learned of its removal, and has no leader. */
 static bool is_removed(const struct invocation *invocation, const struct local_node *node) {
     if (local_node_is_removed(node))
         return true;
-    return local_node_cluster_id(node) != 0 && !local_node_is_running(node) &&
+    return local_node_cluster_id(node) != 0 &&
+           bus_probe("system", node->name, BUS_PROBE_MS) != BUS_READY &&
            cluster_lacks(invocation, node);
 }
 

@@ -87,7 +87,10 @@ static void certify(const struct login *login, struct raftkv_client *client) {
 }
 
 bool local_admin_is_available(void) {
-    return geteuid() == 0 && authority_is_shared(CONFIG_AUTHORITY_DIRECTORY);
+    struct failure ignored; /* the command's connection reports it */
+
+    return geteuid() == 0 && authority_is_shared(CONFIG_AUTHORITY_DIRECTORY) &&
+           openssl_check_usable(&ignored) == 0;
 }
 
 static bool is_in_home(const char *directory) {
@@ -138,7 +141,7 @@ const char *local_admin_find_defect(const char *directory) {
     bool is_replaced;
 
     if (!directory || !is_in_home(directory) || !local_admin_is_available() ||
-        openssl_check_usable(&ignored) != 0 || certificate_load(directory, &own, &ignored) != 0)
+        certificate_load(directory, &own, &ignored) != 0)
         return NULL;
     certificate_summarize(own, &summary);
     if (strcmp(summary.identity.name, ADMINISTRATOR) != 0 ||

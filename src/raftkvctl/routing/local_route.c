@@ -22,10 +22,7 @@
 
 #define BUS "system"
 
-enum {
-    BUS_PROBE_MS = 250,     /* as long as a client waits before it dials a second endpoint */
-    MEMBER_PROBE_MS = 5000, /* long, so that a slow member is not taken for a foreign server */
-};
+enum { MEMBER_PROBE_MS = 5000 }; /* long, so that a slow member is not taken for a foreign server */
 
 static void replace(char **field, char *value) {
     free(*field);

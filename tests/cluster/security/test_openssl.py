@@ -1,8 +1,12 @@
 """The library and the programs where OpenSSL is unusable, or is about to be shut down."""
 
+from itertools import product
+
 import pytest
 
 from lib.cluster import BUILD, RAFTKVCTL, RAFTKVD, run
+from lib.machines import add_user, form_cluster
+from lib.small_disks import needs_mounts
 
 USER = BUILD / "tests/lib/programs/library-user"
 ETCD = BUILD / "src/etcd_command/raftkv-etcd"
@@ -47,6 +51,25 @@ def test_whatever_needs_tls_names_an_unusable_configuration(node, secured, direc
             (RAFTKVD, "--check-config", f"--config={node.configuration}", node.name),
         ):
             assert_blames_openssl(*command, variables=variables)
+
+
+@needs_mounts
+def test_root_of_a_member_and_an_invited_user_get_that_message_too(network, directory):
+    """Their commands also examine, renew or sign certificates before they connect."""
+    [member] = form_cluster(network, 1)
+    user = add_user(network, member, "alice")
+    commands = (
+        "get key",
+        "status",
+        "whoami",
+        "lock job -- true",
+        "watch key",
+        "certificate renew",
+        "leave --yes",
+    )
+    for machine, text, command in product((member, user), WITHOUT_ALGORITHMS.values(), commands):
+        result = machine.ctl(*command.split(), **configured(directory, text))
+        assert result.returncode > 0 and "OpenSSL" in result.stderr, (command, text, result.stderr)
 
 
 @pytest.mark.parametrize("kind", WITHOUT_ALGORITHMS)

@@ -196,6 +196,18 @@ def test_root_of_a_removed_member_administers_nothing_until_it_joins_again(netwo
     third.ok("user", "list")
 
 
+def test_root_of_a_member_that_has_missed_its_removal_administers_nothing(network):
+    first, _, third = form_cluster(network, 3)
+    first.ok("transfer-leadership", first.name)
+    first.ok("certificate", "revoke", "node", third.name)
+    first.ok("member", "remove", third.name)
+    on_bus = "--bus=system", f"--node={third.name}"
+    wait_until("it has no leader", lambda: third.ctl(*on_bus, "verify-leader", "--timeout=1").returncode)
+    for route in [], ["--endpoints=192.0.2.11:4711"]:
+        for words in ["user", "list"], ["get", "key"], ["invite", "--user=mallory"]:
+            assert "was removed" in refusal(third.ctl(*route, *words), DENIED)
+
+
 def test_an_unused_invitation_gives_no_rights(network):
     [member] = form_cluster(network, 1)
     laptop = add_user(network, member, "alice")
