@@ -3,6 +3,15 @@
  * their leader at about the same time. They agree on a candidate, instead of each waiting for a
  * random time.
  *
+ * 1. A voter gives up on its leader when the leader's links have closed, or when the leader has
+ *    been silent for the election timeout (hazard L40). It first allows a short grace period, in
+ *    which a live leader can reconnect. No grace period is needed if the leader has restarted,
+ *    which its hello shows, or if it asks for a pre-vote, as leaders do when they step down.
+ * 2. A voter that has given up on its leader requests pre-votes. Members that still hear from the
+ *    leader refuse, so one broken link causes no election.
+ * 3. To avoid a split vote, each voter grants pre-votes only to the best candidate so far.
+ * 4. If no candidate wins, ordinary elections take over.
+ *
  * This only changes when pre-votes are requested and which are granted, so it cannot affect safety.
  */
 #include "raft/member_internal.h"
@@ -89,6 +98,13 @@ void member_note_restart(struct member *member, uint64_t id) {
  * message proves that the leader is alive, but does not reveal its term, so it has no other effect.
  * It counts only while the outgoing link to the leader is up. After the leader's process has died,
  * its kernel still sends the buffered data, but closes that link.
+ *
+ * The follower also reports to the leader that it is alive. The leader does not count these reports
+ * as confirming an entry, a read or a lease renewal.
+ *
+ * This has two costs. While a long message is still arriving, the follower cannot notice that it is
+ * falling behind. And a leader that hangs is not replaced until its kernel has sent all buffered
+ * data.
  */
 void member_receive_part(struct member *member, uint64_t from) {
     if (libraft_followed_leader(&member->raft) != from || member->expelled || member->failed ||

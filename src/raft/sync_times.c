@@ -15,6 +15,12 @@
  *    disk is slow from the start.
  *
  * No write counts in two comparisons, so neither one stall nor noise can win many in a row.
+ *
+ * A handover because of a stall also starts a pause. During a pause, the leader never hands over to
+ * a disk that is merely faster, and always may because of another impairment, such as a full disk.
+ * A stall allows a handover at once during a first pause. During a longer pause, the stall must
+ * last STALL_FACTOR times as long as the longest stall that has extended the pause, or
+ * HANG_ELECTION_TIMEOUTS if that is shorter.
  */
 #include <limits.h>
 #include <sys/param.h>

@@ -7,9 +7,16 @@
  * 2. A leader transfers leadership to a voter whose impairments are milder than its own. A slow
  *    disk is a reason only if the other voter's disk is twice as fast. If leading is what makes
  *    disks slow, the pause of sync_times.c keeps leadership from moving in a circle.
- * 3. If its stalled disk prevents the transfer, it steps down, and the others elect a leader.
+ * 3. If its stalled disk prevents the transfer, it steps down, and the others elect a leader. That
+ *    happens during a membership change: leadership cannot be transferred while the change is
+ *    uncommitted, and the change cannot commit before it is on the leader's disk (hazard L34).
  * 4. A follower with an impairment starts elections later than the others. It does not abstain,
- *    because it may be the only voter with all entries.
+ *    because it may be the only voter with all entries. A full disk alone delays no election.
+ *
+ * When the leader's disk stalls, another leader helps only if a majority of the voters has faster
+ * disks. So each voter reports its disk delay: how long its own disk would make clients wait.
+ * Waiting for a stalled disk can be quicker than a transfer, so if all disks are slow, the leader
+ * may wait out a stall of about two election timeouts.
  *
  * Leadership=avoid is the mildest impairment. Such a member works well, so it is in no hurry to
  * hand over, and runs for election as soon as a candidate turns out to lack entries.

@@ -1,4 +1,29 @@
-/* link_check: the pings and probes by which liveness.h finds out that an outgoing link is dead. */
+/*
+ * link_check: the pings and probes by which liveness.h finds out that an outgoing link is dead.
+ *
+ * A dead link is dialled again about 4 s after the last receipt. A link from a member is closed
+ * when it has been silent for PING_OVERDUE_MS, and a dial to that member is rejected or reaches no
+ * machine. Once the links to and from the member are closed, a later incarnation of the member is
+ * admitted, at any address. When a new incarnation is admitted, the link to the earlier one is
+ * replaced at once.
+ *
+ * A probe times out after HELLO_TIMEOUT_MS. If the member stays silent, the sender also probes it
+ * without a timeout. This long probe matters in three cases:
+ *
+ * - A proxy that is still trying to reach a machine looks like a paused member. So a member that
+ *   has moved away from such a proxy is refused until the proxy gives up and closes the long
+ *   probe's connection.
+ * - A paused member's machine ignores new connections once its listen backlog is full. So while the
+ *   long probe's connection is open, a dial that reaches no machine closes no link.
+ * - A name that does not resolve in time says nothing about the member. The long probe then goes to
+ *   the IP address at which the member was last reached. If nothing reacts there, TCP gives up
+ *   after about two minutes.
+ *
+ * A long probe that is waiting is never replaced by a new one. Through a proxy, a new connection
+ * fails in the same way whether the machine is lost or its listen backlog is full. A new probe
+ * would thus take a paused member for lost, and a copy of that member would be admitted. Only the
+ * proxy can notice that the machine has gone from an open connection.
+ */
 #pragma once
 
 #include "net/peer/dial.h"

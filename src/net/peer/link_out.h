@@ -1,5 +1,10 @@
-/* link_out: the link on which this node sends to one other member: dialled, dialled again with
- * backoff and jitter when it breaks, and the queue of what waits to be sent. */
+/*
+ * link_out: the link on which this node sends to one other member: dialled, dialled again with
+ * backoff and jitter when it breaks, and the queue of what waits to be sent.
+ *
+ * While the peer's kernel acknowledges nothing, new connections are tried beside the link. The link
+ * to a busy or paused node is not replaced, because that node's kernel still acknowledges.
+ */
 #pragma once
 
 #include <sys/queue.h>

@@ -13,6 +13,14 @@
  * A node that lists only itself has no one to ask whether it has merely lost its disk. It waits
  * before step 3, because the members of its former cluster would dial it (second_cluster.c).
  * Bootstrap=yes is such a list.
+ *
+ * A node takes no part in the agreement if a listed node has a different InitialCluster=, or if the
+ * nodes' client addresses conflict. Once a majority has answered, it waits for the rest for three
+ * election timeouts, and at least 1.5 s.
+ *
+ * A new InitialClusterToken= lets empty nodes form a new cluster where an old one has run. A
+ * cluster's token is the value that the setting had when the cluster was created. A member's own
+ * setting may have changed since, so members learn the token from each other's hellos.
  */
 #include <errno.h>
 #include <inttypes.h>

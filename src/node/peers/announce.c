@@ -4,6 +4,9 @@
  * leader asks them whether it still is a member; a node with an empty directory asks those of Join=
  * to be added. Each goes from one to the next until one is the leader, and again until it is done.
  * The leader believes nothing of it unchecked (announce_replies.c).
+ *
+ * A host name in Join= may resolve to all machines. The node tries that name's addresses, starting
+ * at a random one. It skips its own address, and nodes that know no leader.
  */
 #include <stdio.h>
 #include <string.h>

@@ -11,6 +11,11 @@
  *
  * That next announcement must come within 5 s of the barrier, and without a restart in between. So
  * the node keeps asking one leader for 5 s before it tries other addresses.
+ *
+ * Before a node joins or moves, the leader checks the node's identity, and can make no other
+ * membership change meanwhile. So that an unreachable node does not block those changes, the leader
+ * backs off after failed checks. If two nodes at different addresses ask to join under the same
+ * name, the leader keeps the first request for as long as that is pending.
  */
 #include <stdio.h>
 #include <string.h>

@@ -4,6 +4,9 @@
  * member that advertises a new address and does not answer at the configured one, it redirects its
  * link to that member. Ordinary address changes then update the configuration (announce.c).
  *
+ * A failure to reach the configured address does not prove a move: its host name may not resolve at
+ * the moment, and the listed address may be a second name for the same machine.
+ *
  * Such a group may also be a clone of a cluster that it cannot reach at the moment. Once the
  * clone's configuration is updated, its members stop probing for their originals (copies.c). So
  * when a member that has moved itself redirects a link, it also abandons the addresses of all other

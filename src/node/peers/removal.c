@@ -2,6 +2,10 @@
  * removal: a member that has learned that the cluster removed it, from a removal notice
  * (src/raft/removing.c) or because it asked (announce.c), remembers that durably. Started again it
  * waits to be added, and takes no further notice of its removal.
+ *
+ * A removed node can be added back with its data, and a late notice of the old removal must not
+ * stop it a second time. So the restarted node ignores removal notices until it has seen a
+ * configuration that is newer than its removal.
  */
 #include "node/peers/peers.h"
 

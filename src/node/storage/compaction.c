@@ -3,6 +3,10 @@
  * flushed to what is applied, that point is marked in the log, raft is told, and log files before
  * it go, but for the trailing entries that a follower may still want, and those behind a snapshot
  * that is on its way. No data is copied, and writes go on.
+ *
+ * A follower that receives a snapshot will next need the entries after it, so the leader keeps them
+ * until the follower has caught up. It discards them earlier only if they grow larger than the
+ * state plus TrailingBytes=, if the disk lacks space, or if the follower stops responding.
  */
 #include <errno.h>
 #include <string.h>

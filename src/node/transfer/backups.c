@@ -4,6 +4,10 @@
  * chunk given last is kept, for a client whose connection broke; nothing is made before it is asked
  * for. A client that asks no more, or too slowly, is given up, because what changes meanwhile is
  * kept aside for it.
+ *
+ * So that a backup includes all acknowledged writes, raftkvctl first waits until this node has
+ * applied the cluster's current revision. The client does the waiting because that works with nodes
+ * of every version.
  */
 #include <errno.h>
 #include <stdio.h>
