@@ -1,7 +1,7 @@
 /*
  * daemon: the executable raftkvd. It starts, reloads and stops one node, using its subfolders
  * host, systemd and ports. It decides nothing about requests, raft or storage. May use all
- * folders but client and library.
+ * folders but raftkvctl and library.
  */
 #pragma once
 

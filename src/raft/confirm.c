@@ -14,6 +14,9 @@
  * When a member requests a read index, the request carries that member's term. This counts as the
  * member's confirmation, but only for the member's own reads, which arrived before it sent the
  * request. If that member and the leader form a majority, no round is needed.
+ *
+ * The rounds use raftkv's own messages, because libraft does not report which heartbeat a reply
+ * belongs to.
  */
 #include "raft/member_internal.h"
 

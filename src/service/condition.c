@@ -1,4 +1,27 @@
-/* The table of what each obstacle refuses. docs/guide/troubleshooting.md lists every reason. */
+/*
+ * The table of what each obstacle refuses. docs/guide/troubleshooting.md lists every reason.
+ *
+ * With EtcdLifecycle=yes, the etcd port stays silent until the node has caught up; see "Readiness"
+ * in raftkv-etcd(8). A node has caught up once it has applied the entries that its leader had at
+ * their first contact. condition_port_mode() moves the port between four modes:
+ *
+ *  opened with EtcdLifecycle=yes           opened without it
+ *         |                                       |
+ *         v         can serve, or is stranded     v
+ *       SILENT ------------------------------> SERVING <--+
+ *         |                                     ^ |       | gRPC is
+ *         | gRPC is refused                     | |       | allowed
+ *         v         can serve, or is stranded   | | gRPC is refused
+ *       NO_HTTP --------------------------------+ v       |
+ *                                              NO_GRPC ---+
+ *
+ * - SILENT: connections wait in the kernel's queue. Scripts that wait for the port go on, and gRPC
+ *   clients use endpoints that complete the handshake.
+ * - NO_HTTP: the connections of etcd's clients are closed, so that they do not wait in vain.
+ *   raftkvctl gets answers, if it shares the port.
+ * - SERVING: all connections are served.
+ * - NO_GRPC: connections with HTTP/2 are closed.
+ */
 #include "service/condition.h"
 
 #include "base/host.h"

@@ -3,6 +3,11 @@
  * the unit's text and the etcd port all ask here, so they cannot disagree. The condition is derived
  * from other facts (core/current_condition.c), and is neither stored nor sent to other nodes.
  * docs/internals/architecture.md#conditions has a picture.
+ *
+ * To add an obstacle, put it into enum obstacle, which is ordered by priority. Derive it in
+ * core/current_condition.c, and give it a row in the table in condition.c. Record what a node with
+ * this obstacle serves in tests/unit/service/test_service_condition.c, and add its message to
+ * docs/guide/troubleshooting.md.
  */
 #pragma once
 

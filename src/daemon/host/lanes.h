@@ -4,6 +4,9 @@
  * during the flush before it. The thread of a reader lane starts when it is first needed.
  *
  * All functions are called on the loop thread.
+ *
+ * Lanes do not use libuv's thread pool, because that pool moves jobs between threads, and makes
+ * them share one lock.
  */
 #pragma once
 

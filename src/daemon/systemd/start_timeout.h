@@ -3,6 +3,9 @@
  * (TimeoutStartSec=). Recovery occupies the loop's thread, so another thread watches it, and asks
  * for more time (EXTEND_TIMEOUT_USEC= of sd_notify(3)) as long as that one gets on: while it uses
  * the processor. A start that hangs is ended at the timeout.
+ *
+ * CPU time serves as the sign of progress, because the loading code has no single place at which it
+ * could report any.
  */
 #pragma once
 

@@ -3,6 +3,9 @@
  * a place in a table, with a token to ask for it, from its beginning until some minutes after its
  * end. It outlives its caller: what was begun goes on anyway, and somebody may want to know how it
  * ended.
+ *
+ * Only an operation that still waits for a leader ends when its caller disconnects. If a member has
+ * forwarded an operation, both that member and the leader list it.
  */
 #include <stdio.h>
 #include <string.h>
