@@ -5,6 +5,17 @@
  * Entries that are applied during a step fill the next table. The allowed size of that table grows
  * as the step proceeds, so a slow disk delays every write a little instead of stopping all of them
  * for a whole step.
+ *
+ * The active table is flushed:
+ *
+ * - when it is full. It holds half of StateCacheBytes=, but at most 32 MiB; space_for_table()
+ *   adjusts that to the free disk space;
+ * - when writes have paused for QUIET_MS, or its first write is AGE_MS old;
+ * - when skipping its tombstones has cost scans more work than a flush would;
+ * - before the log is compacted, and when the node stops.
+ *
+ * Even the smallest flush writes several files, which is too costly for every write of a slow
+ * trickle. So small flushes are put off, unless they would free disk space.
  */
 #include <errno.h>
 #include <sys/param.h>

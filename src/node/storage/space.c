@@ -1,11 +1,18 @@
 /*
- * space: watches the room on the node's disk. While there is less than the reserve, or something
- * could not be written for want of space, the member is told that there is none, and the alarm says
- * so; both end by themselves. What could not be written is tried again where it failed.
+ * space: watches the free space on the node's disk. While there is less than the reserve, or a
+ * write has failed for lack of space, the member reports a full disk and the alarm no-space is
+ * raised; both end by themselves. A failed write is retried where it failed. On a nearly full disk,
+ * the node also flushes its tables at a smaller size, and keeps less of its log.
  *
- * Other programs may fill the disk to the last block. So while there is room a file is kept of
- * which writes that find none give up parts (store/fs/ballast.h); a quarter stays for the next
- * start.
+ * Other programs may fill the disk to the last block, so the node keeps a ballast
+ * (store/fs/ballast.h). Its basic size is enough for new log files and one merge step. It grows
+ * with the key files, so that the node can merge all of them, and includes room for the largest
+ * flush. That room covers the tombstones of the largest lease, or several tables on a disk with
+ * space to spare.
+ *
+ * Ordinary writes cannot take the last quarter of the basic size, which the next start needs. An
+ * incoming snapshot may take half of that quarter, because the new state may be smaller than the
+ * old.
  */
 #include "store/fs/space.h"
 

@@ -4,7 +4,8 @@
  * The store names files by their paths. If a node has started without its disk, and the disk is
  * mounted later, those paths lead to other data, which the node would overwrite. So the process
  * ends instead, and after its restart opens the data that is there. The process continues if the
- * directory was only deleted, because the node may hold the last copy of the data.
+ * directory was only deleted, because the node may hold the last copy of the data. The check runs
+ * before a file is opened, replaced or removed, and once a second.
  *
  * The guard belongs to the process. Call guard_end() only while no lane runs.
  */

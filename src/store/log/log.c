@@ -290,7 +290,7 @@ int log_write_floor(struct log_store *log, uint32_t file, uint32_t first_file) {
 /*
  * A flush into a hole has to write where the new blocks are, too, which takes as long again. So
  * zeros are written ahead of small flushes, and only one of many finds new blocks. When that fails,
- * the hole stays.
+ * the hole stays. After a crash, a hole and written zeros read the same.
  */
 static void fill_ahead(struct log_store *log) {
     enum { BLOCK = 4096, PARTS = 32 };

@@ -1,13 +1,13 @@
 /*
  * store: what a node keeps on disk, in Berkeley DB: the raft log (a log-only environment), the
- * state (a transactional environment), and the little file that says whose directory it is.
- * Synchronous functions; no threads, no event loop, no notion of raft's rules or of what keys mean.
- * May use base, proto and Berkeley DB.
+ * state (sorted files, see lsm/), and the little file that says whose directory it is. Synchronous
+ * functions; no threads, no event loop, no notion of raft's rules or of what keys mean. May use
+ * base, proto and Berkeley DB.
  *
  * log: the raft log, term and vote. All functions run on the log lane, one at a time
  * (log_store_open before there are lanes). After an error with which the node has to stop, all
- * further writing fails with that error. The format on disk and the rules of the scan at start are
- * in docs/internals/disk-format.md and docs/guide/disk-space.md#damaged-files.
+ * further writing fails with that error. docs/internals/disk-format.md#the-raft-log has the format
+ * on disk, and log_open.c the checks at the start.
  */
 #pragma once
 

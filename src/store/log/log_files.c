@@ -223,7 +223,8 @@ int log_file_prepare(const char *directory, uint32_t file, uint32_t size) {
     return store_sync_directory(directory);
 }
 
-/* The kernel caches each write as one folio, and every later flush into it dirties all of that. */
+/* The kernel caches each write as one folio, and every later flush into it dirties all of that.
+ * With large folios, /proc/PID/io counts about 4 KiB more for each sync than ext4 really writes. */
 int log_file_fill(const char *directory, struct position from, uint32_t size) {
     static const uint8_t zeros[8192];
     _cleanup_close_ int fd = open_file(directory, from.file, O_RDWR);

@@ -1,4 +1,24 @@
-/* Opening the log: which files there are, the scan, where the log ends, and what is done there. */
+/*
+ * Opens the log. A starting node must distinguish damage from a write that a crash has torn. It
+ * takes five steps, and writes to the log's files only in the last:
+ *
+ * 1. List the log files. No file may be missing or too short, and no zeroed file may come before a
+ *    written one.
+ * 2. Read all records, and check each one's checksum and member id (log_scan.c). There must be no
+ *    gap in the records' sequence numbers, or in the indexes of their entries. The restatement at
+ *    the start of each file must match the records before it. The incarnation must not decrease
+ *    from one record to the next. Berkeley DB must report the same last record as this scan.
+ * 3. If the scan has stopped at a broken record, search the raw bytes after it for intact records.
+ *    If the field `durable` of a later record shows that the broken one had been synced, the log is
+ *    damaged. Otherwise the broken record is a torn write.
+ * 4. Compare the log with the node's other files. The log must reach as far as `log/floor` and
+ *    `log/synced` say, and no record may come from a later start than the file `identity` knows.
+ *    The log and its mark must also fit the state
+ *    (docs/internals/storage.md#what-always-holds-on-the-disk). If the state comes from a snapshot
+ *    whose last entry is not in the log, the log must be reset, so that it continues after that
+ *    entry.
+ * 5. Replace the last file with a synced copy of its intact records, in case a sync has failed.
+ */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* The scan at start. The rules are in docs/internals/storage.md#failures. */
+/* Reads all records at the start. The head of log_open.c lists the checks. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>

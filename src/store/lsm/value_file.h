@@ -3,6 +3,13 @@
  * entry for each value, with its key, modify revision and size. The owners let garbage collection
  * find the values in use without reading the dead values. Functions return as those of
  * file/reader.h.
+ *
+ * Values below 768 bytes stay with their keys. Moving them here would cut the bytes written to disk
+ * by more than half. But the state would take more disk space, and listing keys that have been
+ * overwritten would read twice as many bytes.
+ *
+ * A page may also hold old values that a list does not need, so the pages of value files are kept
+ * small.
  */
 #pragma once
 

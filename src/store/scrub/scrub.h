@@ -1,7 +1,18 @@
 /*
- * scrub: finds the damaged and missing files of a running node. It reads the lists of expected
- * files from the disk, so it takes no lock and delays no other lane. It repairs nothing, and may
- * use the rest of store. docs/internals/storage.md#failures explains the design.
+ * scrub: finds the damaged and missing files of a running node. It checks about every second that
+ * all files exist, and reads them with O_DIRECT every ScrubSec=. Its findings survive a restart. It
+ * repairs nothing, and may use the rest of store. The files `runs`, `ballast` and `scrub` are
+ * dispensable, so damage to them raises no alarm, and the node writes them again.
+ *
+ * The scrub reads the lists of expected files from the disk, so it takes no lock and delays no
+ * other lane. From those lanes, it needs to know only how far the log is durable. The node always
+ * takes a file off its list before it removes the file. So after a failed check, the scrub reads
+ * the lists again, and reports damage only if the failure recurs.
+ *
+ * A read error may be temporary. Merges avoid the files that have had such errors, and use them
+ * again once all of them are readable. A file in which the node has found invalid contents is
+ * different: its checksums may be correct, so a successful read proves nothing. That file counts as
+ * damaged until the next pass over all files.
  */
 #pragma once
 

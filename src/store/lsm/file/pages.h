@@ -1,7 +1,8 @@
 /*
  * pages: stores the content of files in Berkeley DB. Each file is a queue database with one record
  * per page, written once and without transactions. Unlike a B-tree, a queue fills every page
- * whatever the size of the values, and finds a record without reading other pages.
+ * whatever the size of the values, finds a record without reading other pages, and needs no
+ * library call for each row.
  *
  * Each `struct pages` has a private environment. The lanes that only read share one environment, in
  * which no file is written, so they never have to write out a dirty page. Functions return 0 or a

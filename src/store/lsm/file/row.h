@@ -1,4 +1,10 @@
-/* row: the unit of tables and files, its order, and its encoding. */
+/*
+ * row: the unit of tables and files, its order, and its encoding.
+ *
+ * Each row records whether an older table or file has a row for the same key. A tombstone is needed
+ * only to hide such older rows, so if the deleted row has none, its tombstone can be dropped at
+ * once. A short-lived lock thus never reaches a key file.
+ */
 #pragma once
 
 #include "backup/format/state_record.h"

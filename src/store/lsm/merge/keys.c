@@ -1,7 +1,13 @@
-/* Merges runs. The newest runs are merged when they fill a tier, and all runs are merged when they
+/*
+ * Merges runs. The newest runs are merged when they fill a tier, and all runs are merged when they
  * hold too much garbage. A merge proceeds in key order, in steps, and drops each input file that it
  * has passed. So it needs little space, survives a restart, and lets flushes and merges of newer
- * runs go first. */
+ * runs go first.
+ *
+ * Tiers (size-tiered compaction) rewrite less data than levels. Their usual drawback is that the
+ * amount of garbage is unknown, but the state counts what each write replaces. A file whose range
+ * of keys overlaps no other input file joins the new run without being copied.
+ */
 #include <sys/param.h>
 
 #include "store/lsm/cursor.h"

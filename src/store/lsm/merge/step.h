@@ -2,6 +2,10 @@
  * step: one bounded change of a layout: a flush, or a part of a merge. It writes new files and
  * edits a private copy of the layout, so a failure leaves the state as it was. Functions return 0
  * or a negative errno.
+ *
+ * Garbage is collected only once it exceeds a share of the files' size: normally an eighth, a
+ * quarter while writes keep filling tables, and 1/32 on a nearly full disk. Files are written in
+ * small pieces, so a sync of the raft log waits for at most one piece.
  */
 #pragma once
 

@@ -1,5 +1,13 @@
-/* Garbage collection of value files. Rows refer to a value by its id, not its place, so
- * neighbouring files can be rewritten as one without touching any key. */
+/*
+ * Garbage collection of value files. Rows refer to a value by its id, not its place, so
+ * neighbouring files can be rewritten as one without touching any key.
+ *
+ * The file with the largest share of garbage goes first. Neighbouring files are also combined, up
+ * to 32 MiB each, if they are small or too many (see tolerated_files()). Any number is tolerated
+ * while writes fill a table in less than a second, or the disk is nearly full. A large state that
+ * is received or restored gets large value files at once, so that they need not be combined
+ * afterwards.
+ */
 #include <sys/param.h>
 
 #include "base/arena.h"
