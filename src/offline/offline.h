@@ -3,6 +3,10 @@
  * it from a backup, verifies it, salvages it, or makes it the sole voter of a new cluster when the
  * others are gone for good. It never touches a directory in use, asks nobody, and never prints. May
  * use base, proto, backup, store, kv and the configurations of raft.
+ *
+ * Each tool holds the lock of the data directory while it runs. A tool that root has started first
+ * switches to the directory's owner. The alternative, to change the ownership of new files
+ * afterwards, would make root follow that user's symbolic links, and could miss a file.
  */
 #pragma once
 

@@ -7,6 +7,13 @@
  * Until July 2027 the first revision is the number of microseconds since 2025, as in releases 0.2.0
  * and 0.3.0. It then grows by 20,000 a second, and so has 14 digits until 2061. That matters
  * because Lua's cjson keeps only 14 digits of a number.
+ *
+ * If the clock cannot be relied on (enum revision_doubt), the first revision is at least the sum of
+ * the data's revision, 2^40, and an allowance for the backup's age. The allowance makes two
+ * restores of one backup differ, because even a wrong clock advances.
+ *
+ * A restore from an archive uses the archive's highest revision and latest time. It does so even to
+ * restore an earlier point, because clients have seen the later revisions.
  */
 #pragma once
 

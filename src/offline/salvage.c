@@ -1,5 +1,22 @@
-/* Makes a backup from a damaged data directory. docs/internals/repair.md#offline-tools explains the
- * steps. */
+/*
+ * Makes a backup from what is still readable in a damaged data directory, in four steps:
+ *
+ * 1. Find the gaps, which are the unreadable parts of the state's files. The pages are read without
+ *    Berkeley DB. Where an index block is lost, the rows are parsed one after another.
+ * 2. Apply the raft log to the damaged state, in memory, up to the first entry that is lost or
+ *    needs unreadable data. If the log is readable from entry 1 up to the last entry that the state
+ *    has applied, the damaged state is ignored, and the data is rebuilt from the log alone.
+ * 3. Drop the rows that may be out of date. A gap may have held a newer version of a key that is
+ *    readable in an older file. The older row is kept only with evidence that it is current: either
+ *    the damaged file's Bloom filter excludes the key, or the history shows that the row was not
+ *    replaced.
+ * 4. Make the other records consistent with the rescued keys: rebuild leases from their keys, and
+ *    complete unfinished range deletes. Losing all roles would turn access control off. So if roles
+ *    may have been lost, add a role that no user has.
+ *
+ * For a state of formats 1 to 4, the intact leaves of its B-trees are first copied into a state of
+ * the current format. The raft log is applied only if that copy is complete.
+ */
 #include "offline/salvage.h"
 
 #include <errno.h>

@@ -1,7 +1,20 @@
-/* witnesses: draws conclusions from the standings of the other nodes of this cluster
- * (docs/internals/repair.md#witnesses). This member does not help to elect a candidate that
- * lacks the writes of a reachable voter. It stops serving if a witness with another history has a
- * later member list. */
+/*
+ * witnesses: draws conclusions from the standings of the other nodes of this cluster
+ * (docs/internals/repair.md#witnesses). This member does not help to elect a candidate that lacks
+ * the writes of a reachable voter. It stops serving if a witness with another history has a later
+ * member list.
+ *
+ * A witness is remembered while it has a link with this member, and for 10 s after their last
+ * contact. Once the member follows a leader and has applied an entry of that leader's term, it
+ * keeps only the witnesses with newer or conflicting writes.
+ *
+ * Nodes of a recovered or cloned cluster are not witnesses. A recovered node is recognized by its
+ * new cluster id. A listed member is taken for a clone if it runs at another address than the
+ * listed one, and an unlisted node if it knows most of the voters under other addresses.
+ *
+ * When a majority has waited 10 s for a candidate with another voter's newer writes, its members
+ * raise the alarm repair-blocked, under the conditions of report_wait().
+ */
 #include <string.h>
 
 #include "node/peers/peers.h"

@@ -1,6 +1,8 @@
 /*
  * Finds out which writes the closed files of a damaged member hold, so that they can be compared
- * with the cluster's before a repair replaces them (docs/internals/repair.md#lost-writes).
+ * with the cluster's before a repair replaces them (docs/internals/repair.md#lost-writes). The
+ * sources are the log, the files `log/synced` and `lineage`, and the state's manifest, as far as
+ * those are intact.
  */
 #include <errno.h>
 #include <sys/param.h>

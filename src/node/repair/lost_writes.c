@@ -1,4 +1,12 @@
-/* Decides whether a repair must keep the old files, and raises writes-lost while they exist. */
+/*
+ * Decides whether a repair must keep the old files, and raises writes-lost while they exist.
+ *
+ * A repair waits for as long as a read error hides whether the files hold lost writes. If the log
+ * is damaged, only the other files can show what it held, so the repair waits until those are
+ * readable. If the log is intact and has a client's write after it forks from the leader's, the
+ * repair must know whether that write was committed. If the saved commit index is unreadable or
+ * missing, the repair then waits until the read error passes.
+ */
 #include "base/message_ids.h"
 #include "node/peers/peers.h"
 #include "node/repair/repair.h"

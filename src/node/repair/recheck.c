@@ -1,6 +1,15 @@
-/* Rereads the files of a member that cannot run on them, because the error may be transient. If the
- * error is gone, the node is opened as after a restart
- * (docs/internals/repair.md#errors-that-pass). */
+/*
+ * Rereads the files of a member that cannot run on them, because the error may be transient
+ * (docs/internals/repair.md#errors-that-pass). This happens in the phases STANDING_IN and VOTING,
+ * at growing intervals.
+ *
+ * A recheck reads the files that a start needs, and those files of the state that have failed
+ * before. If all are readable, the node is opened as after a restart. If only the log is, the
+ * member reopens so that it can at least vote.
+ *
+ * The repair continues all the same if it has already moved some files aside, or if the leader has
+ * declared the data directory out of date. The member then keeps the file `repair.wanted`.
+ */
 #include <sys/param.h>
 
 #include "base/message_ids.h"

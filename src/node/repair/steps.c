@@ -1,4 +1,14 @@
-/* Notices damage while the node runs, and chooses the next step in each phase of a repair. */
+/*
+ * Notices damage while the node runs, and chooses the next step in each phase of a repair.
+ *
+ * If the other members are restored from disk images during a repair, they may forget that a
+ * successor has replaced the damaged member. They then refuse the successor as out of date, or
+ * expect another id under its name, and send it no data. If that lasts for ten election timeouts
+ * after its start, the successor returns to the phase ASKING. If the leader lists it and accepts
+ * its links, it only has to wait for its data. Otherwise the leader replaces it with another
+ * successor, under the usual conditions. The original member's files stay in the directory
+ * `damaged`.
+ */
 #include <sys/param.h>
 
 #include "base/released_phrases.h"

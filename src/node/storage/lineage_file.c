@@ -2,6 +2,9 @@
  * lineage_file: keeps the member's lineage when the log is compacted
  * (docs/internals/repair.md#rolled-back-disks). The file is optional: without it, a node knows only
  * the terms in its log.
+ *
+ * The member writes the file when it applies the first entry of a term, and before it installs a
+ * snapshot. A starting node uses only the part of the file that agrees with its log.
  */
 #include <errno.h>
 #include <inttypes.h>
