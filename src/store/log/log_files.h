@@ -7,6 +7,10 @@
  * with which file it begins: it is replaced when a file has been begun, before files are removed,
  * at each start, and at the end. Without it a log whose first or last file is missing, or whose
  * last file reads as zeros, looks like one that begins or ends there.
+ *
+ * Log files are small, because they are created and removed whole. The oldest file may hold mostly
+ * compacted entries, and the newest may be mostly empty, so the log wastes up to two files of
+ * space. Larger files are no faster.
  */
 #pragma once
 

@@ -1,7 +1,19 @@
 /*
- * record: the bytes of one record of the raft log, as docs/internals/disk-format.md tables them. All numbers are
- * little-endian. Berkeley DB checks that a record is whole, but not that it is the one that belongs
- * there; so each says whose it is, which one it is, and its checksum covers its position.
+ * record: the bytes of one record of the raft log (docs/internals/disk-format.md#the-raft-log). All
+ * numbers are little-endian. Berkeley DB checks that a record is whole, but not that it is the one
+ * that belongs there. So each record has its member id and sequence number, and its checksum covers
+ * its position. The other fields have these reasons:
+ *
+ * - `durable` names the last synced record, because a starting node must know whether a broken
+ *   record had been synced. Flush numbers would not always show that: a broken record between a
+ *   record of flush 7 and one of flush 8 could belong to either flush.
+ * - If a record has a higher incarnation than the file `identity`, a starting node knows that this
+ *   file is older than the log.
+ * - The restatement is inside the first record of a file. Berkeley DB starts a new file only when a
+ *   record no longer fits into the old one, so a small separate record could still end up in the
+ *   old file.
+ * - A mark keeps the entries after its index, but a reset must discard them too. For example, a
+ *   snapshot up to index 100 may replace a conflicting log that reaches index 120.
  */
 #pragma once
 
