@@ -1,4 +1,9 @@
-/* Combines the files of each past minute, hour and day, up to a size. */
+/*
+ * Combines the files of each past minute, hour and day, up to a size.
+ *
+ * The small files are kept for another 15 minutes, so that a copy in progress still finds them.
+ * They are removed only if the combined file reads back correctly.
+ */
 #include <errno.h>
 #include <sys/param.h>
 #include <sys/stat.h>

@@ -1,4 +1,10 @@
-/* Chooses the files that lead to a point, and reads them. Private to src/backup/archive. */
+/*
+ * Chooses the files that lead to a point, and reads them. Private to src/backup/archive.
+ *
+ * A route starts from the newest base before the point. Where several files overlap, it takes the
+ * one that reaches farthest, or another if that one proves damaged or missing, and skips the
+ * repeated changes.
+ */
 #pragma once
 
 #include "backup/archive/read.h"

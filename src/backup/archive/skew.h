@@ -2,6 +2,9 @@
  * The skew is the difference between the cluster's clock and the archiver's. The archiver records
  * each change of the skew in the name of an empty file. Before the first such file of a timeline,
  * the clocks agreed.
+ *
+ * The archiver notices when the cluster's clock jumps, but a clock that has always been wrong never
+ * jumps. With the skew, a restore can check the requested time against both clocks.
  */
 #pragma once
 

@@ -3,6 +3,10 @@
  * reaches from the watch's start to the floor, where the history starts. The watch has missed
  * something if any of its keys was put or deleted in the gap. Puts are found in the state at the
  * floor, and deletes in the summary of kv/mvcc/compacted_deletes.h. Also works on views.
+ *
+ * A watch has missed a put if one of its keys, at the floor, has a modify revision that the watch
+ * has not received. A watch of a single key skips the check for deletes if the key still exists
+ * unchanged.
  */
 #pragma once
 

@@ -6,6 +6,10 @@
  *
  * With EtcdAccessRules=, a user may also renew another user's lease if they may write all of its
  * keys. That is checked in the same way, for each renewal.
+ *
+ * A new leader with very many leases also checks them in the background. A renewal never waits for
+ * a background check, because frequent changes of roles could then make locks expire. It checks its
+ * own leases on the state lane, for up to about 100,000 attached keys in each request.
  */
 #pragma once
 

@@ -1,7 +1,13 @@
-/* Delivers changes to watches. For an applied batch, each change is first matched with the watches
+/*
+ * Delivers changes to watches. For an applied batch, each change is first matched with the watches
  * that want it, and then each of those watches gets its responses. For a slice of the history, each
  * watch looks up its own events. Nothing is queued for a watch that cannot accept more: it falls
- * behind, and reads the changes from the history later. */
+ * behind, and reads the changes from the history later.
+ *
+ * While it applies a batch, the node copies each watched value once, however many watches want it,
+ * up to a size limit for the batch. If several watches get the same response, the node builds and
+ * encodes it once. One connection gets only a share of the events that are delivered at once.
+ */
 #include "base/memory.h"
 #include "service/core/core.h"
 #include "service/core/response.h"

@@ -2,6 +2,14 @@
  * A client resumes a watch after the last event that it received. For quiet keys, that revision may
  * have been compacted long ago. If kv/mvcc/gaps.h finds that such a watch has missed nothing, the
  * watch continues from the start of the history. Otherwise it ends with Compacted.
+ *
+ * Progress notifications would give a later revision to resume from, but most etcd clients ignore
+ * it.
+ *
+ * If a watch has had no events, etcd's Go client resumes it at the revision at which the watch was
+ * created, not after it. The client thus asks for the changes of that revision, which may have been
+ * compacted. For watches on the etcd port, the node then reconstructs those changes from the keys
+ * at the start of the history, and from its summary of compacted deletes.
  */
 #include "base/memory.h"
 #include "kv/mvcc/gaps.h"

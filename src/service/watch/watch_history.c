@@ -9,6 +9,10 @@
  *
  * Whenever a connection can take more, all watches that wait for it are resumed, although the first
  * few fill it again.
+ *
+ * No entry can be applied during a read on the state lane, so a watch can catch up even under
+ * steady writes. Tenants take turns, so that a watch with a long way to catch up does not delay one
+ * with a short way.
  */
 #include <errno.h>
 #include <string.h>

@@ -1,5 +1,10 @@
-/* The API of watches, for the interfaces (src/api) and for the node, which reports what it has
- * applied. docs/reference/protocol.md describes their behavior. */
+/*
+ * The API of watches, for the interfaces (src/api) and for the node, which reports what it has
+ * applied. docs/reference/protocol.md describes their behavior.
+ *
+ * A node that has lost its leader tells its watches so with the flag no_leader. It does not send an
+ * error, because that would end the watches of older clients.
+ */
 #pragma once
 
 #include "kv/kv.h"
