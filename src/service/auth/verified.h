@@ -3,6 +3,10 @@
  * cost only one slow hash. An entry is a digest of the password and its stored hash, so it never
  * matches after the password has changed. Entries exist only in memory. An entry also holds the
  * secret for tickets (ticket.h), which can be recovered only with the password.
+ *
+ * This does not speed up guessing over the network: a repeated login still waits for its turn, and
+ * every wrong password costs a whole hash. An attacker who can read the node's memory could test
+ * guesses against the digests quickly, but could also read the passwords as they arrive.
  */
 #pragma once
 

@@ -1,6 +1,11 @@
 /*
  * The load that each user has recently put on this node, over all connections, for
  * `raftkvctl clients`. Work is estimated in the unit of struct kv_slice, and never timed.
+ *
+ * When a call ends, the node that received it adds the call's work. The leader adds the work that
+ * only it knows, such as the number of keys in a range delete. Timing would not do, because several
+ * requests share one job. The figures are not replicated: raftkvctl asks all members, and adds up
+ * their answers.
  */
 #pragma once
 

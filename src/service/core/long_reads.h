@@ -1,5 +1,11 @@
-/* Keeps the reads that need further slices, and decides which of them runs next. Used only on the
- * loop thread. */
+/*
+ * Keeps the reads that need further slices, and decides which of them runs next. Used only on the
+ * loop thread.
+ *
+ * Unfinished reads keep their partial results in memory, and share a budget of 16 MiB for them.
+ * When they exceed it, or one tenant's reads exceed half of it, only the read that holds the most
+ * memory runs, so that it finishes and frees that memory.
+ */
 #pragma once
 
 #include <stddef.h>

@@ -1,6 +1,11 @@
-/* Quotas limit what each user has in flight on this node, over all interfaces and connections. A
+/*
+ * Quotas limit what each user has in flight on this node, over all interfaces and connections. A
  * user may take a quarter of the node's limits, so that one program cannot crowd out the others.
- * Nothing is charged while access control is off, nor to root over D-Bus. */
+ * Nothing is charged while access control is off, nor to root over D-Bus.
+ *
+ * A request that exceeds its user's quota waits before any work is done for it. While it waits, it
+ * does not count toward the node's limits, so it cannot displace other users' requests.
+ */
 #pragma once
 
 #include "base/complaints.h"

@@ -2,6 +2,9 @@
  * Decides which long reads run, so that an overloaded node completes as many as it can
  * (docs/internals/load.md). Only a few are admitted at a time. The others wait without
  * holding a result, and are refused as soon as their callers cannot be answered in time.
+ *
+ * If all long reads took turns, an overloaded node would finish none in time. So a node admits only
+ * as many as it has lanes for them.
  */
 #pragma once
 

@@ -1,5 +1,13 @@
-/* Runs read jobs on the reader lanes. Only the state lane can open a view of the state. The newest
- * view is kept here while there is work, and each job gets a copy when it starts. */
+/*
+ * Runs read jobs on the reader lanes. Only the state lane can open a view of the state. The newest
+ * view is kept here while there is work, and each job gets a copy when it starts.
+ *
+ * An in-memory table cannot be freed while a reader's view refers to it, even after the table has
+ * been flushed. Two rules limit that memory. First, a read holds no view while it waits for a
+ * thread. Second, if two flushes have happened since a running read got its view, no other read
+ * gets a view until the running read has released its view. Reads that the state lane answers from
+ * memory need no view, and continue.
+ */
 #include <sys/param.h>
 
 #include "base/check.h"

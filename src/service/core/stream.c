@@ -1,3 +1,12 @@
+/*
+ * A list that is sorted by something other than the key must scan its whole range to find the items
+ * that come next. To avoid a scan for each page, a streamed list selects the items of many pages in
+ * each scan after the first.
+ *
+ * All sorted lists on a node share 128 MiB for the items that they have selected but not yet sent.
+ * After its first page, a list reserves half of what is still free. If it is the only list, that is
+ * enough for about 300,000 items.
+ */
 #include "service/core/stream.h"
 
 #include "base/memory.h"

@@ -1,3 +1,20 @@
+/*
+ * A write's cost decides how it is treated:
+ *
+ * - A cheap write, such as a small put, bypasses the leader's queue, unless it would overtake an
+ *   earlier write of its own connection.
+ * - Several writes of medium cost may be in flight at once, until their estimated work adds up to
+ *   about 30 ms.
+ * - Only one large write is in flight at a time.
+ *
+ * The cost of some writes, such as range deletes, depends on the stored data. The leader measures
+ * that cost before it lets the write enter the log.
+ *
+ * If the leader changes while a write waits in its queue, the write goes to the new leader. A
+ * queued write is dropped without effect at its deadline, or when its caller disconnects. A request
+ * to revoke a lease stays queued after a disconnection, because programs revoke their leases as
+ * they exit.
+ */
 #include "service/core/write_queue.h"
 
 #include <sys/param.h>
