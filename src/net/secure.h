@@ -8,7 +8,7 @@
  *
  * Any client can start a handshake, so their number and their duration are limited. Their input is
  * queued, and processed in slices after that of established connections
- * (docs/internals/interfaces.md#tls).
+ * (docs/internals/interfaces.md#handshakes).
  */
 #pragma once
 

@@ -3,6 +3,9 @@
  * and publishes the node's properties. The interfaces are documented in dbus/ (introspection XML),
  * which a test compares with what is served. It has no event loop: the daemon polls its file
  * descriptor. May use base, proto, service, dbus_mapping and sd-bus.
+ *
+ * The node never waits for the bus, except for up to 3 s at its start, and up to 1 s to send its
+ * last replies when it closes the connection.
  */
 #pragma once
 

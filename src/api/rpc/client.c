@@ -1,7 +1,10 @@
-/* The state that the calls of one connection share.
+/*
+ * The state that the calls of one connection share.
  *
  * An HTTP/2 client interleaves its requests, so a thousand large ones would all be incomplete, and
- * in memory, at the same time. They are therefore admitted in order, up to a total size. */
+ * in memory, at the same time. They are therefore admitted in order, up to a total size: the window
+ * for a large message opens only once there is capacity for all of it. That costs a round trip.
+ */
 #include "api/rpc/private.h"
 #include "net/caller.h"
 #include "net/http/limits.h"

@@ -1,4 +1,9 @@
-/* gzip (RFC 1952), for compressed gRPC requests. The data must be a single gzip member. */
+/*
+ * gzip (RFC 1952), for compressed gRPC requests. The data must be a single gzip member.
+ *
+ * The trailer gives the uncompressed size, so the server checks its size limits before it
+ * decompresses a request.
+ */
 #pragma once
 
 #include "base/memory.h"

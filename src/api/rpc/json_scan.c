@@ -1,3 +1,7 @@
+/*
+ * Scans JSON before json-c parses it, to bound the memory: json-c spends hundreds of bytes even on
+ * an empty object.
+ */
 #include "api/rpc/json.h"
 #include "api/rpc/limits.h"
 

@@ -6,6 +6,14 @@
  * A method may use a call until it ends it with rpc_reply(), rpc_finish() or rpc_fail(), or until
  * its cancelled() returns. Callbacks come from the loop, never from within these functions, so all
  * of them are safe to use in the service's callbacks.
+ *
+ * Add a method with rpc_server_add(). Its JSON form follows from the protobuf descriptors.
+ *
+ * The service reads a put or transaction directly from the memory of the RPC call, without copying
+ * it. That memory may therefore have to stay allocated after the call's HTTP stream has closed.
+ *
+ * A response that is too large for memory is sent in pieces. A gRPC message starts with its length,
+ * so the method must compute the total length before it sends the first piece.
  */
 #pragma once
 

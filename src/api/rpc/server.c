@@ -1,4 +1,11 @@
-/* Finds the method and the encoding of a request, and keeps browsers out. */
+/*
+ * Finds the method and the encoding of a request, and keeps browsers out.
+ *
+ * Refusals of the HTTP server are formatted as RPC errors too, because Patroni depends on that.
+ * When Patroni renews its lease, it tolerates only a timeout, a broken connection, or a JSON error
+ * with a gRPC code such as 14 (Unavailable). After any other failure, it stops its primary
+ * database.
+ */
 #include "api/rpc/limits.h"
 #include "api/rpc/private.h"
 #include "base/starts_with.h"

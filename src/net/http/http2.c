@@ -1,6 +1,9 @@
 /*
  * HTTP/2 (RFC 9113) with libnghttp2. Each stream queues its output until the client's window allows
  * it. Input is throttled by the streams' windows only, so one stream never blocks another.
+ *
+ * The server cannot simply stop reading the socket, because it would then miss the window updates
+ * that let its responses drain.
  */
 #include <dlfcn.h>
 #include <nghttp2/nghttp2.h>

@@ -1,4 +1,9 @@
-/* The memory of streams, counted by user (net/accounts.h). */
+/*
+ * The memory of streams, counted by user (net/accounts.h).
+ *
+ * When memory is short, the server evicts incomplete uploads instead of making new ones wait.
+ * Stalled uploads thus cannot block their user's other requests.
+ */
 #include "net/http/private.h"
 
 static struct network *network_of(const struct http_stream *stream) {

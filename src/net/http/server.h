@@ -4,6 +4,9 @@
  * parser.h.
  *
  * server: the listener and its routes. stream.h has the requests and responses.
+ *
+ * An idle connection has no buffers for input, output or TLS records. OpenSSL and libnghttp2 hold
+ * most of its memory, and neither has a documented way to free that while the connection is open.
  */
 #pragma once
 

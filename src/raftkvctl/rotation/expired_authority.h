@@ -2,6 +2,9 @@
  * expired_authority: once the CA has expired, the members cannot connect to each other, and so
  * cannot replace the CA. Each member therefore first extends the validity of its own copy of the
  * CA's certificate.
+ *
+ * The members thus end up with different certificates for the same key, so a rotation identifies
+ * the old CA by its key.
  */
 #pragma once
 

@@ -1,3 +1,13 @@
+/*
+ * To inspect a member, the command asks it what its TLS files contain. It sends the same kind of
+ * request as for a stage of the rotation, but leaves the fields `rotation` and `issuer` empty. Such
+ * a request changes nothing: the node reads the files from disk, but keeps using the certificates
+ * that it has loaded.
+ *
+ * The command compares the members' CRLs three times: when it first inspects the cluster, before it
+ * changes anything, and before it lets users renew their certificates. Each time it waits for every
+ * member's answer.
+ */
 #include "raftkvctl/rotation/rotate_members.h"
 
 #include <stdarg.h>

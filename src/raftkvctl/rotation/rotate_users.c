@@ -1,3 +1,23 @@
+/*
+ * To decide which users' machines it waits for, "certificate rotate" combines the members' lists of
+ * client certificates, and applies four rules:
+ *
+ * - The command waits if it knows that a user has a certificate, but none of the user's machines
+ *   has one of the new CA. It learns of certificates from clients' connections, from invitations
+ *   that were used under the old CA, and from the file issued.crt.
+ * - A certificate counts as active if, within the last day, a client has used it or has received it
+ *   for an invitation. The command waits until the members have seen a replacement from the new CA
+ *   for each active certificate.
+ * - Several machines may have copies of one certificate, and each must renew its own copy. So the
+ *   command waits for every address that has used the old certificate in the last two minutes,
+ *   until that address presents the new one.
+ * - The command waits if a user has presented a certificate of the old CA in the last 11 seconds.
+ *   That happens, for example, if a running program has not yet read its renewed certificate.
+ *
+ * The command does not wait for a user's certificate that has expired, or was revoked or replaced.
+ * A certificate that has been unused for a day may have been given up. The command ignores that one
+ * too, provided that another of the user's machines has a certificate of the new CA.
+ */
 #include "raftkvctl/rotation/rotate_users.h"
 
 #include <inttypes.h>

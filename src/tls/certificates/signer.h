@@ -1,5 +1,9 @@
-/* signer: implements base/cluster/signer.h with the CA in a directory. It keeps no record of what
- * it issues. */
+/*
+ * signer: implements base/cluster/signer.h with the CA in a directory. It keeps no record of what
+ * it issues.
+ *
+ * The CA is kept in memory, so that signing needs no disk access.
+ */
 #pragma once
 
 #include <openssl/types.h>

@@ -1,5 +1,10 @@
-/* The objects on the bus that come, go and change: the node itself, the members, the operations.
- * All are found, listed and announced in one way. */
+/*
+ * The objects on the bus that come, go and change: the node itself, the members, the operations.
+ * All are found, listed and announced in one way.
+ *
+ * The node signals changes of its properties at a limited rate. It sends no signal for properties
+ * that change with every write.
+ */
 #pragma once
 
 #include <stdbool.h>

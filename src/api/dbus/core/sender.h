@@ -1,4 +1,8 @@
-/* The D-Bus connections that call us, with their calls under way and the user behind them. */
+/*
+ * The D-Bus connections that call us, with their calls under way and the user behind them.
+ *
+ * The calls of one sender stay in order.
+ */
 #pragma once
 
 #include <stdbool.h>

@@ -3,6 +3,8 @@
  * many connections he makes: a user has a share of it. Until the bus has told who a connection is,
  * all those that are not known yet have one share together. This part knows amounts only, and
  * neither calls nor connections.
+ *
+ * The limit on backups is not divided among the users: two may be open at once in total.
  */
 #pragma once
 

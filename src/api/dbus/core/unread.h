@@ -13,6 +13,19 @@
  *
  * If the bus refuses the query about one caller, the node surveys all callers with one query. If it
  * refuses that too, the counts are reset, and the node goes back to asking about single callers.
+ *
+ * The limit of dbus-daemon is 127 MiB of the node's messages. That of dbus-broker is about a third
+ * of the 512 MiB that the receiving Unix user may have queued. The bus policy allows both queries.
+ * If the bus refuses both, the node cannot tell whether signals are lost. It then ends a
+ * connection's watches after about 8 MiB, with an error that lets the client resume them.
+ *
+ * The node could instead send the caller a Ping, to learn whether it has read its messages. That
+ * would work on both buses, but many callers never answer one: a program that only makes blocking
+ * calls with sd-bus or libdbus does not dispatch incoming calls. On dbus-daemon, each unanswered
+ * Ping would also use one of the 128 pending replies that the node needs for polkit.
+ *
+ * The node cannot hold back broadcast signals, or the copies that go to a bus monitor. If those
+ * pile up on dbus-daemon, the node reconnects.
  */
 #pragma once
 

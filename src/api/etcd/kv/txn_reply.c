@@ -15,6 +15,10 @@
  *
  * If even the first pages were too large, kv.c has repeated the transaction with deferred ranges.
  * All keys of such a range are its remainder.
+ *
+ * A deferred range returns only its count and first key. A range that the Txn may write twice
+ * cannot be deferred, because the history does not show the state between two writes of one
+ * revision.
  */
 #include "api/etcd/kv/txn_reply.h"
 

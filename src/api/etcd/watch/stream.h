@@ -1,6 +1,11 @@
 /*
  * One Watch call. Each of its watches has a native watcher of its own, so that the stream can hold
  * back some watches while it serves another.
+ *
+ * While the client does not read, the adapter refuses further events from the watchers. The service
+ * delivers events through a callback, which must not call the service in turn. So the adapter
+ * cancels or resumes a watcher later, in a deferred task. While a revision is sent in parts, the
+ * other watches and requests of the stream wait.
  */
 #pragma once
 
