@@ -1,4 +1,12 @@
-/* What happens to calls when a node cannot be reached, hangs or closes the connection. */
+/*
+ * What happens to calls when a node cannot be reached, hangs or closes the connection.
+ *
+ * A connection attempt can also fail because the process has no free descriptor, its TLS files are
+ * being replaced, or its clock is wrong. Such an attempt has STAGE_LOCAL, which never counts as a
+ * refusal by the cluster. If any node has answered this client before, the error is Unavailable, so
+ * locks and registrations retry as in any outage. If none has, a missing or invalid file gives
+ * InvalidArgument, because it is probably a mistake in the setup.
+ */
 #include <sys/param.h>
 
 #include "library/nodes/nodes.h"

@@ -2,6 +2,9 @@
  * Learns the client addresses of the members, so that a client keeps working when the nodes that it
  * was given are gone. The request for the members is sent only along with other traffic, so an idle
  * client sends nothing.
+ *
+ * When the cluster id has changed, the client's watches end. They cannot safely resume, because a
+ * node cannot tell which cluster a revision is from.
  */
 #include <string.h>
 

@@ -4,6 +4,9 @@
  *
  * candidates.c decides the order of the attempts, pace.c decides the time between them, and trial.c
  * picks the winner.
+ *
+ * An address may belong to a load balancer, which can send each connection to a different node. So
+ * a client keeps its seven oldest and four newest attempts to one address open.
  */
 #include <errno.h>
 #include <unistd.h>

@@ -12,6 +12,9 @@
  * A trial has no timeout, because a new connection would start at the end of a busy node's queue.
  * If the client has only one address, the trial is just the TLS handshake, if any. Even such a
  * client runs the full trial once a node has been silent or a cluster has been replaced.
+ *
+ * Without step 2, the client would visit each node of a cut-off site in turn. TCP keepalive ends a
+ * trial if the node's machine has gone.
  */
 #include "library/nodes/nodes.h"
 

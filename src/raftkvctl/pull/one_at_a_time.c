@@ -15,6 +15,16 @@
  * After a failure, the machine puts its previous files back. If it has written a trial key, it adds
  * the reason to that key. The rollout then stops, whatever has caused the failure. A machine
  * without a trial key reports the reason and tries again later.
+ *
+ * Only the machine that holds the rollout's lock records a version as completed. Normally, the last
+ * machine to install the version does so before it releases the lock. But that machine may leave
+ * too soon. So each machine also checks, right after it gets the lock, whether a completed version
+ * is still to be recorded.
+ *
+ * Machines install a new version in the order in which they have queued for the lock, except for
+ * the places of rollout/record.h, which apply until the version is completed. A machine that must
+ * let another one go first leaves the queue, and joins it again later. A restarted pull keeps the
+ * last place until its command has succeeded with the installed files.
  */
 #include "raftkvctl/pull/one_at_a_time.h"
 

@@ -2,6 +2,9 @@
  * The target is the directory that pull manages. Next to the target, pull has a private work
  * directory, which holds pull's state and the candidate. The candidate is the directory in which
  * the next version is built. Functions that return an int return 0, or nonzero with `failure` set.
+ *
+ * After an exchange, the old directory stays in the work directory until the next update. A service
+ * may still be listing it, and would see only some of the files if they were deleted at once.
  */
 #pragma once
 

@@ -6,6 +6,14 @@
  * 2. --prepare= checks the candidate, and may change it.
  * 3. The candidate gets its final permissions.
  * 4. Unless it is already installed, the candidate is synced, and exchanged with the directory.
+ *
+ * Pull uses no symbolic links. Kubernetes does: it switches versions by replacing one link inside
+ * the target directory, which works even if that directory is a mount point. But each visible file
+ * then needs a link of its own into the current version. A crash while those links are being
+ * created can leave files missing, and some programs refuse to follow links.
+ *
+ * Nor does pull hard-link unchanged files from the installed version into a new one. --prepare= may
+ * edit the new files in place, which would then change the installed ones too.
  */
 #include "raftkvctl/pull/update.h"
 

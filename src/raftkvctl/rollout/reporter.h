@@ -1,5 +1,9 @@
-/* Publishes a pull's report as a key in the cluster. The report says which version the machine has.
- * The key is written only when the report changes. Only reporter_flush() blocks. */
+/*
+ * Publishes a pull's report as a key in the cluster. The report says which version the machine has.
+ * The key is written only when the report changes. Only reporter_flush() blocks.
+ *
+ * A report has no timestamp, so an idle pull only renews its lease.
+ */
 #pragma once
 
 #include "raftkvctl/rollout/record.h"

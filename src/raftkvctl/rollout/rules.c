@@ -1,3 +1,14 @@
+/*
+ * A version is completed when all running pulls with --one-at-a-time have installed it. It is not
+ * completed while a machine is still trying it, or while a failure has stopped its rollout. Nor
+ * does it become completed while the key trial/version names a later version, because the later
+ * trial may have overwritten the record of a stop.
+ *
+ * A version can be completed without machines that fail for a local reason, such as a full disk.
+ * All other running pulls must install it, even those that have only just started. If new pulls did
+ * not count, a reboot of all waiting machines would complete a version that has worked on just one
+ * machine.
+ */
 #include "raftkvctl/rollout/rules.h"
 
 #include <sys/param.h>

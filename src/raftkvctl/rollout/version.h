@@ -1,5 +1,11 @@
-/* A version identifies the contents of a prefix. It is a digest of the keys and their values, so it
- * does not depend on when or how they were written. */
+/*
+ * A version identifies the contents of a prefix. It is a digest of the keys and their values, so it
+ * does not depend on when or how they were written.
+ *
+ * The output of a failed check may quote secrets from the files, and a user may be allowed to read
+ * the reports but not the files. So a report has that output encrypted. The key is the SHA-256
+ * digest of the version's contents, and the version's public ID is a digest of that key.
+ */
 #pragma once
 
 #include <openssl/evp.h>

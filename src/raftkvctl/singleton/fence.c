@@ -1,3 +1,9 @@
+/*
+ * systemd runs its jobs only when it has nothing else to do, so repeated requests would delay the
+ * very stop that they ask for. The stop is therefore requested only once, and again only if the
+ * request was cancelled or lost, or if the deadline for stopping has since passed. To confirm the
+ * stop, only the unit's state is queried.
+ */
 #include "raftkvctl/singleton/fence.h"
 
 #include <signal.h>

@@ -1,5 +1,12 @@
-/* The guard stops the unit at the published deadlines. It has no state of its own, so systemd may
- * restart it at any time, and it uses neither the network nor the configuration. */
+/*
+ * The guard stops the unit at the published deadlines. It has no state of its own, so systemd may
+ * restart it at any time, and it uses neither the network nor the configuration.
+ *
+ * The separate guard process is needed in case the supervisor hangs. The obvious alternative is a
+ * systemd watchdog for the supervisor, with an ExecStopPost= that kills the unit. But systemd turns
+ * the watchdog off during a stop, and it would run ExecStopPost= in the supervisor's cgroup, which
+ * may be frozen.
+ */
 #include <poll.h>
 #include <sys/param.h>
 

@@ -1,3 +1,12 @@
+/*
+ * A kill must spare the unit's stop commands, which may have to undo something. So it cannot use
+ * systemd's KillUnit with "all", or cgroup.kill: both would also hit an ExecStopPost= that has just
+ * started. Asking systemd first whether a stop command runs would not help. One could start right
+ * after the answer, and the unit's workers can still be running beside it.
+ *
+ * The processes are therefore killed one by one. A process that systemd is still setting up is
+ * spared too, because it may become a stop command. So are the descendants of a spared process.
+ */
 #include "raftkvctl/singleton/processes.h"
 
 #include <glob.h>
