@@ -5,6 +5,35 @@
 
 Client blocks, and AsyncClient is for asyncio. Both call libraftkv, which implements the protocol, failover,
 retries, leases and locks. See "Python" in the raftkv manual.
+
+Forks
+
+A client can be created before a fork. It reads its configuration and its password file when it is created.
+Each process connects when it first uses the client, and a Client then starts one thread. In Python 3.12.0 to
+3.12.2, Client() starts its thread at once. The TLS files are read for each connection, so a worker's user
+must be able to read them. In the child:
+
+- An inherited client works, with its own connection. close() affects only the child.
+- An inherited watch, mirror or registration raises Closed. Closing it does not affect the parent.
+- For a lock that the parent holds, `held` is false, leaving the block releases nothing, and `on_lost` does
+  not apply. To wait for that lock, call lock() again.
+
+Finalizers
+
+The garbage collector can run a __del__ method in any thread, including the client's own. In that thread, a
+call that would wait raises Error and sends nothing. Closing a client, watch, mirror or registration works in
+every thread. A finalizer must not sleep or wait for a mutex, because the client stands still while its thread
+runs the finalizer.
+
+Exit
+
+The package closes all clients when the interpreter exits. An atexit handler can use a client that was created
+before the handler was registered. If a daemon thread still holds a lock with on_lost=END_PROCESS, its client
+stays open, the exit status is unchanged, and the client's leases are left to expire.
+
+A child process of multiprocessing can exit without closing its clients, as does a program that calls
+os._exit(). Call close() in such a process, or its registrations and leases may remain until their ttl is
+over.
 """
 
 from ._async_client import AsyncClient

@@ -27,6 +27,8 @@ class AsyncClient:
 
     Leases are renewed only while the loop runs. With on_lost=CANCEL_BLOCK, a lost lock cancels its block. The
     results of watch(), mirror(), register() and lease() can be awaited, or used in "async with".
+
+    With one connection, an AsyncClient uses five file descriptors.
     """
 
     def __init__(

@@ -30,6 +30,8 @@ class Client:
 
     With `wait_for_nodes`, a program can start before its cluster: requests wait until their timeout if no
     node can be reached, and watches, mirrors, registrations, leases and locks wait without a limit.
+
+    With one connection, a Client uses eight file descriptors.
     """
 
     def __init__(
@@ -51,7 +53,11 @@ class Client:
         return self._drivers.current()
 
     def close(self) -> None:
-        """Ends all requests, watches, mirrors, registrations and locks of the client in this process."""
+        """Ends all requests, watches, mirrors, registrations and locks of the client in this process.
+
+        Later calls raise Closed. The locks that the client holds are lost, so the process ends if one of them
+        has on_lost=END_PROCESS.
+        """
         if driver := self._drivers.retire():
             driver.close()
 
@@ -108,9 +114,9 @@ class Client:
     ) -> int:
         """Returns the revision of the write. Raises CompareFailed unless all conditions hold.
 
-        With `ttl`, the key expires after that time unless it is put again, whether or not the program still
-        runs. With `lease`, it is deleted when that lease ends. Otherwise the key becomes permanent, even if
-        it was registered; see Registration.set().
+        With `ttl`, the key gets a lease of its own, and expires after that time unless it is put again,
+        whether or not the program still runs. With `lease`, it is deleted when that lease ends. Otherwise the
+        key becomes permanent, even if it was registered; see Registration.set().
         """
         return finish(_calls.put(self._driver, key, value, ttl, lease, only_if))
 
@@ -135,6 +141,10 @@ class Client:
 
         The function gets None for a missing key. It is called again if another write comes first. A key that
         expires keeps its lease. Raises CompareFailed unless all conditions hold.
+
+        A client runs its updates of one key one after another. If that queue makes no progress for a second
+        or more, the waiting updates run without waiting for their turn. After a conflict, an update pauses
+        for a random time of up to 0.5 s.
         """
         return finish(update(self._driver, key, function, bytes.decode, only_if))
 
@@ -179,7 +189,7 @@ class Client:
     def lock(
         self, name: str, *, ttl: float = TTL, timeout: float | None = None, on_lost: OnLost = REQUIRED
     ) -> Lock:
-        """Returns the same lock as "raftkvctl lock NAME". A with statement acquires it.
+        """Returns the same lock as "raftkvctl lock NAME". A with statement acquires it; see Lock.
 
         After `timeout`, the statement raises LockTaken if there is another holder, or a plain Timeout if the
         cluster does not answer. `on_lost` says what happens if the lock is lost during the block:

@@ -358,7 +358,21 @@ class BaseLock:
 
 
 class Lock(BaseLock):
-    """A lock or a candidacy for a with statement, from Client.lock() or elect()."""
+    """A lock or a candidacy for a with statement, from Client.lock() or elect().
+
+    After the lock's `timeout`, the cluster has one more second (5 s on a slow line) to confirm that there is
+    another holder. With timeout=0, the statement waits for the cluster's answer for as long as the client's
+    own timeout allows. Before it raises LockTaken, it waits up to 5 s for the cluster to remove it from the
+    lock's queue.
+
+    The end of the block waits up to 5 s until the lock's key is gone, and otherwise logs a warning. The
+    client then keeps trying until it is closed. KeyboardInterrupt, a cancellation and closing the client do
+    not wait, so if a node fails just then, the key can stay until its ttl is over.
+
+    The block of a lost lock may end through sys.exit(), Ctrl-C, a task's cancellation by the program, or the
+    closing of a generator. The statement then lets that exception pass, and does not raise LockLost. With
+    FINISH_BLOCK, the client also logs the loss, and changes an exit status of 0 to 75.
+    """
 
     def wait_lost(self, timeout: float | None = None) -> bool:
         """Returns True as soon as the lock is lost or released, or False after the timeout."""
@@ -393,7 +407,7 @@ class Lock(BaseLock):
 
 
 class AsyncLock(BaseLock):
-    """A lock or a candidacy for an async with statement, from AsyncClient.lock() or elect()."""
+    """Like Lock, for an async with statement, from AsyncClient.lock() or elect()."""
 
     _reactions: ClassVar[list[Reaction]] = [CANCEL_BLOCK, END_PROCESS, FINISH_BLOCK]
     _task: asyncio.Task[Any] | None = None  # while it is in the block

@@ -130,7 +130,12 @@ class BaseMirror(Mapping[str, str]):
 
 
 class Mirror(BaseMirror):
-    """A read-only mapping that follows the cluster, from Client.mirror()."""
+    """A read-only mapping that follows the cluster, from Client.mirror().
+
+    A transaction or a range delete is applied in one step. Only during a reload, while `revision` is 0, can
+    the copy mix old and new values. len() and bool() take constant time. Iterating copies all keys in one
+    step.
+    """
 
     def wait(self, timeout: float | None = None) -> bool:
         """Waits until the copy has changed since the last call. Returns False after the timeout."""
@@ -144,7 +149,7 @@ class Mirror(BaseMirror):
 
 
 class AsyncMirror(BaseMirror):
-    """A read-only mapping that follows the cluster, from AsyncClient.mirror()."""
+    """Like Mirror, from AsyncClient.mirror(). The event loop runs no other task during one of its steps."""
 
     async def wait(self, timeout: float | None = None) -> bool:
         """See Mirror.wait()."""

@@ -89,11 +89,15 @@ class Registration(BaseRegistration):
     """A key that exists until this object or its client is closed, from Client.register()."""
 
     def set(self, value: Data) -> None:
-        """Changes the value, and waits until it is written. After a Timeout, it is still written later."""
+        """Changes the value, and waits until it is written. The key keeps its lease. After a Timeout, the
+        registration continues to try the new value."""
         finish(self._handle.set(value))
 
     def close(self) -> None:
-        """Deletes the key. Raises the error if the registration had failed."""
+        """Deletes the key. Raises the error if the registration had failed.
+
+        Like the end of the with block, this waits up to 5 s until the key is gone, as described for Lock.
+        """
         finish(self._handle.leave())
 
     def __enter__(self) -> Self:

@@ -119,7 +119,11 @@ class Get(Operation[Item | None]):
 
 class Put(Operation[int]):
     """Its result is the revision. With `lease`, such as that of an Item, the key is deleted when that lease
-    ends."""
+    ends.
+
+    If that Item was put with `ttl`, the put fails with NotFound once a concurrent write has left the lease
+    without keys. Putting the Item's key again with the same `ttl` may prolong the new key.
+    """
 
     _writes = True
 

@@ -146,7 +146,8 @@ class Watch(BaseWatch):
 
 
 class AsyncWatch(BaseWatch):
-    """An asynchronous iterator over changes, from AsyncClient.watch()."""
+    """An asynchronous iterator over changes, from AsyncClient.watch(). A task that reads queued events lets
+    other tasks run after each millisecond."""
 
     async def get(self, timeout: float | None = None) -> Event:
         """Returns the next change, or raises Timeout."""
