@@ -7,8 +7,8 @@
 #include "bench/options.h"
 #include "bench/raftkv_protocol.h"
 #include "bench/report.h"
-#include "raftkvctl/transport/transport.h"
 #include "library/raftkv.h"
+#include "raftkvctl/transport/transport.h"
 
 #define DEFAULT_ENDPOINT "127.0.0.1:4711"
 

@@ -9,12 +9,12 @@
 #include "backup/format/bcrypt_password.h"
 #include "base/clock.h"
 #include "base/environment.h"
+#include "etcd_command/snapshot.h"
+#include "offline/export/export.h"
 #include "raftkvctl/backup/backup_target.h"
 #include "raftkvctl/input/password.h"
 #include "raftkvctl/output/notice.h"
 #include "raftkvctl/output/progress.h"
-#include "etcd_command/snapshot.h"
-#include "offline/export/export.h"
 
 enum { REDRAW_MS = 200 };
 

@@ -10,8 +10,8 @@
 #include "base/cluster/turn_key.h"
 #include "base/escape.h"
 #include "base/memory.h"
-#include "raftkvctl/dbus/bus.h"
 #include "proto/bytes.h"
+#include "raftkvctl/dbus/bus.h"
 #include "turn/system.h"
 
 enum { CALL_MS = 10000, LEASE_MS = 120000 };

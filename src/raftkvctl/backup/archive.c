@@ -11,12 +11,12 @@
 
 #include "base/moment.h"
 #include "base/store_text.h"
+#include "library/internal.h"
 #include "raftkvctl/backup/archiver.h"
 #include "raftkvctl/backup/backup.h"
 #include "raftkvctl/backup/backup_target.h"
 #include "raftkvctl/output/notice.h"
 #include "raftkvctl/transport/outage.h"
-#include "library/internal.h"
 
 enum {
     LAST_POLL_MS = 2000,

@@ -9,9 +9,9 @@
 #include "base/limits.h"
 #include "base/moment.h"
 #include "base/released_phrases.h"
+#include "library/internal.h"
 #include "raftkvctl/backup/archive_retention.h"
 #include "raftkvctl/output/notice.h"
-#include "library/internal.h"
 
 typedef Raftkv__V1__ChangePosition Position;
 

@@ -13,12 +13,12 @@
 #include "base/address.h"
 #include "base/cluster/alarm.h"
 #include "base/memory.h"
+#include "proto/health.h"
 #include "raftkvctl/backup/backup.h"
 #include "raftkvctl/backup/backup_rotation.h"
 #include "raftkvctl/backup/backup_target.h"
 #include "raftkvctl/process/command.h"
 #include "raftkvctl/process/shared_output.h"
-#include "proto/health.h"
 
 typedef Raftkv__V1__BackupRequest BackupRequest;
 typedef Raftkv__V1__BackupResponse BackupResponse;

@@ -10,8 +10,8 @@
 
 #include "base/limits.h"
 #include "base/without_const.h"
-#include "raftkvctl/compare/file_modes.h"
 #include "proto/bytes.h"
+#include "raftkvctl/compare/file_modes.h"
 
 typedef Raftkv__V1__Compare Compare;
 typedef Raftkv__V1__TransactionOperation Operation;

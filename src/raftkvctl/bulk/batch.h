@@ -4,8 +4,8 @@
  */
 #pragma once
 
-#include "raftkvctl/compare/key_stream.h"
 #include "raftkvctl/bulk/writes.h"
+#include "raftkvctl/compare/key_stream.h"
 
 enum { BATCH_ITEMS_MAX = 500 };
 

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "base/sorter.h"
-#include "raftkvctl/compare/file_modes.h"
 #include "raftkvctl/bulk/exclusions.h"
+#include "raftkvctl/compare/file_modes.h"
 
 /* A zeroed struct holds no keys. */
 struct directory_keys {

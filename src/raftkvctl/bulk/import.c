@@ -11,12 +11,12 @@
 #include <unistd.h>
 
 #include "backup/backup_source.h"
+#include "raftkvctl/bulk/batch.h"
+#include "raftkvctl/bulk/bulk.h"
+#include "raftkvctl/bulk/interruption.h"
 #include "raftkvctl/core/point.h"
 #include "raftkvctl/input/export.h"
 #include "raftkvctl/output/output_changes.h"
-#include "raftkvctl/bulk/batch.h"
-#include "raftkvctl/bulk/interruption.h"
-#include "raftkvctl/bulk/bulk.h"
 
 struct import {
     struct invocation *invocation;

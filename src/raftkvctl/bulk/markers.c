@@ -21,10 +21,10 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "raftkvctl/bulk/push_atomic.h"
 #include "raftkvctl/compare/selection.h"
 #include "raftkvctl/compare/unfinished.h"
 #include "raftkvctl/rollout/record.h"
-#include "raftkvctl/bulk/push_atomic.h"
 
 /* Sets *ret to whether the key exists now or appears in the history. A key that the user may not
  * read counts as never having existed. */

@@ -5,11 +5,11 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "raftkvctl/bulk/interruption.h"
+#include "raftkvctl/bulk/markers.h"
 #include "raftkvctl/compare/selection.h"
 #include "raftkvctl/compare/unfinished.h"
 #include "raftkvctl/input/confirmation.h"
-#include "raftkvctl/bulk/interruption.h"
-#include "raftkvctl/bulk/markers.h"
 
 struct plan_writer {
     struct invocation *invocation;

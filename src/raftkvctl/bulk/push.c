@@ -3,15 +3,15 @@
 #include <inttypes.h>
 
 #include "base/shell.h"
-#include "raftkvctl/compare/selection.h"
-#include "raftkvctl/output/suggestion.h"
-#include "raftkvctl/output/text.h"
-#include "raftkvctl/rollout/rollout.h"
+#include "raftkvctl/bulk/bulk.h"
 #include "raftkvctl/bulk/directory_keys.h"
 #include "raftkvctl/bulk/interruption.h"
 #include "raftkvctl/bulk/plan_run.h"
 #include "raftkvctl/bulk/push_atomic.h"
-#include "raftkvctl/bulk/bulk.h"
+#include "raftkvctl/compare/selection.h"
+#include "raftkvctl/output/suggestion.h"
+#include "raftkvctl/output/text.h"
+#include "raftkvctl/rollout/rollout.h"
 
 static char *describe_command(const struct arguments *arguments) {
     const struct arguments excluding = {.exclude = arguments->exclude};

@@ -3,11 +3,11 @@
 #include <inttypes.h>
 
 #include "base/shell.h"
+#include "raftkvctl/bulk/bulk.h"
+#include "raftkvctl/bulk/plan_run.h"
 #include "raftkvctl/compare/selection.h"
 #include "raftkvctl/output/suggestion.h"
 #include "raftkvctl/output/text.h"
-#include "raftkvctl/bulk/plan_run.h"
-#include "raftkvctl/bulk/bulk.h"
 
 /* Returns the malloc'd command line that finishes an interrupted revert. It always gives --to= as a
  * revision number, because a relative time, or the end of a growing archive, would mean a different

@@ -6,12 +6,12 @@
 #include "base/key_lease_ids.h"
 #include "base/limits.h"
 #include "base/temporary.h"
+#include "raftkvctl/bulk/known_leases.h"
+#include "raftkvctl/bulk/lock_keys.h"
 #include "raftkvctl/compare/comparison.h"
 #include "raftkvctl/compare/unfinished.h"
 #include "raftkvctl/core/point.h"
 #include "raftkvctl/output/text.h"
-#include "raftkvctl/bulk/lock_keys.h"
-#include "raftkvctl/bulk/known_leases.h"
 
 /* A plan stores each step as this header, followed by the value to write. */
 struct step_header {

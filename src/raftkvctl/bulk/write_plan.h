@@ -6,9 +6,9 @@
 #pragma once
 
 #include "base/sorter.h"
-#include "raftkvctl/output/output_changes.h"
 #include "raftkvctl/bulk/batch.h"
 #include "raftkvctl/bulk/directory_keys.h"
+#include "raftkvctl/output/output_changes.h"
 
 enum { PLAN_EXAMPLES_MAX = 20 };
 

@@ -6,10 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "config/setup_options.h"
 #include "raftkvctl/certificates/renewal.h"
 #include "raftkvctl/certificates/signing.h"
 #include "raftkvctl/core/option_rules.h"
-#include "config/setup_options.h"
 #include "tls/certificates/signer.h"
 
 int64_t certificate_lifetime(const struct arguments *arguments) {

@@ -2,11 +2,11 @@
 #include <inttypes.h>
 
 #include "base/address.h"
+#include "proto/access_list.h"
+#include "proto/user_certificates.h"
 #include "raftkvctl/certificates/certificate.h"
 #include "raftkvctl/output/json.h"
 #include "raftkvctl/output/text.h"
-#include "proto/access_list.h"
-#include "proto/user_certificates.h"
 
 /* The output: either a table or a JSON array. The other pointer is NULL. */
 struct listing {

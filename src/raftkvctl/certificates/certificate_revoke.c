@@ -9,15 +9,15 @@
 #include <sys/param.h>
 
 #include "base/check.h"
+#include "config/parser.h"
+#include "proto/access_list.h"
+#include "proto/user_certificates.h"
 #include "raftkvctl/certificates/certificate.h"
 #include "raftkvctl/certificates/cluster_crl.h"
 #include "raftkvctl/certificates/issuer.h"
 #include "raftkvctl/certificates/local_cluster.h"
-#include "proto/access_list.h"
-#include "proto/user_certificates.h"
 #include "tls/certificates/crl.h"
 #include "tls/certificates/serial.h"
-#include "config/parser.h"
 
 struct revocation {
     struct certificate_task *task;

@@ -2,10 +2,10 @@
 
 #include <inttypes.h>
 
-#include "raftkvctl/certificates/certificate.h"
-#include "raftkvctl/certificates/local_cluster.h"
 #include "config/parser.h"
 #include "proto/user_certificates.h"
+#include "raftkvctl/certificates/certificate.h"
+#include "raftkvctl/certificates/local_cluster.h"
 #include "tls/certificates/serial.h"
 
 int cluster_crl_write(struct issuer *issuer, const Raftkv__V1__AccessResponse *access,

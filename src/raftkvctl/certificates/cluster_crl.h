@@ -4,8 +4,8 @@
  */
 #pragma once
 
-#include "raftkvctl/certificates/issuer.h"
 #include "proto/unpack.h"
+#include "raftkvctl/certificates/issuer.h"
 
 /* Adds the revocations in the cluster's list of users to the issuer's CRL. `certificates` may be
  * NULL, or hold copies of revoked certificates, which are added too. */

@@ -6,11 +6,11 @@
 #include <unistd.h>
 
 #include "base/cluster/signer.h"
-#include "raftkvctl/output/notice.h"
 #include "config/local_nodes.h"
 #include "config/parser.h"
 #include "config/setup_options.h"
 #include "proto/bytes.h"
+#include "raftkvctl/output/notice.h"
 #include "tls/certificates/crl.h"
 #include "tls/rotation/replaced.h"
 #include "tls/rotation/stages.h"

@@ -1,8 +1,8 @@
 #include "raftkvctl/certificates/signing.h"
 
+#include "proto/user_certificates.h"
 #include "raftkvctl/certificates/local_cluster.h"
 #include "raftkvctl/output/notice.h"
-#include "proto/user_certificates.h"
 #include "tls/certificates/files.h"
 #include "tls/certificates/serial.h"
 

@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "proto/access_list.h"
 #include "raftkvctl/commands/commands.h"
 #include "raftkvctl/output/text.h"
-#include "proto/access_list.h"
 
 /* Sends a change of users or roles, and prints the result. All such requests have the same type of
  * response. */

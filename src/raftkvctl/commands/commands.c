@@ -3,16 +3,16 @@
 #include <limits.h>
 
 #include "raftkvctl/backup/backup.h"
+#include "raftkvctl/bulk/bulk.h"
 #include "raftkvctl/certificates/certificate.h"
 #include "raftkvctl/core/help.h"
 #include "raftkvctl/core/option_rules.h"
 #include "raftkvctl/lock/lock.h"
 #include "raftkvctl/pull/pull.h"
 #include "raftkvctl/rollout/rollout.h"
+#include "raftkvctl/rotation/rotation.h"
 #include "raftkvctl/setup/setup.h"
 #include "raftkvctl/singleton/singleton.h"
-#include "raftkvctl/bulk/bulk.h"
-#include "raftkvctl/rotation/rotation.h"
 
 #define OPTIONS_OF_LIST                                                                        \
     OPTION_FROM, OPTION_TO, OPTION_REVERSE, OPTION_LIMIT, OPTION_KEYS_ONLY, OPTION_COUNT_KEYS, \

@@ -9,14 +9,14 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/starts_with.h"
 #include "base/without_const.h"
+#include "proto/health.h"
 #include "raftkvctl/commands/commands.h"
 #include "raftkvctl/core/hints.h"
 #include "raftkvctl/output/output_health.h"
-#include "raftkvctl/setup/setup.h"
-#include "base/starts_with.h"
-#include "proto/health.h"
 #include "raftkvctl/output/text.h"
+#include "raftkvctl/setup/setup.h"
 
 /* Of whichever kind: the bodies of requests. */
 union body {

@@ -5,13 +5,13 @@
 #include "base/memory.h"
 #include "base/moment.h"
 #include "base/starts_with.h"
+#include "proto/health.h"
 #include "raftkvctl/commands/commands.h"
 #include "raftkvctl/core/hints.h"
 #include "raftkvctl/output/json.h"
 #include "raftkvctl/output/output_health.h"
 #include "raftkvctl/output/secrets.h"
 #include "raftkvctl/output/text.h"
-#include "proto/health.h"
 
 #define HEALTHY RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_HEALTHY
 #define UNAVAILABLE RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE

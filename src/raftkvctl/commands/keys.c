@@ -7,12 +7,12 @@
 #include "base/file.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "library/internal.h"
+#include "raftkvctl/bulk/writes.h"
 #include "raftkvctl/commands/commands.h"
 #include "raftkvctl/core/hints.h"
 #include "raftkvctl/output/spooled_stream.h"
 #include "raftkvctl/output/text.h"
-#include "raftkvctl/bulk/writes.h"
-#include "library/internal.h"
 
 /* The condition of a put or delete. Returns `compare` filled in, or NULL when there is none. */
 static Raftkv__V1__Compare *condition_of(const struct arguments *arguments,

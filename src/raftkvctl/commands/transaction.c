@@ -4,10 +4,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "raftkvctl/bulk/writes.h"
 #include "raftkvctl/commands/commands.h"
 #include "raftkvctl/core/point.h"
 #include "raftkvctl/input/transaction_input.h"
-#include "raftkvctl/bulk/writes.h"
 
 typedef Raftkv__V1__TransactionRequest Transaction;
 

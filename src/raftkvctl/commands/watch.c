@@ -14,8 +14,8 @@
 #include "raftkvctl/commands/commands.h"
 #include "raftkvctl/core/hints.h"
 #include "raftkvctl/dbus/bus.h"
-#include "raftkvctl/process/command.h"
 #include "raftkvctl/output/text.h"
+#include "raftkvctl/process/command.h"
 #include "raftkvctl/transport/follow.h"
 #include "tls/user.h"
 

@@ -4,9 +4,9 @@
 
 #include "base/limits.h"
 #include "base/without_const.h"
+#include "proto/bytes.h"
 #include "raftkvctl/compare/key_stream.h"
 #include "raftkvctl/compare/selection.h"
-#include "proto/bytes.h"
 
 struct file_mode_row {
     struct bytes key;

@@ -5,9 +5,9 @@
 #include "backup/format/shared_name.h"
 #include "backup/format/stored_lease.h"
 #include "base/limits.h"
+#include "proto/bytes.h"
 #include "raftkvctl/compare/selection.h"
 #include "raftkvctl/core/point.h"
-#include "proto/bytes.h"
 
 /* ---- the cluster ---- */
 

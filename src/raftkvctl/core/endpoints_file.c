@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "base/saved_endpoints.h"
-#include "raftkvctl/core/invocation.h"
 #include "library/internal.h"
+#include "raftkvctl/core/invocation.h"
 #include "tls/certificates/files.h"
 
 /* Asks for the members, and returns the new text of the route's file of endpoints (malloc'd).

@@ -13,10 +13,10 @@
 #include "base/memory.h"
 #include "base/shell.h"
 #include "base/user_name.h"
+#include "proto/health.h"
 #include "raftkvctl/output/suggestion.h"
 #include "raftkvctl/output/text.h"
 #include "raftkvctl/transport/route.h"
-#include "proto/health.h"
 #include "tls/certificates/files.h"
 
 #define SEE_CERTIFICATES \

@@ -5,13 +5,13 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/outcome.h"
+#include "proto/bytes.h"
+#include "proto/transactions.h"
 #include "raftkvctl/core/hints.h"
 #include "raftkvctl/core/invocation.h"
 #include "raftkvctl/dbus/bus.h"
 #include "raftkvctl/output/secrets.h"
 #include "raftkvctl/output/text.h"
-#include "proto/bytes.h"
-#include "proto/transactions.h"
 
 int fail_status(struct invocation *invocation, int status, const char *format, ...) {
     va_list list;

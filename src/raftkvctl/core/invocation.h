@@ -6,12 +6,12 @@
 
 #include "base/exit_status.h"
 #include "base/memory.h"
+#include "proto/bytes.h"
 #include "raftkvctl/core/options.h"
 #include "raftkvctl/output/notice.h"
 #include "raftkvctl/output/output.h"
 #include "raftkvctl/output/progress.h"
 #include "raftkvctl/transport/transport.h"
-#include "proto/bytes.h"
 
 enum {
     EXIT_STATUS_LOCAL = 1,

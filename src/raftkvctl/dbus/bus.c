@@ -8,14 +8,14 @@
 #include "base/address.h"
 #include "base/limits.h"
 #include "base/memory.h"
-#include "raftkvctl/dbus/bus.h"
-#include "raftkvctl/dbus/bus_messages.h"
-#include "raftkvctl/transport/transport.h"
 #include "library/internal.h"
 #include "proto/access_list.h"
 #include "proto/dbus/fields.h"
 #include "proto/dbus/origin.h"
 #include "proto/requests.h"
+#include "raftkvctl/dbus/bus.h"
+#include "raftkvctl/dbus/bus_messages.h"
+#include "raftkvctl/transport/transport.h"
 
 enum { CALL_AGAIN_MIN_MS = 100 }; /* less time is not worth another call */
 

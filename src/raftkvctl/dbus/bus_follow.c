@@ -5,12 +5,12 @@
 
 #include "base/address.h"
 #include "base/memory.h"
-#include "raftkvctl/dbus/bus.h"
-#include "raftkvctl/dbus/bus_messages.h"
-#include "raftkvctl/transport/follow.h"
 #include "library/internal.h"
 #include "proto/dbus/origin.h"
 #include "proto/requests.h"
+#include "raftkvctl/dbus/bus.h"
+#include "raftkvctl/dbus/bus_messages.h"
+#include "raftkvctl/transport/follow.h"
 
 #define _cleanup_message_ _cleanup_(sd_bus_message_unrefp)
 #define WATCH_INTERFACE "org.raftkv1.Watch"

@@ -6,8 +6,8 @@
 
 #include <systemd/sd-bus.h>
 
-#include "raftkvctl/transport/transport.h"
 #include "proto/dbus/mapping.h"
+#include "raftkvctl/transport/transport.h"
 
 /* A name that the node has. */
 #define BUS_PATH "/org/raftkv1"

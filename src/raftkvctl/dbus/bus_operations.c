@@ -7,9 +7,9 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
-#include "raftkvctl/dbus/bus_messages.h"
 #include "proto/dbus/fields.h"
 #include "proto/requests.h"
+#include "raftkvctl/dbus/bus_messages.h"
 
 #define OPERATIONS_PATH BUS_PATH "/operation/"
 #define OPERATION_INTERFACE "org.raftkv1.Operation"

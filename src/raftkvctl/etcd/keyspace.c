@@ -4,8 +4,8 @@
 #include <sys/param.h>
 
 #include "base/escape.h"
-#include "raftkvctl/output/progress.h"
 #include "proto/bytes.h"
+#include "raftkvctl/output/progress.h"
 
 enum {
     PAGE_KEYS_FIRST = 8,

@@ -3,9 +3,9 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/limits.h"
 #include "raftkvctl/transport/transport.h"
-#include "base/check.h"
 
 #define AUTH "/etcdserverpb.Auth/"
 

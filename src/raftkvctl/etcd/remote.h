@@ -7,8 +7,8 @@
  */
 #pragma once
 
-#include "raftkvctl/grpc/channel.h"
 #include "proto/etcd/messages.h"
+#include "raftkvctl/grpc/channel.h"
 
 struct remote {
     /* Set by the caller. */

@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "raftkvctl/input/source.h"
 #include "proto/unpack.h"
+#include "raftkvctl/input/source.h"
 
 struct export_item {
     ProtobufCBinaryData key, value; /* malloc'd */

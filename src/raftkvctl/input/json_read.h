@@ -4,8 +4,8 @@
 
 #include <json-c/json.h>
 
-#include "raftkvctl/input/source.h"
 #include "proto/unpack.h"
+#include "raftkvctl/input/source.h"
 
 /* Receives each member of the outermost JSON object. If a member is an array, it receives each
  * element separately. `value` is borrowed, and is NULL for JSON's null. A non-zero result stops the

@@ -1,8 +1,8 @@
 /* Parses a transaction in text or JSON form. raftkvctl(1) describes both. */
 #pragma once
 
-#include "raftkvctl/input/source.h"
 #include "proto/unpack.h"
+#include "raftkvctl/input/source.h"
 
 /*
  * Reads `source` to its end, as JSON if it starts with "{". Returns 0 and the transaction, to free

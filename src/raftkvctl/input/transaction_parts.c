@@ -3,8 +3,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/limits.h"
 #include "base/check.h"
+#include "base/limits.h"
 #include "base/moment.h"
 #include "raftkvctl/input/transaction_input.h"
 

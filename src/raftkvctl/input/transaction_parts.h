@@ -7,8 +7,8 @@
 
 #include <stdbool.h>
 
-#include "raftkvctl/input/source.h"
 #include "proto/unpack.h"
+#include "raftkvctl/input/source.h"
 
 /* A kind of comparison or operation. */
 struct part_kind {

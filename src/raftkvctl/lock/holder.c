@@ -8,10 +8,10 @@
 #include "base/escape.h"
 #include "base/limits.h"
 #include "base/shortage.h"
-#include "raftkvctl/process/descendants.h"
-#include "raftkvctl/process/process.h"
 #include "library/internal.h"
 #include "proto/bytes.h"
+#include "raftkvctl/process/descendants.h"
+#include "raftkvctl/process/process.h"
 
 enum { STATUS_CANNOT_RUN = 126, STATUS_NOT_FOUND = 127 }; /* as in a shell */
 

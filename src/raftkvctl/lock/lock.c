@@ -5,13 +5,13 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "library/internal.h"
+#include "proto/bytes.h"
 #include "raftkvctl/lock/holder.h"
 #include "raftkvctl/lock/lock.h"
 #include "raftkvctl/output/json.h"
 #include "raftkvctl/output/text.h"
 #include "raftkvctl/transport/follow.h"
-#include "library/internal.h"
-#include "proto/bytes.h"
 
 static void print_item(const struct output *output, const struct raftkv_item *item,
                        uint64_t revision) {

@@ -5,8 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "raftkvctl/output/output.h"
 #include "proto/dbus/fields.h"
+#include "raftkvctl/output/output.h"
 
 void json_add_number(struct json_object *object, const char *name, uint64_t number);
 void json_add_boolean(struct json_object *object, const char *name, bool value);

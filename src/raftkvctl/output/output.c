@@ -10,10 +10,10 @@
 #include "base/memory.h"
 #include "base/moment.h"
 #include "base/without_const.h"
+#include "proto/health.h"
 #include "raftkvctl/output/json.h"
 #include "raftkvctl/output/output_health.h"
 #include "raftkvctl/output/text.h"
-#include "proto/health.h"
 
 static size_t terminal_width(void) {
     enum { USUAL_WIDTH = 80 };

@@ -91,8 +91,8 @@
 #include <stdio.h>
 
 #include "backup/format/backup.h"
-#include "raftkvctl/output/table.h"
 #include "proto/unpack.h"
+#include "raftkvctl/output/table.h"
 
 struct archive;
 struct archive_totals;

@@ -3,11 +3,11 @@
 #include <inttypes.h>
 
 #include "base/utf8.h"
+#include "proto/bytes.h"
 #include "raftkvctl/output/json.h"
 #include "raftkvctl/output/suggestion.h"
 #include "raftkvctl/output/text.h"
 #include "raftkvctl/output/unified.h"
-#include "proto/bytes.h"
 
 typedef Raftkv__V1__KeyValue KeyValue;
 

@@ -6,10 +6,10 @@
 
 #include "backup/origin.h"
 #include "base/memory.h"
-#include "raftkvctl/output/json.h"
-#include "raftkvctl/output/text.h"
 #include "proto/copy.h"
 #include "proto/health.h"
+#include "raftkvctl/output/json.h"
+#include "raftkvctl/output/text.h"
 
 Raftkv__V1__Health *health_of_status(const Raftkv__V1__StatusResponse *status) {
     return status->health ? message_copy(&status->health->base) : health_judge(status, 0);

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "raftkvctl/process/shared_output.h"
 #include "library/internal.h"
+#include "raftkvctl/process/shared_output.h"
 
 enum { RETRY_MIN_MS = 1000, RETRY_MAX_MS = 60000 };
 enum { READ_SIZE = 4096, PIPE_READS_MAX = 256 };

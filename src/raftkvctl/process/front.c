@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "library/internal.h"
 #include "raftkvctl/process/descendants.h"
 #include "raftkvctl/process/process.h"
-#include "library/internal.h"
 
 static void fill_signals(sigset_t *ret) {
     static const int numbers[] = {SIGTERM, SIGINT,  SIGHUP,  SIGQUIT, SIGUSR1,

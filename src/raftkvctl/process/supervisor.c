@@ -7,10 +7,10 @@
 #include <sys/wait.h>
 
 #include "base/cleanup.h"
+#include "library/internal.h"
+#include "raftkvctl/output/notice.h"
 #include "raftkvctl/process/descendants.h"
 #include "raftkvctl/process/process.h"
-#include "raftkvctl/output/notice.h"
-#include "library/internal.h"
 
 enum { SETTLE_PAUSE_MS = 10 };
 

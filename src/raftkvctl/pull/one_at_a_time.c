@@ -33,10 +33,10 @@
 
 #include "base/address.h"
 #include "base/saved_endpoints.h"
+#include "library/internal.h"
 #include "raftkvctl/pull/held_version.h"
 #include "raftkvctl/pull/starting_services.h"
 #include "raftkvctl/transport/machine.h"
-#include "library/internal.h"
 
 enum { OTHER_MEMBERS_PROBE_MS = 3000 };
 enum { PROBE_ROUND_TRIPS = 4 }; /* TCP, TLS, the test of the node, and the request */

@@ -8,12 +8,12 @@
 
 #include "base/cleanup.h"
 #include "base/environment.h"
+#include "library/internal.h"
 #include "raftkvctl/compare/selection.h"
-#include "raftkvctl/pull/held_version.h"
 #include "raftkvctl/process/shared_output.h"
+#include "raftkvctl/pull/held_version.h"
 #include "raftkvctl/pull/one_at_a_time.h"
 #include "raftkvctl/transport/follow.h"
-#include "library/internal.h"
 
 enum { READ_RETRY_MS = 2000, COMMAND_TIMEOUT_DEFAULT_MS = 90000 };
 /* A machine counts as absent once the lease of its report has expired. The TTL of that lease is

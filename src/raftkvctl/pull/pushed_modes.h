@@ -1,8 +1,8 @@
 /* Pull's copy of the modes that push has stored for the files of a prefix. */
 #pragma once
 
-#include "raftkvctl/compare/file_modes.h"
 #include "library/raftkv.h"
+#include "raftkvctl/compare/file_modes.h"
 
 /* A zeroed struct has not been read yet. */
 struct pushed_modes {

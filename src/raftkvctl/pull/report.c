@@ -5,8 +5,8 @@
 #include <systemd/sd-daemon.h>
 
 #include "base/escape.h"
-#include "raftkvctl/process/shared_output.h"
 #include "raftkvctl/output/json.h"
+#include "raftkvctl/process/shared_output.h"
 #include "raftkvctl/transport/follow.h"
 
 enum { EXCERPT_MAX = 300, LINE_SIZE = 1024, STATUS_SIZE = 2048 };

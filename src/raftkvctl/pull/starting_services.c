@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "base/starts_with.h"
+#include "library/internal.h"
 #include "raftkvctl/dbus/systemd.h"
 #include "raftkvctl/output/notice.h"
-#include "library/internal.h"
 
 enum { CALL_TIMEOUT_US = 10 * 1000 * 1000, POLL_MS = 200 };
 

@@ -4,8 +4,8 @@
 
 #include "base/check.h"
 #include "base/escape.h"
-#include "raftkvctl/pull/held_version.h"
 #include "library/internal.h"
+#include "raftkvctl/pull/held_version.h"
 
 /* Keys often change in bursts. Pull updates the directory once no key has changed for
  * BURST_PAUSE_MS, but at most BURST_MAX_MS after the first change. */

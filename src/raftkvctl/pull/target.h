@@ -8,8 +8,8 @@
  */
 #pragma once
 
-#include "raftkvctl/pull/tree_listing.h"
 #include "raftkvctl/pull/private_paths.h"
+#include "raftkvctl/pull/tree_listing.h"
 
 struct pull_target {
     char *path, *work_path; /* the absolute paths of the target and its work directory */

@@ -16,10 +16,10 @@
 #include <systemd/sd-id128.h>
 #include <unistd.h>
 
-#include "raftkvctl/process/command.h"
+#include "library/internal.h"
 #include "raftkvctl/output/notice.h"
 #include "raftkvctl/output/text.h"
-#include "library/internal.h"
+#include "raftkvctl/process/command.h"
 
 enum { OUTAGE_RETRY_MS = 1000 };
 

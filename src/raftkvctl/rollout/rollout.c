@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/starts_with.h"
+#include "proto/health.h"
 #include "raftkvctl/compare/selection.h"
 #include "raftkvctl/output/json.h"
 #include "raftkvctl/output/output_changes.h"
@@ -15,7 +16,6 @@
 #include "raftkvctl/rollout/scan.h"
 #include "raftkvctl/rollout/show.h"
 #include "raftkvctl/transport/outage.h"
-#include "proto/health.h"
 
 enum { POLL_MIN_MS = 50, POLL_MAX_MS = 500 };
 /* The shortest time between two lines of progress, when the output is not a terminal. */

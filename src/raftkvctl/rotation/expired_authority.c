@@ -1,9 +1,9 @@
 #include "raftkvctl/rotation/expired_authority.h"
 
-#include "raftkvctl/setup/survivors.h"
-#include "raftkvctl/setup/units.h"
 #include "config/local_nodes.h"
 #include "config/parser.h"
+#include "raftkvctl/setup/survivors.h"
+#include "raftkvctl/setup/units.h"
 #include "tls/certificates/crl.h"
 #include "tls/rotation/stages.h"
 

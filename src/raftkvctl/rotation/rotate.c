@@ -2,13 +2,13 @@
  * reason for each step.
  */
 #include "base/text_join.h"
+#include "config/parser.h"
 #include "raftkvctl/certificates/new_authority.h"
-#include "raftkvctl/setup/credentials.h"
 #include "raftkvctl/rotation/expired_authority.h"
-#include "raftkvctl/setup/former.h"
 #include "raftkvctl/rotation/rotate_users.h"
 #include "raftkvctl/rotation/rotation.h"
-#include "config/parser.h"
+#include "raftkvctl/setup/credentials.h"
+#include "raftkvctl/setup/former.h"
 
 /* ---- the survey ---- */
 

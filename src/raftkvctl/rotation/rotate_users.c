@@ -25,10 +25,10 @@
 #include <unistd.h>
 
 #include "base/text_join.h"
-#include "raftkvctl/certificates/issuer.h"
 #include "config/parser.h"
 #include "proto/access_list.h"
 #include "proto/user_certificates.h"
+#include "raftkvctl/certificates/issuer.h"
 #include "tls/certificates/crl.h"
 #include "tls/certificates/serial.h"
 

@@ -2,11 +2,11 @@
 
 #include <sys/param.h>
 
+#include "config/local_nodes.h"
+#include "raftkvctl/dbus/bus.h"
 #include "raftkvctl/routing/local_admin.h"
 #include "raftkvctl/transport/route.h"
-#include "config/local_nodes.h"
 #include "tls/user.h"
-#include "raftkvctl/dbus/bus.h"
 
 static bool acts_as_root_of_member(const struct route *route) {
     _cleanup_free_ char *directory = NULL;

@@ -10,8 +10,8 @@
  */
 #pragma once
 
-#include "raftkvctl/core/options.h"
 #include "config/local_nodes.h"
+#include "raftkvctl/core/options.h"
 
 /* Points the route at this machine's node, where that is safe (see the top of this file). Call this
  * if the user has named no endpoints, so that the route still has the default one. Returns whether

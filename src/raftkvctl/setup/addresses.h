@@ -2,8 +2,8 @@
  * interfaces. */
 #pragma once
 
-#include "raftkvctl/setup/task.h"
 #include "config/setup_options.h"
+#include "raftkvctl/setup/task.h"
 
 /* The addresses that a new node listens on and advertises. All strings are malloc'd. */
 struct node_addresses {

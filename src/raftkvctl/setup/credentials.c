@@ -8,10 +8,10 @@
 #include "base/without_const.h"
 #include "raftkvctl/certificates/renewal.h"
 #include "raftkvctl/certificates/signing.h"
-#include "raftkvctl/transport/machine.h"
 #include "raftkvctl/setup/old_certificate.h"
 #include "raftkvctl/setup/units.h"
 #include "raftkvctl/transport/invitation.h"
+#include "raftkvctl/transport/machine.h"
 
 bool credentials_exist(const char *directory) {
     return certificate_file_refuse(directory, FILE_CERTIFICATE, NULL) != 0 ||

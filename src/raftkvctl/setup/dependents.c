@@ -5,13 +5,13 @@
 #include "base/cleanup.h"
 #include "base/starts_with.h"
 #include "base/text_join.h"
+#include "config/local_nodes.h"
 #include "raftkvctl/dbus/systemd.h"
 #include "raftkvctl/routing/unit_route.h"
 #include "raftkvctl/setup/program.h"
 #include "raftkvctl/setup/removal.h"
 #include "raftkvctl/setup/units.h"
 #include "raftkvctl/singleton/unit_state.h"
-#include "config/local_nodes.h"
 
 #define PURGE_NOTE "/var/lib/misc/raftkv-purged" /* from debian/raftkv.postrm */
 

@@ -7,11 +7,11 @@
 #include "base/file.h"
 #include "base/store_text.h"
 #include "base/text_join.h"
+#include "config/local_nodes.h"
+#include "config/parser.h"
 #include "raftkvctl/setup/credentials.h"
 #include "raftkvctl/setup/new_node.h"
 #include "raftkvctl/setup/origin.h"
-#include "config/local_nodes.h"
-#include "config/parser.h"
 
 /* ---- the name ---- */
 

@@ -10,11 +10,11 @@
 #include "base/file.h"
 #include "base/saved_endpoints.h"
 #include "base/store_text.h"
+#include "library/internal.h"
 #include "raftkvctl/core/endpoints_file.h"
 #include "raftkvctl/setup/credentials.h"
 #include "raftkvctl/setup/program.h"
 #include "raftkvctl/setup/removal.h"
-#include "library/internal.h"
 
 enum {
     BLOCK_SIZE = 512,               /* of st_blocks */

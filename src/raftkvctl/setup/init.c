@@ -11,17 +11,17 @@
 #include "base/address.h"
 #include "base/revision_limit.h"
 #include "base/without_const.h"
+#include "config/parser.h"
+#include "proto/access_list.h"
 #include "raftkvctl/certificates/issuer.h"
 #include "raftkvctl/setup/credentials.h"
 #include "raftkvctl/setup/dependents.h"
 #include "raftkvctl/setup/former.h"
+#include "raftkvctl/setup/new_node.h"
 #include "raftkvctl/setup/rehearsal.h"
 #include "raftkvctl/setup/restore.h"
-#include "raftkvctl/transport/machine.h"
-#include "raftkvctl/setup/new_node.h"
 #include "raftkvctl/setup/setup.h"
-#include "config/parser.h"
-#include "proto/access_list.h"
+#include "raftkvctl/transport/machine.h"
 
 enum { CALLER_WAIT_MS = 2200 }; /* members of 0.12.0 dial a missing peer every 2 s */
 /* A rehearsal avoids the default port, which programs without configured endpoints would try. */

@@ -4,18 +4,18 @@
 #include <unistd.h>
 
 #include "base/address.h"
+#include "config/parser.h"
+#include "library/internal.h"
 #include "raftkvctl/core/endpoints_file.h"
 #include "raftkvctl/setup/credentials.h"
 #include "raftkvctl/setup/dependents.h"
 #include "raftkvctl/setup/former.h"
-#include "raftkvctl/setup/rehearsal.h"
-#include "raftkvctl/setup/survivors.h"
 #include "raftkvctl/setup/join.h"
 #include "raftkvctl/setup/new_node.h"
+#include "raftkvctl/setup/rehearsal.h"
+#include "raftkvctl/setup/survivors.h"
 #include "raftkvctl/setup/units.h"
 #include "raftkvctl/transport/invitation.h"
-#include "config/parser.h"
-#include "library/internal.h"
 #include "tls/rotation/rotation.h"
 
 /* A note in the marker, which says that this join may replace the machine's TLS files. The first

@@ -9,6 +9,10 @@
 #include "base/saved_endpoints.h"
 #include "base/shell.h"
 #include "base/user_name.h"
+#include "config/client_options.h"
+#include "config/parser.h"
+#include "library/internal.h"
+#include "proto/access_list.h"
 #include "raftkvctl/certificates/local_cluster.h"
 #include "raftkvctl/setup/credentials.h"
 #include "raftkvctl/setup/dependents.h"
@@ -16,10 +20,6 @@
 #include "raftkvctl/setup/join.h"
 #include "raftkvctl/setup/old_certificate.h"
 #include "raftkvctl/transport/invitation.h"
-#include "config/client_options.h"
-#include "config/parser.h"
-#include "library/internal.h"
-#include "proto/access_list.h"
 
 static int write_configuration(struct task *task, const char *directory, const char *endpoints) {
     _cleanup_free_ char *path = xasprintf("%s/" CONFIG_CLIENT_FILE, directory);

@@ -9,6 +9,8 @@
 #include "base/address.h"
 #include "base/cleanup.h"
 #include "base/saved_endpoints.h"
+#include "config/local_nodes.h"
+#include "config/parser.h"
 #include "raftkvctl/certificates/new_authority.h"
 #include "raftkvctl/certificates/renewal.h"
 #include "raftkvctl/setup/credentials.h"
@@ -21,8 +23,6 @@
 #include "raftkvctl/setup/removal.h"
 #include "raftkvctl/setup/setup.h"
 #include "raftkvctl/setup/survivors.h"
-#include "config/local_nodes.h"
-#include "config/parser.h"
 #include "tls/user.h"
 
 /* How long a node may take to record a removal whose response was lost. */

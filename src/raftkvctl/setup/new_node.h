@@ -8,11 +8,11 @@
 #pragma once
 
 #include "base/cluster/cluster_ids.h"
+#include "config/setup_options.h"
+#include "config/shared_options.h"
 #include "raftkvctl/setup/addresses.h"
 #include "raftkvctl/setup/marker.h"
 #include "raftkvctl/setup/plan.h"
-#include "config/setup_options.h"
-#include "config/shared_options.h"
 
 #define COPY_SETTINGS "Copy those under SHARED SETTINGS in raftkv.conf(5) yourself."
 

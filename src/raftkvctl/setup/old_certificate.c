@@ -8,12 +8,12 @@
 #include "base/starts_with.h"
 #include "base/utf8.h"
 #include "base/without_const.h"
-#include "raftkvctl/core/hints.h"
-#include "raftkvctl/core/invocation.h"
-#include "raftkvctl/transport/machine.h"
 #include "config/client_options.h"
 #include "config/local_nodes.h"
 #include "proto/user_certificates.h"
+#include "raftkvctl/core/hints.h"
+#include "raftkvctl/core/invocation.h"
+#include "raftkvctl/transport/machine.h"
 #include "tls/certificates/serial.h"
 
 enum { TIMEOUT_MS = 5000 };

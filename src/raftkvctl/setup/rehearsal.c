@@ -5,10 +5,10 @@
 #include "base/address.h"
 #include "base/environment.h"
 #include "base/store_text.h"
-#include "raftkvctl/setup/credentials.h"
-#include "raftkvctl/setup/removal.h"
 #include "config/client_options.h"
 #include "config/parser.h"
+#include "raftkvctl/setup/credentials.h"
+#include "raftkvctl/setup/removal.h"
 #include "tls/user.h"
 
 #define LIST_FILE "created"

@@ -9,13 +9,13 @@
 
 #include "base/data_files.h"
 #include "base/file.h"
-#include "base/store_text.h"
 #include "base/saved_endpoints.h"
+#include "base/store_text.h"
 #include "base/text_join.h"
-#include "raftkvctl/setup/old_certificate.h"
-#include "raftkvctl/setup/units.h"
 #include "config/parser.h"
 #include "library/internal.h"
+#include "raftkvctl/setup/old_certificate.h"
+#include "raftkvctl/setup/units.h"
 
 enum { POLL_INTERVAL_US = 50 * 1000, WALK_DESCRIPTORS = 8 };
 

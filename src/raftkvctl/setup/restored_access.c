@@ -2,9 +2,9 @@
 
 #include "backup/format/shared_name.h"
 #include "base/text_join.h"
+#include "proto/user_certificates.h"
 #include "raftkvctl/core/invocation.h"
 #include "raftkvctl/routing/local_admin.h"
-#include "proto/user_certificates.h"
 #include "tls/certificates/crl.h"
 #include "tls/certificates/serial.h"
 

@@ -4,9 +4,9 @@
 
 #include "base/address.h"
 #include "base/saved_endpoints.h"
-#include "raftkvctl/transport/machine.h"
 #include "proto/health.h"
 #include "proto/reason.h"
+#include "raftkvctl/transport/machine.h"
 
 enum { POLL_INTERVAL_US = 200 * 1000 };
 

@@ -1,7 +1,7 @@
 #include "raftkvctl/singleton/activity.h"
 
-#include "raftkvctl/singleton/processes.h"
 #include "library/internal.h"
+#include "raftkvctl/singleton/processes.h"
 
 enum {
     STABLE_MS = 3000, /* how long a unit must stay up after a crash to count as stable */

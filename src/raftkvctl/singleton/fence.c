@@ -9,9 +9,9 @@
 #include <signal.h>
 #include <sys/param.h>
 
+#include "library/internal.h"
 #include "raftkvctl/singleton/heartbeat.h"
 #include "raftkvctl/singleton/processes.h"
-#include "library/internal.h"
 
 enum {
     KILL_AGAIN_MS = 50,

@@ -11,12 +11,12 @@
 #include <sys/param.h>
 
 #include "base/cleanup.h"
+#include "library/internal.h"
 #include "raftkvctl/singleton/fence.h"
 #include "raftkvctl/singleton/heartbeat.h"
 #include "raftkvctl/singleton/prepare.h"
 #include "raftkvctl/singleton/singleton.h"
 #include "raftkvctl/transport/follow.h"
-#include "library/internal.h"
 
 enum { HEAD_START_MS = 100 };
 

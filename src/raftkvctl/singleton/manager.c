@@ -5,9 +5,9 @@
 #include <sys/param.h>
 
 #include "base/check.h"
+#include "library/internal.h"
 #include "raftkvctl/dbus/systemd.h"
 #include "raftkvctl/singleton/heartbeat.h"
-#include "library/internal.h"
 
 #define PROPERTIES "org.freedesktop.DBus.Properties"
 

@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/shell.h"
+#include "library/internal.h"
 #include "raftkvctl/lock/contender.h"
 #include "raftkvctl/output/text.h"
 #include "raftkvctl/singleton/activity.h"
@@ -17,7 +18,6 @@
 #include "raftkvctl/singleton/prepare.h"
 #include "raftkvctl/singleton/processes.h"
 #include "raftkvctl/transport/follow.h"
-#include "library/internal.h"
 
 enum {
     READY_MS = 3000,     /* "systemctl start" waits this long for the cluster to accept or refuse */

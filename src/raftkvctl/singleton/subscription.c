@@ -1,8 +1,8 @@
 #include "raftkvctl/singleton/subscription.h"
 
-#include "raftkvctl/dbus/systemd.h"
 #include "library/internal.h"
 #include "proto/dbus/origin.h"
+#include "raftkvctl/dbus/systemd.h"
 
 #define OWNER_CHANGES \
     "type='signal',sender='org.freedesktop.DBus',member='NameOwnerChanged',arg0='" SYSTEMD "'"

@@ -4,9 +4,9 @@
 #include <stdio_ext.h>
 #include <sys/signalfd.h>
 
+#include "library/internal.h"
 #include "raftkvctl/transport/follow.h"
 #include "raftkvctl/transport/transport.h"
-#include "library/internal.h"
 
 enum { FOREVER_MS = 1000 * 1000 * 1000 };
 

@@ -13,8 +13,8 @@
 #include <stdio.h>
 
 #include "base/error.h"
-#include "raftkvctl/transport/route.h"
 #include "proto/unpack.h"
+#include "raftkvctl/transport/route.h"
 
 struct follow {
     const struct route *route;

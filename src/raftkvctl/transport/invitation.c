@@ -8,10 +8,10 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/saved_endpoints.h"
-#include "raftkvctl/transport/direct.h"
-#include "raftkvctl/transport/transport.h"
 #include "proto/bytes.h"
 #include "proto/requests.h"
+#include "raftkvctl/transport/direct.h"
+#include "raftkvctl/transport/transport.h"
 
 enum {
     GREETING_MS = 5000,  /* for connecting to one address, and again for the handshake */

@@ -5,8 +5,8 @@
 #include <stdbool.h>
 
 #include "base/error.h"
-#include "raftkvctl/input/password.h"
 #include "library/raftkv.h"
+#include "raftkvctl/input/password.h"
 #include "tls/user.h"
 
 struct login {

@@ -1,8 +1,8 @@
-/* route: where a command connects, and as whom. route_resolve() in settings decides that once. */
+/* route: where a command connects, and as whom. route_resolve() in routing decides that once. */
 #pragma once
 
-#include "raftkvctl/transport/login.h"
 #include "config/client_options.h"
+#include "raftkvctl/transport/login.h"
 
 #define CONFIG_NONE "none" /* the value of --config= that selects no file */
 /* The value of route.origin if this machine's node was removed from its cluster. That explains why

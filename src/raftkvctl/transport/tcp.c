@@ -4,9 +4,9 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/saved_endpoints.h"
-#include "raftkvctl/transport/transport.h"
 #include "library/internal.h"
 #include "proto/copy.h"
+#include "raftkvctl/transport/transport.h"
 
 struct tcp_transport {
     struct transport base;

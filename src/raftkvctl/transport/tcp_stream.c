@@ -8,8 +8,8 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/connector.h"
-#include "raftkvctl/transport/transport.h"
 #include "library/internal.h"
+#include "raftkvctl/transport/transport.h"
 
 enum { READ_SIZE = 64 * 1024 };
 

@@ -9,8 +9,8 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "raftkvctl/transport/login.h"
 #include "proto/requests.h"
+#include "raftkvctl/transport/login.h"
 
 typedef Raftkv__V1__Request Request;
 typedef Raftkv__V1__Response Response;
