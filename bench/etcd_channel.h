@@ -2,8 +2,8 @@
 #pragma once
 
 #include "bench/engine.h"
-#include "raftkvctl/grpc/grpc.h"
 #include "proto/etcd/messages.h"
+#include "raftkvctl/grpc/grpc.h"
 #include "tls/tls.h"
 
 struct etcd_channel {

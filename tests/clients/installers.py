@@ -125,7 +125,7 @@ class Kubespray(Installation):
     """Every certificate names all hosts. Once the cluster runs, its state becomes "existing"."""
 
     guide, name_pattern, token = (
-        ("docs/guide/kubernetes.md#with-kubespray", "# kubespray"),
+        ("docs/guide/kubernetes.md#with-kubespray", "# With kubespray"),
         "etcd{}",
         "k8s_etcd",
     )

@@ -213,7 +213,7 @@ def delete_and_revert_the_namespace(plane, programs, cluster):
             programs.run(RAFTKVCTL, *words, "--yes", from_guide=True, **variables)
         assert plane.kubectl(*check[1:]) == "Active"
 
-    title = "# Bring back a Kubernetes namespace"
+    title = "# Bring back a namespace"
     history, *reverts, check = guide_commands(title, "docs/guide/kubernetes.md#bring-back-a-namespace")
     endpoints = ",".join(node.client_address for node in cluster.running())
     variables = {"RAFTKV_TLS": "no", "RAFTKV_ENDPOINTS": endpoints}

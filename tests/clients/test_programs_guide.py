@@ -210,7 +210,9 @@ def test_members_are_changed_on_dbus_as_shown(developer):
 
 
 def test_a_watch_on_dbus_gives_text_and_keeps_other_values(developer):
-    first, [block] = developer.first, blocks(section("docs/guide/programs.md#d-bus", "## Watch keys"), "sh")
+    first, [block] = developer.first, blocks(
+        section("docs/guide/programs.md#d-bus", "## Watch keys with signals"), "sh"
+    )
     commands = block.replace("/usr/share/doc/raftkv-client", f"'{REPOSITORY}'").splitlines()
     with start(first, "watch", f"exec {commands[0]}") as watch:
         with start(first, "monitor", f"exec {commands[1]}") as monitor:

@@ -1,5 +1,5 @@
 """Gives a new Debian system the traits of an Ubuntu release that matter to raftkv, so that the tests need
-no Ubuntu mirror. docs/reference/comparison.md#tested-systems-and-sizes lists the traits. Nothing that
+no Ubuntu mirror. README.md lists the traits. Nothing that
 scripts/deps has to install is installed here: Ubuntu's versions of libraries are offered to apt."""
 
 import re

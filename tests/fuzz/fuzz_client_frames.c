@@ -9,10 +9,10 @@
 
 #include "base/limits.h"
 #include "base/utf8.h"
-#include "raftkvctl/output/text.h"
 #include "fuzz.h"
 #include "net/frame.h"
 #include "proto/unpack.h"
+#include "raftkvctl/output/text.h"
 #include "service/core/validate.h"
 #include "service/feature_list.h"
 

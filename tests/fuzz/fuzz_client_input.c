@@ -10,13 +10,13 @@
 #include "base/cleanup.h"
 #include "base/limits.h"
 #include "base/utf8.h"
-#include "raftkvctl/input/export.h"
-#include "raftkvctl/input/password.h"
-#include "raftkvctl/input/transaction_input.h"
 #include "config/client_options.h"
 #include "config/options.h"
 #include "config/shared_options.h"
 #include "messages.h"
+#include "raftkvctl/input/export.h"
+#include "raftkvctl/input/password.h"
+#include "raftkvctl/input/transaction_input.h"
 #include "seeds.h"
 
 static void check_result(int r, const struct failure *failure) {

@@ -5,8 +5,8 @@
  */
 #include <errno.h>
 
-#include "raftkvctl/commands/commands.h"
 #include "fuzz.h"
+#include "raftkvctl/commands/commands.h"
 
 enum { WORDS_MAX = 32 };
 

@@ -3,9 +3,9 @@
  *
  * Input: 1 byte (the size of the pieces), the stream.
  */
-#include "raftkvctl/grpc/grpc.h"
 #include "fuzz.h"
 #include "kv.pb-c.h"
+#include "raftkvctl/grpc/grpc.h"
 
 enum { UNARY, STREAM, CALLS };
 

@@ -8,6 +8,7 @@
 #include <fcntl.h>
 
 #include "base/cleanup.h"
+#include "fuzz.h"
 #include "raftkvctl/output/text.h"
 #include "raftkvctl/pull/held_version.h"
 #include "raftkvctl/pull/key_files.h"
@@ -15,7 +16,6 @@
 #include "raftkvctl/pull/permission_table.h"
 #include "raftkvctl/pull/unit_settings.h"
 #include "raftkvctl/rollout/record.h"
-#include "fuzz.h"
 #include "seeds.h"
 
 static bool is_printable(const char *text) {

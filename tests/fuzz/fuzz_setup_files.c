@@ -5,8 +5,8 @@
  * Input: 1 byte (enum setup_file), the content.
  */
 #include "base/saved_endpoints.h"
-#include "raftkvctl/setup/marker.h"
 #include "fuzz.h"
+#include "raftkvctl/setup/marker.h"
 #include "seeds.h"
 #include "tls/rotation/replaced.h"
 #include "tls/rotation/rotation.h"

@@ -14,11 +14,11 @@
 #include "base/cluster/cluster_ids.h"
 #include "base/limits.h"
 #include "base/moment.h"
-#include "proto/dbus/text.h"
 #include "base/utf8.h"
-#include "raftkvctl/output/text.h"
 #include "config/option_values.h"
 #include "fuzz.h"
+#include "proto/dbus/text.h"
+#include "raftkvctl/output/text.h"
 
 static void take_address(const char *text) {
     char host[ADDRESS_MAX + 1];

@@ -1,7 +1,7 @@
 /* Seeds of the targets ticket, dbus, client_input, pull and command_line. */
-#include "raftkvctl/commands/commands.h"
 #include "fuzz.h"
 #include "proto/dbus/mapping.h"
+#include "raftkvctl/commands/commands.h"
 #include "seeds.h"
 
 static void write_tickets(void) {

@@ -380,7 +380,7 @@ def test_a_reboot_and_a_restart_wait_for_each_other(site):
     rebooting.copy_in(released, "/root/released.deb")
     rebooting.run("dpkg", "--extract", "/root/released.deb", "/old")
     rebooting.run("install", "/old/usr/share/doc/raftkv-client/examples/reboot-in-turn", "/usr/local/sbin")
-    old_guide = rebooting.run("cat", "/old/usr/share/doc/raftkv-client/docs/guide/upgrades.md#reboots")
+    old_guide = rebooting.run("cat", "/old/usr/share/doc/raftkv-client/docs/guide/reboots.md")
     for text in blocks(old_guide, "ini"):
         rebooting.write(text.split()[1], text)
     rebooting.run("systemctl", "enable", "reboot-in-turn.service")

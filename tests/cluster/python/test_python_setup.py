@@ -138,9 +138,10 @@ def test_the_library_alone_compiles_with_musl(directory):
 def test_a_released_package_runs_its_guide_on_this_library(make_cluster, directory):
     if run("git", "-C", REPOSITORY, "cat-file", "-e", LATEST).returncode != 0:
         pytest.skip("needs the Git history")
-    files = subprocess.check_output(["git", "-C", REPOSITORY, "archive", LATEST, "python", GUIDE])
+    guide = "docs/guide/python.md"
+    files = subprocess.check_output(["git", "-C", REPOSITORY, "archive", LATEST, "python", guide])
     subprocess.run(["tar", "-xC", directory], input=files, check=True)
-    text = examples_of((directory / GUIDE).read_text())
+    text = examples_of((directory / guide).read_text())
     text += "print(raftkv.__file__)\nwith open('/proc/self/maps') as maps: print(maps.read())"
     lines = output_of(text, endpoints(make_cluster(1)), PYTHONPATH=str(directory / "python"))
     assert lines[0].startswith("blue ") and "white" in lines

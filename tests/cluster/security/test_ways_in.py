@@ -203,9 +203,10 @@ def test_root_of_a_member_that_has_missed_its_removal_administers_nothing(networ
     first.ok("member", "remove", third.name)
     on_bus = "--bus=system", f"--node={third.name}"
     wait_until("it has no leader", lambda: third.ctl(*on_bus, "verify-leader", "--timeout=1").returncode)
-    for route in [], ["--endpoints=192.0.2.11:4711"]:
-        for words in ["user", "list"], ["get", "key"], ["invite", "--user=mallory"]:
-            assert "was removed" in refusal(third.ctl(*route, *words), DENIED)
+    assert "was removed" in refusal(third.ctl("get", "key"), DENIED)  # it would fail over
+    for words in ["user", "list"], ["get", "key"], ["invite", "--user=mallory"]:
+        assert third.ctl(*words, "--timeout=2").returncode not in (0, NOT_FOUND)
+        assert "was removed" in refusal(third.ctl("--endpoints=192.0.2.11:4711", *words), DENIED)
 
 
 def test_an_unused_invitation_gives_no_rights(network):

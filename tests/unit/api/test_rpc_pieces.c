@@ -8,10 +8,10 @@
 
 #include "api/rpc/rpc.h"
 #include "base/limits.h"
-#include "raftkvctl/grpc/grpc.h"
 #include "kv.pb-c.h"
 #include "net/http/private.h"
 #include "proto/encode.h"
+#include "raftkvctl/grpc/grpc.h"
 
 enum { PIECES = 5, VALUE_SIZE = 50000, TURN_BYTES = 20000 };
 

@@ -13,13 +13,13 @@
 #include "base/base64.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "proto/bytes.h"
 #include "raftkvctl/certificates/certificate.h"
 #include "raftkvctl/commands/commands.h"
 #include "raftkvctl/core/help.h"
 #include "raftkvctl/core/option_rules.h"
 #include "raftkvctl/output/output.h"
 #include "raftkvctl/output/text.h"
-#include "proto/bytes.h"
 
 enum { ARGUMENTS_MAX = 16 };
 

@@ -11,9 +11,9 @@ from pathlib import Path
 SOURCES = ["src", "proto", "tests", "bench", "dbus", "debian", "systemd", "scripts", "man", "python"]
 PRINTED_BY_RELEASES = """
     guide/certificates.md guide/disk-space.md guide/keys.md guide/lost-majority.md guide/members.md
-    guide/recovery.md guide/replace-ca.md guide/restore.md guide/running.md guide/upgrades.md guide/verify.md
-    reference/compatibility.md reference/damage.md reference/hazards.md reference/manual-certificates.md
-    reference/packages.md
+    guide/reboots.md guide/recovery.md guide/replace-ca.md guide/restore.md guide/running.md
+    guide/upgrades.md guide/verify.md reference/compatibility.md reference/damage.md reference/hazards.md
+    reference/manual-certificates.md reference/packages.md
 """.split()
 
 

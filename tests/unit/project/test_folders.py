@@ -8,7 +8,7 @@ import re
 import sys
 from pathlib import Path
 
-PAGE = "docs/internals/architecture.md#overview"
+PAGE = "docs/internals/architecture.md"
 ROW = re.compile(r"^\|[^|]*\| `(\w+)` \|[^|]*\|([\w, ]*)\|$", re.MULTILINE)
 
 
