@@ -16,6 +16,7 @@ from builds import REPOSITORY, cores
 
 # Other versions format the same code differently, and have other checks.
 FORMAT, TIDY = "clang-format-14", "clang-tidy-14"
+ONLY_IN_GCC = "-fzero-init-padding-bits=all"
 MYPY = ["--disallow-untyped-defs", "--ignore-missing-imports", "--follow-imports=silent"]
 MYPY += ["--scripts-are-modules"]  # otherwise all programs without a suffix have the same module name
 # A Node.js that is not Debian's does not search Debian's modules by itself.
@@ -86,7 +87,10 @@ def clang_tidy(sources: list[str], headers: list[str], build: Path) -> str:
     """Runs clang-tidy. Headers are checked in the sources that include them. For a source that this build
     leaves out, such as a fuzz target, clang-tidy takes the compiler options of a similar one."""
     pattern = "|".join(re.escape(name) for name in headers) or "none"
-    command = [TIDY, "-p", str(build), "--quiet", f"--header-filter=({pattern})$"]
+    database = build / "lint/compile_commands.json"
+    database.parent.mkdir(exist_ok=True)
+    database.write_text((build / database.name).read_text().replace(ONLY_IN_GCC, ""))
+    command = [TIDY, "-p", str(database.parent), "--quiet", f"--header-filter=({pattern})$"]
     folders = (REPOSITORY, REPOSITORY / "src", build / "proto", build / "proto/etcd")
     command += [f"--extra-arg=-I{folder}" for folder in folders]
     with ThreadPoolExecutor(cores()) as pool:

@@ -61,7 +61,7 @@ class Selection(unittest.TestCase):
     def test_a_document_selects_only_its_readers(self):
         self.assertEqual(selected("CONTRIBUTING.md"), {"cluster/docs/contributing"})
         self.assertEqual(selected("tests/vm/README.md"), set())
-        self.assertEqual(selected("docs/internals/architecture.md"), {"clients/site"})
+        self.assertEqual(selected("docs/internals/storage.md"), {"clients/site"})
 
     def test_a_reader_may_compose_the_path_or_leave_it_to_a_helper(self):
         self.assertIn("cluster/storage/verify_and_usage", selected("docs/guide/disk-space.md"))
