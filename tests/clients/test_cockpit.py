@@ -391,13 +391,13 @@ def test_invitations_are_created_listed_and_revoked(page, cluster, authority):
 
     node = cluster.make_node("signer", bootstrap=True, data=make_directory())
     files = authority.sign(node.configuration.parent / node.name, node.name)
-    node.tls = client_context(files)
+    node.tls = client_context(authority.sign(files.parent / "first-admin", "admin"))
     node.settings = ["[TLS]", f"SigningDirectory={authority.copy_to(files / 'authority')}"]
     node.write_configuration()
     node.start()
     try:
         with node.client() as client:
-            client.call("set_user", user={"name": node.name, "roles": ["admin"], "account": 4711})
+            client.call("set_user", user={"name": "admin", "roles": ["admin"], "account": 4711})
             client.call("set_role", role={"name": "admin", "administer": True})
         page.go("overview", node=node.name)
         page.shows("Certificates of signer")

@@ -6,8 +6,16 @@ from signal import SIGHUP
 import pytest
 
 from lib.certificates import client_context
+from lib.client import Client
 from lib.cluster import RAFTKVCTL, run
 from lib.waiting import wait_until
+
+
+def introduce_alice(node, authority, directory):
+    """A node with the CA's key and no roles lets only admin, and the users that it knows, administer."""
+    admin = authority.sign(directory / "first-admin", "admin", "clientAuth")
+    with Client(node.client_port, tls=client_context(admin)) as client:
+        client.call("set_user", user={"name": "alice"})
 
 
 class Secured:
@@ -36,6 +44,8 @@ class Secured:
         self.cluster.outsiders.remove(first)
         self.cluster.nodes.append(first)
         self.cluster.leader()
+        if "SigningDirectory=" in first.configuration.read_text():
+            introduce_alice(first, self.authority, self.cluster.directory)
         for _ in range(size - 1):
             node = self.make_node()
             node.start()

@@ -30,10 +30,8 @@ bool without_roles_distrusts(const struct service *service, const struct asker *
         return false;
     if (is_certified && strcmp(asker->user, ADMINISTRATOR) == 0)
         return false;
-    /* Distrust a user that a cluster has invited: only that cluster knows the user's rights. */
-    if (asker->certificate.invitation > 0)
-        return true;
-    return service->signer && (!is_certified || is_empty(service));
+    /* Only the cluster that has invited a user knows the user's rights. */
+    return asker->certificate.invitation > 0 || service->signer;
 }
 
 /* Whether the request is refused to distrusted callers. On an empty node, every administrative

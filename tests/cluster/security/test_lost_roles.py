@@ -61,10 +61,10 @@ def test_only_the_administrator_gives_orders_to_an_empty_node(secured, wiped):
         client.call("create_cluster")
 
 
-def test_a_user_cannot_take_over_a_cluster_that_the_node_has_created_by_itself(wiped):
+def test_a_user_cannot_take_over_a_cluster_that_the_node_has_created_by_itself(secured, wiped):
     start(wiped, bootstrap=True)
-    for shown in True, False:
-        with Client(wiped.client_port, tls=client_context(wiped.shop, shown=shown)) as client:
+    for files, shown in (wiped.shop, True), (secured.user, True), (wiped.shop, False):
+        with Client(wiped.client_port, tls=client_context(files, shown=shown)) as client:
             for _ in range(2):
                 for invitation in INVITATIONS:
                     assert_denied(client, "create_invitation", **invitation)

@@ -23,6 +23,7 @@ from lib.cluster import Cluster, assert_no_complaint, environment, free_port
 from lib.machines import Machine, write
 from lib.processes import start_child
 from lib.proxy import Proxy
+from lib.secured import introduce_alice
 from lib.waiting import LIMIT, wait_until
 
 NAMES = ["a", "b", "c"]
@@ -62,7 +63,7 @@ class NameServer:
     @staticmethod
     def _answer(query):
         """See RFC 1035, section 4.1."""
-        question = query[12:query.index(0, 12) + 5]
+        question = query[12 : query.index(0, 12) + 5]
         is_for_ipv4 = question[-4:-2] == b"\0\1"
         record = struct.pack(">HHHIH4B", 0xC00C, 1, 1, 0, 4, 127, 0, 0, 1) if is_for_ipv4 else b""
         return query[:2] + struct.pack(">5H", 0x8180, 1, is_for_ipv4, 0, 0) + question + record
@@ -189,13 +190,15 @@ class Site(ExitStack):
                 "ReserveBytes=32M", "[TLS]", f"SigningDirectory={signing}", "CertificateLifetimeSec=20d",
             ]  # fmt: skip
             if self.clock_of == "follower" and node.name == NAMES[0]:
-                node.settings = node.settings[:node.settings.index("[TLS]")]
+                node.settings = node.settings[: node.settings.index("[TLS]")]
             node.write_configuration()
             hosts = f"{HOSTS},DNS:{node.name}.example"
             self.authority.sign(cluster.directory / node.name, node.name, hosts=hosts)
             node.tls = client_context(self.path(self.tls))
         self.launch(*cluster.nodes)
-        cluster.leader()
+        wait_until(
+            "alice is a user", lambda: not introduce_alice(cluster.leader(), self.authority, self.directory)
+        )
         cluster.wait_until_all_have_met()
 
     def _close_cluster(self):
