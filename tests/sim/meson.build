@@ -145,6 +145,7 @@ scenarios = {
   'slow_follower': {'seeds': 1},
   'slow_leader': {'seeds': 12},
   'slow_links': {'seeds': 12},
+  'stuck_turns': {'seeds': 1},
   'taken_addresses': {'seeds': 6},
 }
 foreach name, row : scenarios

@@ -10,7 +10,7 @@
 #include "raft/configuration.h"
 
 void oracle_init(void);
-/* Ends the checks that assume one history, for a scenario that rolls back a majority. */
+/* Ends the checks that assume one history of the clients' keys, as in a scenario that rolls back a majority. */
 void oracle_stop(void);
 /* The node has been opened; what it has is what its disk kept. */
 void oracle_started(struct machine *machine);
