@@ -141,7 +141,7 @@ itself. It must not call a function that waits.
 # THREADS AND FORK
 
 Only one thread at a time may use a client. Clients share no state, so each thread can have its own. The library starts a thread
-only to resolve a host name. That thread blocks all signals and exits after the lookup.
+to resolve a host name, and one for the locks of a client that have no callback. These threads block all signals.
 
 After *fork*(2), only one of the two processes may go on using a client. If that is the parent, the child may free its copy, for
 example in an *atexit*(3) handler: the parent keeps its connections, sessions and locks. If it is the child, as in a daemon, the
@@ -257,8 +257,11 @@ int main(void) {
 
 A thread of the library then renews the lease while the program is outside the library, over a connection of its own. If the lock is
 in doubt or lost, the program has a twelfth of the TTL to ask for the lock's state. Other calls do not count. Otherwise the
-thread prints the reason and ends the process with status 75, before the lease can expire. No exit handler runs. After *fork*(2), a
-child that takes over the client has the thread once it has processed the client's events.
+thread prints the reason and ends the process with status 75, before the lease can expire. No exit handler runs, and child
+processes go on, so run such a program as a systemd unit.
+
+The thread opens the TLS files again, so they must stay readable, also after *chdir*(2) or *setuid*(2). A child that takes over the client, as
+after *daemon*(3), must call *raftkv_client_process*() or *raftkv_lock_wait*() before it works. That starts its own thread.
 
 Each holder has a higher fencing token than
 the previous one. A store that refuses tokens lower than the highest it has seen is safe even from a holder that was suspended.

@@ -103,7 +103,7 @@ static void on_turned(struct loop *loop) {
     uint64_t now = loop_now();
 
     note_process(client);
-    keeper_turn(client, now);
+    keeper_turn(client);
     do {
         calls_deliver(client);
         watches_turn(client, now);
@@ -259,7 +259,8 @@ void raftkv_client_set_timeout(struct raftkv_client *client, uint32_t millisecon
 void raftkv_client_set_tls(struct raftkv_client *client, const char *authority,
                            const char *certificate, const char *key) {
     secure_files_set(&client->files, authority, certificate, key);
-    client->keeper_is_outdated = true;
+    if (client->route_changed)
+        client->route_changed(client);
 }
 
 void client_set_tls_choice(struct raftkv_client *client, const struct tls_choice *choice) {

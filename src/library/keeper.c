@@ -9,14 +9,18 @@
 #include <sys/param.h>
 #include <sysexits.h>
 #include <unistd.h>
+#include <limits.h>
+#include <string.h>
 
 #include "base/thread.h"
+#include "base/file.h"
 
 struct kept_lease {
     struct list entry;
     unsigned locks;
     struct lease_terms terms;
     struct raftkv_session *adopted; /* in the thread's client; NULL while the program renews it */
+    uint64_t adopted_at;
 };
 
 struct kept_lock {
@@ -25,7 +29,8 @@ struct kept_lock {
     struct kept_lease *lease;
     char *key;
     uint64_t token;
-    struct raftkv_mirror *mirror; /* of the key, once the program has been away */
+    struct raftkv_mirror *mirror; /* of the key; a short hold needs none */
+    uint64_t mirror_at;           /* when the mirror is created, or replaced if it has failed */
     uint64_t doubted_at;          /* when the thread found the lock in doubt; 0: it is not */
     bool is_removed;
     atomic_bool is_lost, is_seen;
@@ -37,7 +42,6 @@ struct keeper {
     struct raftkv_client *client; /* only the thread uses it */
     int wakes_thread;
     struct source wakes_program;
-    _Atomic uint64_t turned_at; /* when the program last ran its loop */
 
     pthread_mutex_t mutex; /* guards the rest, and the items of both lists */
     struct list leases, locks;
@@ -52,13 +56,19 @@ static uint64_t grace(const struct kept_lease *lease) {
     return lease->terms.ttl_ms / 12;
 }
 
-static _Noreturn void end_process(const struct kept_lock *lock, const char *reason) {
+/* The program may hold a mutex of stdio, or have filled the pipe of stderr. */
+static _Noreturn void end_process(const struct kept_lock *lock) {
+    const char *obstacle = lock->is_lost ? "" : lock->keeper->client->unreachable.message;
     struct pollfd errors = {.fd = STDERR_FILENO, .events = POLLOUT};
+    char line[PIPE_BUF];
 
-    /* The program may hold the mutex of stderr, or have filled its pipe. */
+    snprintf(line, sizeof line, "raftkv: %.*s is lost. %s%s%s. Ending the process.\n",
+             (int)MIN(strrchr(lock->key, '/') - lock->key, 1000), lock->key,
+             lock->is_lost ? "Its key or its lease no longer exists"
+                           : "Its lease could not be renewed in time",
+             *obstacle ? ": " : "", obstacle);
     if (poll(&errors, 1, 0) > 0)
-        dprintf(STDERR_FILENO, "raftkv: %.*s is lost. %s Ending the process.\n",
-                (int)MIN(strrchr(lock->key, '/') - lock->key, 1000), lock->key, reason);
+        (void)fd_write(STDERR_FILENO, text_bytes(line));
     _exit(EX_TEMPFAIL);
 }
 
@@ -67,36 +77,37 @@ static void renew(struct keeper *keeper, struct kept_lease *lease, uint64_t now)
 
     if (lease->adopted)
         *terms->confirmed_at = MAX(*terms->confirmed_at, session_confirmed_at(lease->adopted));
-    else if (loop_is_due(&keeper->client->loop,
-                         MAX(lease_renewal_due(terms), keeper->turned_at) + grace(lease), now))
+    if (lease->adopted && !raftkv_session_failure(lease->adopted))
+        return;
+    if (loop_is_due(&keeper->client->loop,
+                    MAX(lease_renewal_due(terms), lease->adopted_at) + grace(lease), now)) {
+        raftkv_session_free(lease->adopted);
         lease->adopted = session_adopt(keeper->client, terms);
+        lease->adopted_at = now;
+    }
 }
 
-/* Returns why the program may no longer hold the lock, or NULL. */
-static const char *find_doubt(const struct kept_lock *lock, uint64_t now) {
-    const struct kept_lease *lease = lock->lease;
+static void watch_key(struct kept_lock *lock, uint64_t now) {
+    struct raftkv_client *client = lock->keeper->client;
 
-    if (lock->is_lost || (lease->adopted && raftkv_session_failure(lease->adopted)))
-        return "Its key or its lease no longer exists.";
-    if (lock->mirror && raftkv_mirror_revision(lock->mirror) > 0) {
+    if (lock->mirror && !raftkv_mirror_failure(lock->mirror)) {
         const struct raftkv_item *item = raftkv_mirror_get(lock->mirror, raftkv_text(lock->key));
 
-        if (!item || item->create_revision != lock->token)
-            return "Its key or its lease no longer exists.";
+        if (raftkv_mirror_revision(lock->mirror) > 0 &&
+            (!item || item->create_revision != lock->token))
+            lock->is_lost = true;
+    } else if (loop_is_due(&client->loop, lock->mirror_at, now)) {
+        raftkv_mirror_free(lock->mirror);
+        lock->mirror = raftkv_mirror_new(client, raftkv_prefix(lock->key), NULL, NULL);
+        lock->mirror_at = now + grace(lock->lease);
     }
-    if (loop_is_due(&lock->keeper->client->loop, lease_certain_until(&lease->terms), now))
-        return "Its lease could not be renewed in time.";
-    return NULL;
 }
 
 static void guard(struct kept_lock *lock, uint64_t now) {
-    struct keeper *keeper = lock->keeper;
-    const char *doubt = find_doubt(lock, now);
+    struct loop *loop = &lock->keeper->client->loop;
 
-    if (!lock->mirror &&
-        loop_is_due(&keeper->client->loop, keeper->turned_at + grace(lock->lease), now))
-        lock->mirror = raftkv_mirror_new(keeper->client, raftkv_prefix(lock->key), NULL, NULL);
-    if (!doubt) {
+    watch_key(lock, now);
+    if (!lock->is_lost && !loop_is_due(loop, lease_certain_until(&lock->lease->terms), now)) {
         if (lock->doubted_at)
             lock->is_seen = false;
         lock->doubted_at = 0;
@@ -105,13 +116,13 @@ static void guard(struct kept_lock *lock, uint64_t now) {
     lock->doubted_at = lock->doubted_at ?: now;
     if (lock->is_seen) {
         /* The program's own renewal may end the doubt. */
-        loop_wake(&keeper->client->loop, now + grace(lock->lease));
+        loop_wake(loop, now + grace(lock->lease));
         return;
     }
-    if (loop_is_due(&keeper->client->loop, lock->doubted_at + grace(lock->lease), now))
-        end_process(lock, doubt);
-    eventfd_write(keeper->wakes_program.fd, 1);
-    loop_wake(&keeper->client->loop, now + grace(lock->lease) / 2);
+    if (loop_is_due(loop, lock->doubted_at + grace(lock->lease), now))
+        end_process(lock);
+    eventfd_write(lock->keeper->wakes_program.fd, 1);
+    loop_wake(loop, now + grace(lock->lease) / 2);
 }
 
 static void drop_lock(struct kept_lock *lock) {
@@ -198,15 +209,15 @@ static int copy_client(struct raftkv_client **ret, struct raftkv_client *client)
     if (r < 0)
         return r;
     (*ret)->follow_members = client->follow_members;
-    client->keeper_is_outdated = false;
     return 0;
 }
 
-/* If the copy fails, the next turn tries again. */
-static void update(struct keeper *keeper, struct raftkv_client *client) {
+/* If the copy fails, the thread keeps its client. */
+static void update(struct raftkv_client *client) {
+    struct keeper *keeper = client->keeper;
     struct raftkv_client *copy;
 
-    if (copy_client(&copy, client) < 0)
+    if (!keeper || keeper_is_inherited(client) || copy_client(&copy, client) < 0)
         return;
     pthread_mutex_lock(&keeper->mutex);
     if (keeper->successor)
@@ -224,7 +235,6 @@ static int start(struct raftkv_client *client) {
         .process = getpid(),
         .wakes_thread = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
         .wakes_program = {.fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), .ready = on_woken},
-        .turned_at = loop_now(),
         .mutex = PTHREAD_MUTEX_INITIALIZER,
     };
     list_init(&keeper->leases);
@@ -234,11 +244,13 @@ static int start(struct raftkv_client *client) {
     else
         r = loop_add(&client->loop, &keeper->wakes_program, EPOLLIN)
                 ?: copy_client(&keeper->client, client) ?: thread_start(&keeper->thread, run, keeper);
-    if (r < 0)
+    if (r < 0) {
         deinit(keeper, client);
-    else
-        client->keeper = keeper;
-    return r;
+        return r;
+    }
+    client->keeper = keeper;
+    client->route_changed = update;
+    return 0;
 }
 
 /* A forked child leaves its parent's keeper alone, since the thread may have been changing it. */
@@ -276,6 +288,7 @@ int keeper_add(struct raftkv_session *session, const char *key, uint64_t token,
     pthread_mutex_lock(&keeper->mutex);
     lock->lease = find_lease(keeper, session_terms(session));
     lock->lease->locks++;
+    lock->mirror_at = loop_now() + grace(lock->lease);
     eventfd_write(keeper->wakes_thread, 1);
     list_append(&keeper->locks, &lock->entry);
     pthread_mutex_unlock(&keeper->mutex);
@@ -313,13 +326,16 @@ void keeper_note_answer(struct kept_lock *lock, bool is_held) {
         lock->is_seen = !is_held;
 }
 
-void keeper_turn(struct raftkv_client *client, uint64_t now) {
+bool keeper_knows_loss(const struct kept_lock *lock) {
+    return lock && lock->is_lost;
+}
+
+bool keeper_is_inherited(const struct raftkv_client *client) {
+    return client->keeper && client->keeper->process != getpid();
+}
+
+void keeper_turn(struct raftkv_client *client) {
     forget_inherited(client, client->process);
-    if (!client->keeper)
-        return;
-    client->keeper->turned_at = now;
-    if (client->keeper_is_outdated)
-        update(client->keeper, client);
 }
 
 void keeper_stop(struct raftkv_client *client) {

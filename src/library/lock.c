@@ -357,18 +357,21 @@ static int state_of(const struct raftkv_lock *lock) {
 }
 
 /* Gives a held lock to the keeper if no callback would tell the program of its loss. Returns 0 or
- * an error code. */
+ * an error code. A forked child also keeps an inherited lock that is lost, since it may be working.
+ */
 static int keep(struct raftkv_lock *lock, struct failure *failure) {
     int r;
 
-    if (lock->callback || session_has_callback(lock->session) || lock->token == 0 ||
-        keeper_has(lock->kept, lock->client))
+    if (lock->callback || session_has_callback(lock->session) ||
+        (lock->token == 0 && !lock->kept) || keeper_has(lock->kept, lock->client))
         return 0;
     r = keeper_add(lock->session, lock->key, lock->token, &lock->kept);
-    if (r < 0)
+    if (r < 0 && !lock->failure.code)
         return failure_set(failure, ERROR_INTERNAL,
                            "A lock without a callback needs a thread, which cannot start: %s.",
                            strerror(-r));
+    if (lock->failure.code)
+        keeper_note_lost(lock->kept);
     return 0;
 }
 
@@ -381,8 +384,11 @@ const struct raftkv_failure *raftkv_lock_failure(const struct raftkv_lock *lock)
 }
 
 int raftkv_lock_get_state(const struct raftkv_lock *lock) {
-    const int state = state_of(lock);
+    int state = state_of(lock);
 
+    /* The thread may know of a loss before the program has processed its events. */
+    if (state == RAFTKV_LOCK_HELD && keeper_knows_loss(lock->kept))
+        state = RAFTKV_LOCK_UNSURE;
     keeper_note_answer(lock->kept, state == RAFTKV_LOCK_HELD);
     return state;
 }

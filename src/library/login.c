@@ -217,5 +217,6 @@ void raftkv_client_set_user(struct raftkv_client *client, const char *user, cons
     free(client->user);
     client->user = user ? xstrdup(user) : NULL;
     client->password = user ? xstrdup(password ? password : "") : NULL;
-    client->keeper_is_outdated = true;
+    if (client->route_changed)
+        client->route_changed(client);
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "library/client.h"
+#include "library/keeper.h"
 
 int client_note_failure(struct raftkv_client *client, const struct raftkv_failure *failure) {
     if (!failure)
@@ -70,9 +71,14 @@ int raftkv_session_wait(struct raftkv_session *session) {
     return r != 0 ? r : client_note_failure(client, raftkv_session_failure(session));
 }
 
+/* A forked child first needs a turn of the loop, in which its own thread takes the lock over. */
 static bool lock_is_decided(const void *data) {
     int state = raftkv_lock_get_state(data);
 
+    if (keeper_is_inherited(lock_client(data))) {
+        loop_wake(&lock_client(data)->loop, 0);
+        return false;
+    }
     return state == RAFTKV_LOCK_HELD || state == RAFTKV_LOCK_LOST;
 }
 

@@ -71,8 +71,9 @@ void members_learn(struct connection *connection, const Raftkv__V1__MembersRespo
         return;
     free(client->members);
     client->members = TAKE(list);
-    client->keeper_is_outdated = true;
     endpoints_refresh(client);
+    if (client->route_changed)
+        client->route_changed(client);
 }
 
 static void take_members(void *data, Raftkv__V1__Response **response,

@@ -19,11 +19,13 @@ def node(make_cluster):
     return make_cluster(1).nodes[0]
 
 
-def holder(node, directory, habit):
-    return Program(directory, habit, HOLDER, str(TTL), habit, RAFTKV_ENDPOINTS=node.client_address)
+def holder(node, directory, habit, ttl=TTL, **variables):
+    return Program(
+        directory, habit, HOLDER, str(ttl), habit, RAFTKV_ENDPOINTS=node.client_address, **variables
+    )
 
 
-@pytest.mark.parametrize("habit", ["works", "forks"])
+@pytest.mark.parametrize("habit", ["works", "forks", "forks-and-waits"])
 def test_blocking_work_keeps_the_lock(node, directory, habit):
     with holder(node, directory, habit) as program:
         worker = int(program.lines(1)[0])
@@ -33,7 +35,7 @@ def test_blocking_work_keeps_the_lock(node, directory, habit):
         assert ctl(node, "lock", "job", f"--timeout={LIMIT}", "--", "true").returncode == 0
 
 
-@pytest.mark.parametrize("habit", ["works", "loops"])
+@pytest.mark.parametrize("habit", ["works", "loops", "flushes"])
 @pytest.mark.parametrize("loss", ["outage", "deleted key"])
 def test_a_loss_during_the_work_ends_the_process(node, directory, loss, habit):
     with holder(node, directory, habit) as program:
@@ -80,10 +82,24 @@ def test_the_thread_knows_the_members_that_the_program_has_learned_of(make_clust
         assert program.wait() == 0
 
 
-def test_a_program_that_asks_for_the_state_is_not_ended(node, directory):
+def test_the_thread_tries_a_new_login_until_the_cluster_accepts_it(node, directory):
+    with holder(node, directory, "logs-in", 36, NEW_PASSWORD="correct-horse") as program:
+        program.lines(1)
+        wait_until("the thread is refused", lambda: "Refused request authenticate" in node.said())
+        assert ctl(node, "user", "set", "alice").returncode == 0
+        assert ctl(node, "user", "password", "alice", "--file=-", input="correct-horse").returncode == 0
+        assert ctl(node, "delete", "--prefix=locks/").returncode == 0
+        assert program.wait() == os.EX_TEMPFAIL and "no longer exists" in program.said()
+
+
+@pytest.mark.parametrize("loss", ["outage", "deleted key"])
+def test_a_program_that_asks_for_the_state_is_not_ended(node, directory, loss):
     with holder(node, directory, "polls") as program:
         worker = int(program.lines(1)[0])
-        node.kill()
+        if loss == "outage":
+            node.kill()
+        else:
+            assert ctl(node, "delete", "--prefix=locks/").returncode == 0
         run("sleep", str(TTL + 1))  # a process that is to be ended is gone after one TTL
         os.kill(worker, signal.SIGUSR1)
         assert program.wait() == 0 and program.lines(2)[1] == "not held"

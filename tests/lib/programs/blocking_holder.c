@@ -2,7 +2,8 @@
  * SIGUSR1. It then prints "held" or "not held". With "attends", it first runs the loop until
  * SIGUSR2, and prints "doubts" and "resumes" when the lock's state changes, and then "works".
  *
- * Usage: blocking-holder TTL_SECONDS works|forks|polls|loops|attends */
+ * Usage: blocking-holder TTL_SECONDS
+ * works|forks|forks-and-waits|logs-in|flushes|polls|loops|attends */
 #include <poll.h>
 #include <raftkv.h>
 #include <signal.h>
@@ -43,15 +44,23 @@ static void attend(struct raftkv_client *client, const struct raftkv_lock *lock)
 }
 
 /* The parent leaves the client to the child, as a daemon does, and only waits for it. */
-static void continue_in_child(struct raftkv_client *client) {
+static void continue_in_child(void) {
     int status = 1;
 
-    if (quiet_fork() == 0) {
-        raftkv_client_process(client);
+    if (quiet_fork() == 0)
         return;
-    }
     wait(&status);
     _exit(status != 0);
+}
+
+/* Blocks for ever, inside a call that holds the mutexes of stdio. */
+static void fill_standard_output(void) {
+    int ends[2];
+
+    if (pipe(ends) < 0 || dup2(ends[1], STDOUT_FILENO) < 0)
+        abort();
+    while (putchar('x') != EOF && fflush(NULL) == 0)
+        ;
 }
 
 int main(int argc, char **argv) {
@@ -65,8 +74,14 @@ int main(int argc, char **argv) {
     lock = raftkv_lock_new(session, "locks/job", raftkv_text(""), NULL, NULL);
     if (raftkv_lock_wait(lock, -1) != 0)
         return 1;
+    if (strncmp(argv[2], "forks", strlen("forks")) == 0)
+        continue_in_child();
     if (strcmp(argv[2], "forks") == 0)
-        continue_in_child(client);
+        raftkv_client_process(client);
+    if (strcmp(argv[2], "forks-and-waits") == 0 && raftkv_lock_wait(lock, -1) != 0)
+        return 1;
+    if (strcmp(argv[2], "logs-in") == 0)
+        raftkv_client_set_user(client, "alice", getenv("NEW_PASSWORD"));
     signal(SIGUSR1, finish);
     signal(SIGUSR2, allow_work);
     dprintf(STDOUT_FILENO, "%d\n", (int)getpid());
@@ -77,6 +92,8 @@ int main(int argc, char **argv) {
             raftkv_client_wait(client, STEP_MS);
         else
             poll(NULL, 0, STEP_MS);
+        if (strcmp(argv[2], "flushes") == 0)
+            fill_standard_output();
         if (strcmp(argv[2], "polls") == 0)
             raftkv_lock_get_state(lock);
     }
