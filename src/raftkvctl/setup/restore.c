@@ -114,6 +114,7 @@ static int check_source(struct restore *restore, char **ret_contents) {
     const struct backup_source_options options = {
         /* Print warnings only for a stream. For any other source, raftkvd prints them. */
         .context.warn = restore->is_stream ? report_warning : NULL,
+        .context.has_left_out = restore->is_stream ? &notice_has_shortfall : NULL,
         .until = task->arguments->restore_until,
     };
     _cleanup_(backup_source_close) struct backup_source source = {0};
@@ -608,14 +609,15 @@ int restore_report(struct new_node *node, const char *own_directory) {
             has_administrator = true;
         else
             text_join(&names, ", ", response->access->users[i]->name);
-    if (response && !roles_are_enforced(response->access))
-        warning("Access control was disabled in the restored data. To turn it on, run "
-                "\"raftkvctl auth enable\".");
-    else if (!has_administrator)
+    if (!has_administrator)
         warning("The restored data has no administrator named " ADMINISTRATOR ". Add one with "
                 "\"raftkvctl --bus=system --node=%s user set " ADMINISTRATOR " ROLE\", or log in "
                 "with --user=.",
                 task->name);
+    if (response && !roles_are_enforced(response->access))
+        warning("Access control was disabled in the restored data. To turn it on%s, run "
+                "\"raftkvctl auth enable\".",
+                has_administrator ? "" : " once you have an administrator");
     if (certificate_file_refuse(authority_directory(task->arguments), FILE_ROTATION, NULL) != 0)
         task_report(task, "The CA was being replaced. Finish that with \"raftkvctl certificate "
                           "rotate\", so that all users can connect.");

@@ -75,6 +75,7 @@ int restored_access_read(struct restored_access *access, struct backup_source *s
     int r;
 
     access->has_later_changes = source->point.newest.revision > source->point.position.revision;
+    access->last_revision = source->point.last_revision;
     source->keys.shared = collect;
     source->keys.data = access;
     r = backup_keys_verify(&source->keys, failure);
@@ -105,12 +106,13 @@ bool restored_access_is_enforced(const struct restored_access *access) {
 
 /* Returns NULL if the end cannot be read. Such damage may be the reason why the user restores an
  * earlier point. */
-static struct restored_access *read_end(const char *path) {
+static struct restored_access *read_end(const char *path, struct point end_point) {
     _cleanup_(backup_source_close) struct backup_source source = {0};
     struct restored_access *end = xcalloc(1, sizeof *end);
     struct failure ignored;
 
-    if (backup_source_open(&source, path, &(struct backup_source_options){0}, &ignored) == 0 &&
+    if (backup_source_open(&source, path, &(struct backup_source_options){.until = end_point},
+                           &ignored) == 0 &&
         restored_access_read(end, &source, &ignored) == 0)
         return end;
     restored_access_deinit(end);
@@ -121,7 +123,11 @@ static struct restored_access *read_end(const char *path) {
 void restored_access_add_later(struct restored_access *access, const char *path, X509 *authority) {
     _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
 
-    access->end = access->has_later_changes ? read_end(path) : NULL;
+    /* If an unrelated cluster follows, the archive has no default end, and that of the restored
+     * cluster counts. */
+    if (access->has_later_changes)
+        access->end = read_end(path, (struct point){0})
+                          ?: read_end(path, (struct point){.revision = access->last_revision});
     if (access->end)
         buffer_append(&access->revoked, access->end->revoked.data, access->end->revoked.size);
     local_admin_load_crls_of_nodes(&crls);

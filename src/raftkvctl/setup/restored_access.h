@@ -16,6 +16,7 @@ struct restored_access {
     struct buffer revoked; /* all revocations, as a sorted set of base/cluster/revoked_set.h */
     bool is_disabled;
     bool has_later_changes;      /* the archive continues after the restored point */
+    uint64_t last_revision;      /* of the restored cluster in the archive */
     struct restored_access *end; /* that of the archive; NULL if it is not read */
 };
 

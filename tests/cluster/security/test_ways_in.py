@@ -161,6 +161,37 @@ def test_certificates_stay_revoked_after_a_restore_on_another_member(network, di
     assert not alice.ways_in() & OF_CERTIFICATES
 
 
+def test_a_restore_keeps_a_later_revocation_although_an_empty_cluster_ends_the_archive(network, directory):
+    [first] = form_cluster(network, 1)
+    laptop, archive = add_user(network, first, "alice"), directory / "archive"
+
+    def dry_import(*words):
+        return first.ctl("import", archive, "--dry-run", *words)
+
+    command = [*first.enter, first.raftkvctl, "archive", archive]
+    with start_child(command, env=environment(**first.variables)) as archiver:
+        try:
+            wait_until("it has a base", lambda: dry_import().returncode == 0)
+            point = first.ok("put", "app/secret", SECRET)["revision"]
+            first.ok("certificate", "revoke", "user", "alice")
+            last = first.ok("put", "later", "")["revision"]
+            wait_until("it has the revocation", lambda: dry_import(f"--until={last}").returncode == 0)
+            stop(first)
+            shutil.rmtree(first.data / first.name)
+            write(first.etc / f"{first.name}.conf.d/mistake.conf", "[Node]", "Bootstrap=yes")
+            first.launch(first.name)
+            wait_until("it has the empty cluster", lambda: "ambiguous" in dry_import().stderr)
+        finally:
+            archiver.terminate()
+    stop(first)
+    shutil.rmtree(first.etc / f"{first.name}.conf.d")
+    for crl in *first.etc.rglob("*.crl"), *first.data.rglob("*.crl"):
+        crl.unlink()  # so that only the archive knows of the revocation
+    set_up(first, "init", f"--restore={archive}", f"--until={point}", "--replace", "--force")
+    assert first.ctl("get", "app/secret").returncode == 0
+    assert "revoked" in laptop.ctl("get", "app/secret").stderr
+
+
 def test_a_revoked_node_gets_no_more_writes_and_mistakes_fail(network):
     first, second, third = form_cluster(network, 3)
     assert "no member db-9" in refusal(first.ctl("certificate", "revoke", "node", "db-9"), NOT_FOUND)
