@@ -8,6 +8,11 @@
 #include "raftkvctl/transport/route.h"
 #include "tls/user.h"
 
+enum {
+    CHECK_MS = 500, /* short, because each command pays it while the members are silent */
+    NODES_TRIED = 4,
+};
+
 static bool acts_as_root_of_member(const struct route *route) {
     _cleanup_free_ char *directory = NULL;
 
@@ -26,20 +31,21 @@ static bool reaches_cluster(struct transport *transport, uint64_t cluster_id) {
            status->status->self->cluster_id == cluster_id && status->status->self->leader[0];
 }
 
-/* The first to answer may be the local node, so a second node is tried. Nothing waits for a leader,
- * because that would delay every command in an outage. */
+/* The first to answer may be the local node, at each of its addresses, so further nodes are tried.
+ */
 static bool cluster_lacks(const struct invocation *invocation, const struct local_node *node) {
     Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
     _cleanup_(response_free) Response *members = NULL;
-    struct transport *transport = route_connect(
-        invocation->route, MIN(invocation->arguments->timeout_ms, TRANSPORT_PROBE_MS));
-    const uint64_t cluster_id = local_node_cluster_id(node);
-    bool lacks = reaches_cluster(transport, cluster_id);
+    struct transport *transport =
+        route_connect(invocation->route, MIN(invocation->arguments->timeout_ms / 4 + 1, CHECK_MS));
     struct failure ignored;
+    bool lacks = false;
 
-    if (!lacks) {
-        transport_tcp_leave(transport);
-        lacks = reaches_cluster(transport, cluster_id);
+    transport->is_strict = true;
+    for (int tries = 0; !lacks && tries < NODES_TRIED; tries++) {
+        if (tries > 0)
+            transport_tcp_leave(transport);
+        lacks = reaches_cluster(transport, local_node_cluster_id(node));
     }
     lacks = lacks && transport_call_checked(transport, REQUEST_OF(MEMBERS, members, &body),
                                             &members, &ignored) == 0;
