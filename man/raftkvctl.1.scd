@@ -130,7 +130,7 @@ refusals, and what *--force* overrides.
 	*--restore*=_PATH_
 		Start with the keys, leases, users and roles of this backup or archive, which is verified first. Without *--authority*=,
 		*init* uses the CA of this machine. If the machine has no CA, *init* creates one and lists the users who must be invited
-		again. One of *--replace*, *--copy* and *--rehearse* is required, unless the data comes from etcd.
+		again. One of *--replace*, *--copy* and *--rehearse* is required, unless the data is a snapshot of etcd.
 
 		If an unfinished run has already restored the data, repeat it with the same data: *init* refuses a different backup, or an
 		*--until*= that selects a different revision. Even with *--force*, *init* refuses to restore while a running cluster lists
@@ -806,7 +806,7 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 		variable. A backslash in an unquoted value causes a warning, because systemd removes it.
 
 	_raftkv-pull@NAME.service_ runs *pull --follow* as root, with the settings in _/etc/raftkv/pull/NAME.conf_. That file must set
-	_PREFIX=_ and _DIRECTORY=_. It may also set _PREPARE=_, the shell command _COMMAND=_, _TIMEOUT=_, _ONE\_AT\_A\_TIME=yes_,
+	_PREFIX=_ and _DIRECTORY=_. It may also set _PREPARE=_, _PREPARE\_IS\_RELATIVE=yes_, the shell command _COMMAND=_, _TIMEOUT=_, _ONE\_AT\_A\_TIME=yes_,
 	_COMMAND\_TIMEOUT=_ and the variables listed in *ENVIRONMENT*. systemd considers the unit started as soon as a version is
 	installed in the directory. If _PREPARE=_ fails, the unit's status quotes that command's output, but only if all users can read
 	the directory.

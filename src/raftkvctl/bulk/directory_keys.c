@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "base/temporary.h"
 #include "raftkvctl/input/walk.h"
+#include "raftkvctl/output/notice.h"
 
 /* Links that lead to one directory twice at each level would never end otherwise. */
 enum { FOLLOWED_DIRECTORIES_MAX = 10000 };
@@ -16,6 +17,7 @@ struct directory_reader {
     struct directory_keys *keys;
     const char *top;
     mode_t top_mode;
+    bool has_readable_file; /* by its own mode */
     unsigned followed_directories;
     struct buffer value;
 };
@@ -102,6 +104,7 @@ static int read_entry(void *data, struct walk_entry *entry, struct failure *fail
                            entry->path, VALUE_SIZE_MAX >> 20);
     if (mode != 0)
         file_modes_add(&keys->modes, text_bytes(key), mode);
+    reader->has_readable_file |= entry->status.stx_mode & S_IROTH;
     keys->count++;
     return sorter_add(keys->sorted, text_bytes(key), buffer_bytes(&reader->value), failure);
 }
@@ -126,6 +129,10 @@ int directory_keys_read(struct directory_keys *keys, const struct arguments *arg
     keys->selection.exclude = keys->exclusions.patterns;
     r = directory_walk(fd, &walk, failure);
     file_modes_sort(&keys->modes);
+    if (r == 0 && reader.has_readable_file && !(reader.top_mode & S_IXOTH))
+        warning("Other users cannot enter %s, so all its files count as private, and are pulled as "
+                "such. If they are not, run \"chmod o+x\" on it.",
+                path);
     if (r != 0 || keys->count > 0)
         return r;
     return failure_set(failure, ERROR_INVALID_ARGUMENT,

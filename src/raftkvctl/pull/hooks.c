@@ -81,7 +81,7 @@ int pull_hooks_probe(struct pull_hooks *hooks, int work, struct failure *failure
     return failure_set(failure, ERROR_UNSUPPORTED,
                        "No private mount namespace is available (%s), so --prepare would check the "
                        "old files at %.300s. Make it check those in its working directory, and add "
-                       "--prepare-is-relative.",
+                       "--prepare-is-relative, or PREPARE_IS_RELATIVE=yes for a unit.",
                        strerror(error), hooks->directory);
 }
 

@@ -20,7 +20,16 @@
 
 enum { SETTINGS_SIZE_MAX = 1024 * 1024, TYPOS_MAX = 2 };
 
-enum { PREFIX, DIRECTORY, PREPARE, COMMAND, TIMEOUT, ONE_AT_A_TIME, COMMAND_TIMEOUT };
+enum {
+    PREFIX,
+    DIRECTORY,
+    PREPARE,
+    COMMAND,
+    TIMEOUT,
+    ONE_AT_A_TIME,
+    COMMAND_TIMEOUT,
+    PREPARE_IS_RELATIVE
+};
 
 static const char *const keys[] = {
     "PREFIX",
@@ -30,6 +39,7 @@ static const char *const keys[] = {
     "TIMEOUT",
     "ONE_AT_A_TIME",
     "COMMAND_TIMEOUT",
+    "PREPARE_IS_RELATIVE",
     "RAFTKV_CACERT",
     "RAFTKV_CERT",
     "RAFTKV_CONFIG",
@@ -107,7 +117,8 @@ static void check_other_name(struct settings_file *file, const char *place, cons
     else
         report_at(file, place, false,
                   "unknown key %.100s=, which only sets a variable for the commands. The keys are "
-                  "PREFIX=, DIRECTORY=, PREPARE=, COMMAND=, TIMEOUT=, ONE_AT_A_TIME= and "
+                  "PREFIX=, DIRECTORY=, PREPARE=, PREPARE_IS_RELATIVE=, COMMAND=, TIMEOUT=, "
+                  "ONE_AT_A_TIME= and "
                   "COMMAND_TIMEOUT=.",
                   name);
 }
@@ -209,6 +220,7 @@ static uint64_t take_time(struct settings_file *file, int key) {
 static void take_values(struct settings_file *file, struct arguments *arguments) {
     const char *directory = environment_value(keys[DIRECTORY]);
     const char *turns = environment_value(keys[ONE_AT_A_TIME]);
+    const char *is_relative = environment_value(keys[PREPARE_IS_RELATIVE]);
     uint64_t timeout_ms = take_time(file, TIMEOUT);
 
     for (int key = PREFIX; key <= DIRECTORY; key++)
@@ -224,6 +236,9 @@ static void take_values(struct settings_file *file, struct arguments *arguments)
         arguments->timeout_ms = (uint32_t)timeout_ms;
         arguments->given[OPTION_TIMEOUT] = arguments->timeout_given = true;
     }
+    if (is_relative && boolean_parse(is_relative, &arguments->prepare_is_relative) != 0)
+        report_at(file, file->places[PREPARE_IS_RELATIVE], true,
+                  "PREPARE_IS_RELATIVE= must be yes or no.");
     if (turns && boolean_parse(turns, &arguments->one_at_a_time) != 0)
         report_at(file, file->places[ONE_AT_A_TIME], true, "ONE_AT_A_TIME= must be yes or no.");
     arguments->given[OPTION_ONE_AT_A_TIME] = arguments->one_at_a_time;

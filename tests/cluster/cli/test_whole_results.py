@@ -96,6 +96,8 @@ def test_pull_installs_nothing_that_its_check_has_not_seen(cluster, directory):
     assert not (site.target / "file").exists()
     site.push({"file": "good"})
     run(*pull, "--prepare=! grep -q broken file", "--prepare-is-relative", check=True)
+    unit = {"PREFIX": site.prefix, "DIRECTORY": str(site.target), "PREPARE_IS_RELATIVE": "yes"}
+    run(*pull, "--prepare=true", "--unit-settings=/dev/null", variables=unit, check=True)
 
 
 @pytest.mark.parametrize(

@@ -52,6 +52,7 @@ def test_modes_follow_pushes_and_reverts_and_add_no_key_to_the_prefix(cluster, d
 def test_files_of_a_private_directory_are_private(cluster, directory):
     site = Site(cluster, directory)
     push(site, {"password": 0o644}, top=0o700)
+    assert "count as private" in site.ctl("push", site.source, site.prefix, "--dry-run").stderr
     assert pulled(site) == {"password": 0o600}
 
 
