@@ -324,7 +324,7 @@ static void collection_answered(struct call *call, size_t seat,
 static const char *cause_of(const struct failure *failure) {
     /* A member whose clock is far off cannot report that, because no certificate is valid there. */
     if (failure->code == ERROR_UNAUTHENTICATED)
-        return "TLS fails; check the clocks and certificates";
+        return "TLS fails; check the clocks and certificates, or without TLS the nodes' accounts";
     if (failure->reason == REASON(OLD_RELEASE))
         return "a member runs " OLD_RELEASE_NAME "; " OLD_RELEASE_REMEDY;
     return NULL;
