@@ -12,6 +12,7 @@ from typing import Any
 CLIENT, JOB, ENDPOINT, PREFIX = sys.argv[1:5]
 SIZE, REVISION = map(int, sys.argv[5:7])
 KEYS = [f"{PREFIX}{number:06}" for number in range(SIZE // 4)]  # for the jobs with a call for each key
+FEW = KEYS[::5]  # for leases, locks and registrations
 BATCHES = [KEYS[first : first + 100] for first in range(0, len(KEYS), 100)]
 
 
@@ -21,6 +22,14 @@ def blocking() -> None:
     def lock(key: str) -> None:
         with store.lock(key, on_lost=raftkv.FINISH_BLOCK):
             pass
+
+    def elect(key: str) -> None:
+        with store.elect(key, "1", on_lost=raftkv.FINISH_BLOCK):
+            store.leader(key)
+
+    def lease(key: str) -> None:
+        with store.lease() as granted:
+            store.put(f"leased/{key}", "1", lease=granted.id)
 
     with raftkv.Client(ENDPOINT) as store, ExitStack() as kept:
         jobs: dict[str, Any] = {
@@ -36,8 +45,11 @@ def blocking() -> None:
                 store.transaction(then=[raftkv.Put(f"new/{key}", "3") for key in keys]) for keys in BATCHES
             ],
             "delete": lambda: [store.delete(f"new/{key}") for key in KEYS],
-            "lock": lambda: list(map(lock, KEYS[::5])),
-            "register": lambda: [kept.enter_context(store.register(f"new/{key}", "")) for key in KEYS[::5]],
+            "delete_prefix": lambda: store.delete_prefix("new/"),
+            "lease": lambda: list(map(lease, FEW)),
+            "lock": lambda: list(map(lock, FEW)),
+            "elect": lambda: list(map(elect, FEW)),
+            "register": lambda: [kept.enter_context(store.register(f"new/{key}", "")) for key in FEW],
         }
         jobs[JOB]()
 
@@ -45,14 +57,46 @@ def blocking() -> None:
 async def concurrent() -> None:
     import raftkv
 
+    async def scan() -> None:
+        async for _ in store.scan(PREFIX):
+            pass
+
+    async def watch() -> None:
+        async with store.watch(PREFIX, from_revision=REVISION) as events:
+            for _ in range(SIZE):
+                await anext(events)
+
+    async def lock(key: str) -> None:
+        async with store.lock(key, on_lost=raftkv.FINISH_BLOCK):
+            pass
+
+    async def elect(key: str) -> None:
+        async with store.elect(key, "1", on_lost=raftkv.FINISH_BLOCK):
+            await store.leader(key)
+
+    async def lease(key: str) -> None:
+        async with store.lease() as granted:
+            await store.put(f"leased/{key}", "1", lease=granted.id)
+
     async with raftkv.AsyncClient(ENDPOINT) as store:
         calls: dict[str, Any] = {
             "list": lambda: [store.list(PREFIX)],
+            "scan": lambda: [scan()],
+            "count": lambda: [store.count(PREFIX)],
             "mirror": lambda: [store.mirror(PREFIX)],
+            "watch": lambda: [watch()],
             "get": lambda: map(store.get_bytes, KEYS),
             "put": lambda: (store.put(f"new/{key}", "1") for key in KEYS),
             "update": lambda: (store.update(f"new/{key}", lambda _: "2") for key in KEYS),
+            "transaction": lambda: (
+                store.transaction(then=[raftkv.Put(f"new/{key}", "3") for key in keys]) for keys in BATCHES
+            ),
             "delete": lambda: (store.delete(f"new/{key}") for key in KEYS),
+            "delete_prefix": lambda: [store.delete_prefix("new/")],
+            "lease": lambda: map(lease, FEW),
+            "lock": lambda: map(lock, FEW),
+            "elect": lambda: map(elect, FEW),
+            "register": lambda: (store.register(f"new/{key}", "") for key in FEW),
         }
         await asyncio.gather(*calls[JOB]())
 
@@ -64,6 +108,11 @@ def of_etcd() -> None:
         lease = store.lease(10)  # the package's own lock() does not work with Debian's tenacity
         store.transaction([store.transactions.create(key) == 0], [store.transactions.put(key, "", lease)], [])
         lease.revoke()
+
+    def lease(key: str) -> None:
+        granted = store.lease(10)
+        store.put(f"leased/{key}", "1", granted)
+        granted.revoke()
 
     options = [("grpc.enable_http_proxy", 0), ("grpc.max_receive_message_length", -1)]
     store = etcd3.client(*ENDPOINT.split(":"), grpc_options=options)
@@ -77,7 +126,9 @@ def of_etcd() -> None:
             for keys in BATCHES
         ],
         "delete": lambda: [store.delete(f"new/{key}") for key in KEYS],
-        "lock": lambda: list(map(lock, (f"locks/{key}" for key in KEYS[::5]))),
+        "delete_prefix": lambda: store.delete_prefix("new/"),
+        "lease": lambda: list(map(lease, FEW)),
+        "lock": lambda: list(map(lock, (f"locks/{key}" for key in FEW))),
     }
     jobs[JOB]()
 

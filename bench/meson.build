@@ -37,6 +37,14 @@ executable(
   include_directories: include_directories('../src/library'),
 )
 
+# For cost-growth; not installed.
+executable(
+  'library-jobs',
+  'library-jobs.c',
+  link_with: libraftkv,
+  include_directories: include_directories('../src/library'),
+)
+
 # For copies; not installed.
 count_copies = shared_module('count-copies', 'count_copies.c', name_prefix: '', c_args: '-fno-builtin')
 

@@ -257,12 +257,15 @@ class BenchSide(Side):
 
     def make_certificates(self) -> None:
         """Creates certificates for mutual TLS, in the directories user, n0, n1 and so on."""
-        signed = f"--authority={self.directory}/authority"
-        wanted = {"authority": ["authority"], "user": ["user", "bench", signed]}
-        wanted |= {f"n{i}": ["node", f"n{i}", signed] for i in range(self.nodes)}
-        for name, words in wanted.items():
-            place = f"--directory={self.directory / name}"
-            self.call("src/raftkvctl/raftkvctl", "certificate", *words, place).check_returncode()
+        self.issue_certificate("authority", "authority")
+        self.issue_certificate("user", "user", "bench")
+        for i in range(self.nodes):
+            self.issue_certificate(f"n{i}", "node", f"n{i}")
+
+    def issue_certificate(self, directory: str, kind: str, *name: str) -> None:
+        words = ["certificate", kind, *name, f"--directory={self.directory / directory}"]
+        words += [] if kind == "authority" else [f"--authority={self.directory}/authority"]
+        self.call("src/raftkvctl/raftkvctl", *words).check_returncode()
 
     def bench(self, load: Load, endpoints: list[str], *more: str) -> Result:
         program, operation = self.program, load.operation
@@ -294,6 +297,21 @@ class Etcd(BenchSide):
     program = "etcd-bench"
     state_directory = "member/snap"
 
+    def command(self, i: int, client: str, peer: str, members: str) -> list[str]:
+        command = [
+            self.options.etcd, "--name", f"n{i}", "--data-dir", str(self.directory / f"data{i}"),
+            "--listen-client-urls", client, "--advertise-client-urls", client,
+            "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+            "--initial-cluster", members, "--initial-cluster-token", self.title,
+            "--logger", "zap", "--log-level", "error", "--quota-backend-bytes", str(8 << 30),
+            *self.settings,
+        ]  # fmt: skip
+        files = self.directory / f"n{i}"
+        for port in ("--", "--peer-") if self.tls else ():
+            command += [f"{port}cert-file={files}/tls.crt", f"{port}key-file={files}/tls.key"]
+            command += [f"{port}trusted-ca-file={files}/ca.crt", f"{port}client-cert-auth"]
+        return command
+
     def start(self) -> None:
         addresses = self.addresses(2 * self.nodes)
         urls = [("https://" if self.tls else "http://") + address for address in addresses]
@@ -302,19 +320,7 @@ class Etcd(BenchSide):
         if self.tls:
             self.make_certificates()
         for i, (client, peer) in enumerate(zip(clients, peers)):
-            command = [
-                self.options.etcd, "--name", f"n{i}", "--data-dir", str(self.directory / f"data{i}"),
-                "--listen-client-urls", client, "--advertise-client-urls", client,
-                "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-                "--initial-cluster", members, "--initial-cluster-token", self.title,
-                "--logger", "zap", "--log-level", "error", "--quota-backend-bytes", str(8 << 30),
-                *self.settings,
-            ]  # fmt: skip
-            files = self.directory / f"n{i}"
-            for port in ("--", "--peer-") if self.tls else ():
-                command += [f"{port}cert-file={files}/tls.crt", f"{port}key-file={files}/tls.key"]
-                command += [f"{port}trusted-ca-file={files}/ca.crt", f"{port}client-cert-auth"]
-            self.spawn(f"n{i}", command)
+            self.spawn(f"n{i}", self.command(i, client, peer, members))
         self.endpoints = self.etcd_endpoints = addresses[: self.nodes]
         for client in clients:
             wait_until(f"{self.title} getting ready", partial(self.is_healthy, client))

@@ -101,7 +101,7 @@ def test_calls_and_watches_over_both_buses_are_timed(programs):
         (["cost-growth"], "protoc"),
         (["figures", "--parts=floor,rsa-connections", "--output=."], "go, openssl"),
         (["fleet"], "ip"),
-        (["scale"], "go"),
+        (["scale"], "go, etcdctl"),
     ],
 )
 def test_a_script_names_its_missing_programs_before_it_measures(tmp_path, words, missing):

@@ -47,4 +47,4 @@ def test_the_load_of_a_kubernetes_cluster_prints_all_its_rows(programs):
         PYTHONDONTWRITEBYTECODE="1", limit=3 * LIMIT,
     )  # fmt: skip
     rows = [line for line in output.splitlines() if line.startswith("| ")]
-    assert len(rows) == 18 and not any(row.endswith("|  |") for row in rows)
+    assert len(rows) == 19 and not any(row.endswith("|  |") for row in rows)
