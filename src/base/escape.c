@@ -2,7 +2,9 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
+#include "base/ascii.h"
 #include "base/utf8.h"
 
 bool escape_is_control(uint32_t character) {
@@ -40,46 +42,58 @@ char *escape_line(char *buffer, size_t size, const char *text) {
     return buffer;
 }
 
-/* Returns the letter that follows the backslash in this byte's escape sequence, or 0 if it has
- * none. */
-static char short_escape(uint8_t byte) {
-    switch (byte) {
-    case '\\':
-        return '\\';
-    case '\n':
-        return 'n';
-    case '\r':
-        return 'r';
-    case '\t':
-        return 't';
-    default:
+/* Appends a byte that is not part of a printable multibyte character. Writes up to five bytes, and
+ * returns the end of those that count. It uses tables, because branches on binary data would be
+ * mispredicted. */
+static char *append_byte(char *end, uint8_t byte) {
+    enum { PLAIN, BACKSLASH, NEWLINE, RETURN, TAB, HEX };
+    static const uint8_t kinds[256] = {
+        [0 ... 8] = HEX, ['\t'] = TAB,      ['\n'] = NEWLINE,   [11 ... 12] = HEX,
+        ['\r'] = RETURN, [14 ... 31] = HEX, ['\\'] = BACKSLASH, [127 ... 255] = HEX,
+    };
+    static const uint8_t sizes[] = {[PLAIN] = 1, [BACKSLASH... TAB] = 2, [HEX] = 4};
+    static const char letters[] = " \\nrtx", digits[] = "0123456789abcdef";
+    uint8_t kind = kinds[byte];
+
+    end[0] = '\\';
+    end[1] = letters[kind];
+    end[2] = digits[byte >> 4];
+    end[3] = digits[byte & 15];
+    end[kind == PLAIN ? 0 : 4] = (char)byte;
+    return end + sizes[kind];
+}
+
+/* Returns the length of the printable multibyte character at `data`, or 0 if there is none. */
+static size_t printable_multibyte(const uint8_t *data, size_t size) {
+    uint32_t character;
+    size_t length;
+
+    /* One test for both bytes, which binary data rarely passes. */
+    if (size < 2 || ((data[0] << 8 | data[1]) & 0xc0c0) != 0xc080)
         return 0;
-    }
+    length = utf8_decode(data, size, &character);
+    return length > 0 && !escape_is_control(character) ? length : 0;
 }
 
 static char *escape_bytes(const uint8_t *data, size_t size, bool within_quotes) {
     char *text = xmalloc(size * 4 + 1), *end = text;
 
     for (size_t i = 0; i < size;) {
-        uint32_t character = 0;
-        size_t length = utf8_decode(data + i, size - i, &character);
+        if (!within_quotes && ascii_run_within(data + i, size - i, ' ', '~', '\\')) {
+            end = mempcpy(end, data + i, ASCII_RUN);
+            i += ASCII_RUN;
+            continue;
+        }
+        for (size_t stop = MIN(size, i + ASCII_RUN); i < stop;) {
+            size_t length = printable_multibyte(data + i, size - i);
 
-        if (short_escape(data[i])) {
-            *end++ = '\\';
-            *end++ = short_escape(data[i++]);
-        } else if (length > 0 && !escape_is_control(character) &&
-                   !(within_quotes && character == '"')) {
-            end = mempcpy(end, data + i, length);
-            i += length;
-        } else {
-            /* Escape every byte of a multibyte control character, or the next iteration would start
-             * in its middle. */
-            for (size_t n = length > 0 ? length : 1; n > 0; n--, i++) {
-                static const char digits[] = "0123456789abcdef";
-
-                end = mempcpy(end, (char[]){'\\', 'x', digits[data[i] >> 4], digits[data[i] & 15]},
-                              4);
-            }
+            if (length > 0)
+                end = mempcpy(end, data + i, length);
+            else if (within_quotes && data[i] == '"')
+                end = stpcpy(end, "\\x22");
+            else
+                end = append_byte(end, data[i]);
+            i += length ?: 1;
         }
     }
     *end = 0;

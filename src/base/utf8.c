@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/starts_with.h"
 
 size_t utf8_decode(const uint8_t *data, size_t size, uint32_t *ret_character) {
@@ -29,7 +30,11 @@ size_t utf8_decode(const uint8_t *data, size_t size, uint32_t *ret_character) {
 }
 
 bool utf8_is_text(const uint8_t *data, size_t size) {
-    for (size_t i = 0; i < size;) {
+    size_t i = 0;
+
+    while (i < size && ascii_run_within(data + i, size - i, 0, 0x7f, 0))
+        i += ASCII_RUN;
+    while (i < size) {
         uint32_t character;
         size_t length = data[i] < 0x80 ? 1 : utf8_decode(data + i, size - i, &character);
 

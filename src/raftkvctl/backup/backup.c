@@ -11,6 +11,7 @@
 #include "backup/backup_source.h"
 #include "backup/format/backup.h"
 #include "base/address.h"
+#include "base/allocator.h"
 #include "base/cluster/alarm.h"
 #include "base/memory.h"
 #include "proto/health.h"
@@ -452,6 +453,7 @@ int run_backup(struct invocation *invocation, const struct arguments *arguments)
                           "backup takes one FILE. Put \"--\" between it and a command.");
     if (arguments->positional_count > 1 && strcmp(path, "-") == 0)
         return fail_usage(invocation, "A command needs a FILE to read, not standard output.");
+    allocator_keep_freed();
     if (arguments->keep == 0)
         return back_up(invocation, arguments, NULL);
     if (strcmp(path, "-") == 0)

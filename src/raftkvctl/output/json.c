@@ -1,8 +1,10 @@
 #include "raftkvctl/output/json.h"
 
 #include <inttypes.h>
+#include <json-c/printbuf.h>
 #include <stdarg.h>
 
+#include "base/ascii.h"
 #include "base/check.h"
 #include "base/escape.h"
 #include "base/memory.h"
@@ -29,19 +31,47 @@ void json_add_id(struct json_object *object, const char *name, uint64_t id) {
     json_add_string(object, name, text);
 }
 
+/* Writes a string without NUL as json-c would, but several times as fast. */
+static int serialize_text(struct json_object *string, struct printbuf *to, int, int) {
+    static const char with_letter[] = "\"\\\b\f\n\r\t", letters[] = "\"\\bfnrt";
+    static const char escaped[] =
+        "\"\\\1\2\3\4\5\6\7\10\11\12\13\14\15\16\17\20\21\22\23\24\25\26\27"
+        "\30\31\32\33\34\35\36\37";
+    const char *at = json_object_get_string(string);
+
+    check(printbuf_strappend(to, "\"") >= 0);
+    for (;; at++) {
+        size_t size = strcspn(at, escaped);
+        const char *found;
+
+        check(printbuf_memappend(to, at, (int)size) >= 0);
+        at += size;
+        if (*at == 0)
+            return printbuf_strappend(to, "\"");
+        found = strchr(with_letter, *at);
+        check((found ? printbuf_memappend(to, (char[]){'\\', letters[found - with_letter]}, 2)
+                     : sprintbuf(to, "\\u%04x", *at)) >= 0);
+    }
+}
+
+static void add_text(struct json_object *object, const char *name, const char *text, size_t size) {
+    struct json_object *string = json_object_new_string_len(size > 0 ? text : "", (int)size);
+
+    json_object_set_serializer(string, serialize_text, NULL, NULL);
+    json_object_object_add(object, name, string);
+}
+
 void json_add_bytes(struct json_object *object, const char *name,
                     const ProtobufCBinaryData *bytes) {
     _cleanup_free_ char *encoded = NULL, *base64_name = NULL;
 
     if (utf8_is_text(bytes->data, bytes->len)) {
-        const char *text = bytes->len > 0 ? (const char *)bytes->data : "";
-
-        json_object_object_add(object, name, json_object_new_string_len(text, (int)bytes->len));
+        add_text(object, name, (const char *)bytes->data, bytes->len);
         return;
     }
     base64_name = xasprintf("%s_base64", name);
     encoded = text_base64(bytes->data, bytes->len);
-    json_add_string(object, base64_name, encoded);
+    add_text(object, base64_name, encoded, strlen(encoded));
 }
 
 struct json_object *json_add_array(struct json_object *object, const char *name) {
@@ -103,6 +133,8 @@ struct json_object *json_item(const Raftkv__V1__KeyValue *item, bool with_value)
 static void print_escaped(FILE *file, const char *json) {
     const uint8_t *start = (const uint8_t *)json, *at = start, *end = start + strlen(json);
 
+    while (ascii_run_within(at, (size_t)(end - at), 0, '~', 0))
+        at += ASCII_RUN;
     while (at < end) {
         uint32_t character = *at;
         size_t length = *at < 0x80 ? 1 : utf8_decode(at, (size_t)(end - at), &character);

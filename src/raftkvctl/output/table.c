@@ -40,7 +40,8 @@ struct table *table_new(const char *const *headers) {
 
 void table_add(struct table *table, char *cell) {
     size_t column = table->count % table->columns;
-    size_t width = text_width(cell);
+    /* The last column is not padded, and may hold large values. */
+    size_t width = column + 1 < table->columns ? text_width(cell) : 0;
 
     if (table->count == table->capacity) {
         table->capacity = table->capacity ? table->capacity * 2 : 64;
@@ -130,8 +131,10 @@ static void print_paragraph(const struct table *table, FILE *file, char **row, s
 }
 
 void table_print_within(struct table *table, FILE *file, bool bold, size_t line_width) {
-    size_t width = (table->columns - 1) * COLUMN_GAP;
+    size_t last = table->columns - 1, width = last * COLUMN_GAP;
 
+    for (size_t i = last; i < table->count; i += table->columns)
+        table->widths[last] = MAX(table->widths[last], text_width(table->cells[i]));
     for (size_t i = 0; i < table->columns; i++)
         width += table->widths[i];
     if (line_width == 0 || width <= line_width) {

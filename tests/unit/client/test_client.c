@@ -18,6 +18,7 @@
 #include "raftkvctl/commands/commands.h"
 #include "raftkvctl/core/help.h"
 #include "raftkvctl/core/option_rules.h"
+#include "raftkvctl/output/json.h"
 #include "raftkvctl/output/output.h"
 #include "raftkvctl/output/text.h"
 
@@ -397,6 +398,23 @@ static void what_could_steer_a_terminal_is_escaped(void **state) {
     assert_escaped("\xc3", 1, "\\xc3");
 }
 
+/* Long texts are examined in runs of several bytes. */
+static void a_byte_is_treated_alike_at_each_place_of_a_long_text(void **state) {
+    (void)state;
+    for (unsigned number = 0; number <= UINT8_MAX; number++)
+        for (size_t place = 0; place < 40; place++) {
+            uint8_t byte = (uint8_t)number, text[40];
+            _cleanup_free_ char *alone = text_escape(&byte, 1), *expected = NULL;
+
+            memset(text, 'a', sizeof text);
+            expected = xasprintf("%.*s%s%.*s", (int)place, (char *)text, alone,
+                                 (int)(sizeof text - place - 1), (char *)text);
+            text[place] = byte;
+            assert_escaped((char *)text, sizeof text, expected);
+            assert_int_equal(utf8_is_text(text, sizeof text), byte > 0 && byte < 0x80);
+        }
+}
+
 static void base64_input_must_be_canonical_apart_from_white_space(void **state) {
     static const char *const accepted[] = {"Zg==", " Z\tg\r\n= =\v\f"};
     static const char *const refused[] = {"Zg", "Zg=", "Zg===", "Zh==", "-_8=", "=", "Zg==Zg=="};
@@ -490,6 +508,24 @@ static void json_gives_text_as_strings_and_other_bytes_as_base64(void **state) {
                             "{ \"key\": \"k\", \"value_base64\": \"/w==\", \"create_revision\": 1, "
                             "\"modify_revision\": 2, \"version\": 3, \"revision\": "
                             "18446744073709551615 }\n");
+}
+
+static void values_in_json_are_escaped_as_json_c_escapes_them(void **state) {
+    char value[] = "a value that is longer than a run, with ? and \xc3\xa4", *place = strchr(value, '?');
+
+    (void)state;
+    for (int character = 1; character < 0x80; character++) {
+        struct json_object *ours = json_object_new_object(), *theirs = json_object_new_object();
+        ProtobufCBinaryData bytes = bytes_field(value, strlen(value));
+
+        *place = (char)character;
+        json_add_bytes(ours, "value", &bytes);
+        json_add_string(theirs, "value", value);
+        assert_string_equal(json_object_to_json_string_ext(ours, JSON_C_TO_STRING_NOSLASHESCAPE),
+                            json_object_to_json_string_ext(theirs, JSON_C_TO_STRING_NOSLASHESCAPE));
+        json_object_put(ours);
+        json_object_put(theirs);
+    }
 }
 
 static void print_previous_values(const struct output *output) {
@@ -675,10 +711,12 @@ int main(void) {
         cmocka_unit_test(only_valid_utf8_without_nul_is_text),
         cmocka_unit_test(what_could_steer_a_terminal_is_escaped),
         cmocka_unit_test(base64_is_padded),
+        cmocka_unit_test(a_byte_is_treated_alike_at_each_place_of_a_long_text),
         cmocka_unit_test(base64_input_must_be_canonical_apart_from_white_space),
         cmocka_unit_test(get_prints_the_value_alone),
         cmocka_unit_test(get_escapes_on_a_terminal_what_is_not_text),
         cmocka_unit_test(json_gives_text_as_strings_and_other_bytes_as_base64),
+        cmocka_unit_test(values_in_json_are_escaped_as_json_c_escapes_them),
         cmocka_unit_test(what_a_key_was_before_is_shown),
         cmocka_unit_test(a_list_of_several_pages_is_one_output),
         cmocka_unit_test(keys_alone_are_lines_in_a_pipe_and_a_table_on_a_terminal),
