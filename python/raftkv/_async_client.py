@@ -6,11 +6,11 @@ from contextlib import suppress
 from typing import Self
 
 from . import _calls
+from ._driver import Driver
 from ._drivers import Drivers
 from ._errors import Closed
 from ._lease import AsyncLease, LeaseHandle
 from ._lock import AsyncLock, claim_of_election, claim_of_lock
-from ._loop_driver import LoopDriver
 from ._mirror import AsyncMirror, MirrorHandle, find_leader
 from ._on_lost import REQUIRED, OnLost
 from ._opening import Opening
@@ -35,12 +35,15 @@ class AsyncClient:
         self, endpoints: Endpoints = None, *, config: Path = None, user: str | None = None,
         password: str | None = None, timeout: float = TIMEOUT, wait_for_nodes: bool = False
     ) -> None:
+        # Importing asyncio takes a third of the package's start, which blocking programs should not pay.
+        from ._loop_driver import LoopDriver
+
         settings = Settings(endpoints, config, user, password, timeout, wait_for_nodes)
         self._drivers = Drivers(LoopDriver, settings)
         weakref.finalize(self, self._drivers.finalize)
 
     @property
-    def _driver(self) -> LoopDriver:
+    def _driver(self) -> Driver:
         return self._drivers.current()
 
     async def close(self) -> None:

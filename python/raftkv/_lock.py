@@ -1,6 +1,5 @@
 """Locks and elections. The library keeps the queue and the lease; this module reports a loss."""
 
-import asyncio
 import logging
 import os
 import sys
@@ -11,7 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from queue import Empty, SimpleQueue
-from typing import Any, ClassVar, Self
+from typing import TYPE_CHECKING, Any, ClassVar, Self
 
 from ._calls import Call, allows_waiting, release
 from ._driver import Driver, Handle, finish, guarded
@@ -22,6 +21,9 @@ from ._on_lost import CANCEL_BLOCK, END_PROCESS, EXIT_STATUS, FINISH_BLOCK, OnLo
 from ._on_lost import end_process
 from ._requests import Condition, CreateRevision, Get
 from ._values import TTL_MAX, Data, c_string, encode, milliseconds, wait_limit
+
+if TYPE_CHECKING:
+    from asyncio import Task  # AsyncLock imports asyncio when it runs; see AsyncClient
 
 REJOIN_SECONDS = 0.5
 POLL_SECONDS = 0.005
@@ -410,13 +412,15 @@ class AsyncLock(BaseLock):
     """Like Lock, for an async with statement, from AsyncClient.lock() or elect()."""
 
     _reactions: ClassVar[list[Reaction]] = [CANCEL_BLOCK, END_PROCESS, FINISH_BLOCK]
-    _task: asyncio.Task[Any] | None = None  # while it is in the block
+    _task: "Task[Any] | None" = None  # while it is in the block
 
     async def wait_lost(self, timeout: float | None = None) -> bool:
         """See Lock.wait_lost()."""
         return await self._wait_lost(timeout)
 
     async def __aenter__(self) -> Self:
+        import asyncio
+
         self._reserve()
         try:
             if self._on_lost in (END_PROCESS, FINISH_BLOCK):
@@ -431,6 +435,8 @@ class AsyncLock(BaseLock):
         return self
 
     async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        import asyncio
+
         task, self._task = self._task, None
         is_own = task and self._has_cancelled and task.uncancel() <= self._earlier_cancels
         is_own = is_own and isinstance(exception, asyncio.CancelledError)
@@ -442,4 +448,4 @@ class AsyncLock(BaseLock):
     def _report(self) -> None:
         if not self._call_on_lost() and self._task:
             self._has_cancelled = self._task.cancel(self._handle.loss)
-            asyncio.get_running_loop().call_later(STOP_SECONDS, self._handle.log_if_entered)
+            self._task.get_loop().call_later(STOP_SECONDS, self._handle.log_if_entered)

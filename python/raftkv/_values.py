@@ -102,12 +102,13 @@ def item_of(pointer: Any) -> Item | None:
         return None
     item = pointer[0]
     key = item.key.read().decode("utf-8", "surrogateescape")
-    return Item(key, item.value.read(), item.create_revision, item.modify_revision, item.version, item.lease)
+    fields = key, item.value.read(), item.create_revision, item.modify_revision, item.version, item.lease
+    return tuple.__new__(Item, fields)  # faster than Item(), which is written in Python
 
 
 def event_of(pointer: Any) -> Event:
     event = pointer[0]
-    item = item_of(event.item)
-    assert item
-    data = None if event.deleted else item.data
-    return Event(item.key, data, item.modify_revision, item_of(event.previous))
+    item = event.item[0]
+    key = item.key.read().decode("utf-8", "surrogateescape")
+    data = None if event.deleted else item.value.read()
+    return tuple.__new__(Event, (key, data, item.modify_revision, item_of(event.previous)))

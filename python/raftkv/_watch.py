@@ -3,7 +3,6 @@
 import time
 import weakref
 from collections import deque
-from contextlib import suppress
 from typing import Self
 
 from ._driver import Driver, Handle, finish, guarded
@@ -71,16 +70,23 @@ class WatchHandle(Handle):
             self.from_revision, self.paused = revision + 1, True
         self.set_ready()
 
+    def pop(self) -> Event | None:
+        """Returns the oldest unread event, without waiting."""
+        self.driver.check()
+        if self.cancelled:
+            raise Closed("The watch was cancelled.")
+        try:
+            return self.events.popleft()
+        except IndexError:
+            return None
+
     async def next(self, timeout: float | None) -> Event:
         timeout, started = wait_limit(timeout), time.monotonic()
         await self.driver.share_loop()
         while True:
-            self.driver.check()
-            if self.cancelled:
-                raise Closed("The watch was cancelled.")
             has_ended = self.error is not None  # read first, because the last events come before the error
-            with suppress(IndexError):
-                return self.events.popleft()
+            if event := self.pop():
+                return event
             if has_ended:
                 self.check()
             if self.paused:
@@ -114,14 +120,6 @@ class BaseWatch:
         self._handle.cancelled = True
         self._handle.close()
 
-    async def _next(self) -> Event | None:
-        try:
-            return await self._handle.next(None)
-        except Closed:
-            if self._handle.cancelled:
-                return None
-            raise
-
 
 class Watch(BaseWatch):
     """An iterator over changes, from Client.watch()."""
@@ -134,8 +132,11 @@ class Watch(BaseWatch):
         return self
 
     def __next__(self) -> Event:
-        if event := finish(self._next()):
-            return event
+        try:
+            return self._handle.pop() or finish(self._handle.next(None))
+        except Closed:
+            if not self._handle.cancelled:
+                raise
         raise StopIteration
 
     def __enter__(self) -> Self:
@@ -157,8 +158,11 @@ class AsyncWatch(BaseWatch):
         return self
 
     async def __anext__(self) -> Event:
-        if event := await self._next():
-            return event
+        try:
+            return await self._handle.next(None)
+        except Closed:
+            if not self._handle.cancelled:
+                raise
         raise StopAsyncIteration
 
     async def __aenter__(self) -> Self:

@@ -1,6 +1,7 @@
 """The Python package's options for reads, its leases, its limits, and a start during an outage."""
 
 import asyncio
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
@@ -140,3 +141,26 @@ def test_an_oversized_request_is_refused_before_it_is_copied(address):
                 print("refused")
     """
     assert output_of(text, address) == ["refused"] * 3
+
+
+def test_a_blocking_program_does_not_import_asyncio(address):
+    text = """
+        import sys
+        with raftkv.Client() as store, store.lock("name", on_lost=raftkv.FINISH_BLOCK):
+            print("asyncio" in sys.modules)
+    """
+    assert output_of(text, address) == ["False"]
+
+
+def test_an_event_that_has_arrived_takes_few_calls_of_python_functions(raftkv, store):
+    revision = store.transaction(then=[raftkv.Put(f"counted/{number}", "") for number in range(101)]).revision
+    events = []
+    with store.watch("counted/", from_revision=revision) as watch:
+        next(watch)
+        sys.setprofile(lambda frame, event, _: events.append(event))
+        try:
+            for _ in range(100):
+                next(watch)
+        finally:
+            sys.setprofile(None)
+    assert events.count("call") <= 100 * 10
