@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import IO, NamedTuple
 
 import measuring
+from cost_growth_rows import CACHE
 from etcd_api import EtcdApi
 from measuring import attempt, cell, print_head, print_row
 from sides import BenchSide, Etcd, Raftkv, require, wait_until
@@ -26,6 +27,7 @@ KINDS, FILES = ("text", "binary", "ttl"), ("public", "private")
 COMMAND_LINES = "raftkvctl", "bus"
 IN_ETCD3 = "list", "watch", "get", "put", "delete", "transaction", "delete_prefix", "lease", "lock"
 GROWTH_MAX, SHARE_MAX, REQUESTS_A_KEY_MAX = 15, 0.5, 0.05
+LIMITED_BY_CACHE = "get", "verify"  # jobs that may grow as CACHE allows
 SILENCE_SECONDS = 30
 GOOD_STATUSES = 0, 6, 12, 128 + signal.SIGINT  # 6: there are differences; 12: no pull is running
 HERE = Path(__file__).resolve().parent
@@ -246,7 +248,7 @@ def cpu_seconds_of_children() -> float:
 
 def missed_targets(job: Job, size: int, growth: float, requests: int, share: float) -> list[str]:
     is_missed = {
-        "grows too fast": growth > GROWTH_MAX,
+        "grows too fast": growth > (CACHE.ratio_max if job.words in LIMITED_BY_CACHE else GROWTH_MAX),
         "too many requests": job.client in COMMAND_LINES and requests > size * REQUESTS_A_KEY_MAX,
         "too close to etcd": share > SHARE_MAX,
     }

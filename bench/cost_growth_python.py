@@ -3,7 +3,6 @@
 Usage: cost_growth_python.py blocking|asyncio|etcd3 JOB ENDPOINT PREFIX SIZE REVISION
 """
 
-import asyncio
 import itertools
 import sys
 from contextlib import ExitStack
@@ -134,6 +133,8 @@ def of_etcd() -> None:
 
 
 if CLIENT == "asyncio":
+    import asyncio  # only here, because it would add to the other clients' time
+
     asyncio.run(concurrent())
 else:
     {"blocking": blocking, "etcd3": of_etcd}[CLIENT]()
