@@ -98,7 +98,7 @@ static void shorten_last_column(struct table *table) {
 }
 
 void table_print(struct table *table, FILE *file, bool bold) {
-    check(table->count % table->columns == 0);
+    check(table->columns > 0 && table->count % table->columns == 0);
     if (table->line_width > 0)
         shorten_last_column(table);
     if (!table->headers_printed) {
