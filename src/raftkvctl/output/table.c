@@ -98,7 +98,7 @@ static void shorten_last_column(struct table *table) {
 }
 
 void table_print(struct table *table, FILE *file, bool bold) {
-    check(table->columns > 0 && table->count % table->columns == 0);
+    check(table->count % table->columns == 0);
     if (table->line_width > 0)
         shorten_last_column(table);
     if (!table->headers_printed) {
@@ -131,12 +131,12 @@ static void print_paragraph(const struct table *table, FILE *file, char **row, s
 }
 
 void table_print_within(struct table *table, FILE *file, bool bold, size_t line_width) {
-    size_t last = table->columns - 1, width = last * COLUMN_GAP;
+    size_t last = table->columns - 1, width = table->widths[last];
 
     for (size_t i = last; i < table->count; i += table->columns)
-        table->widths[last] = MAX(table->widths[last], text_width(table->cells[i]));
-    for (size_t i = 0; i < table->columns; i++)
-        width += table->widths[i];
+        width = MAX(width, text_width(table->cells[i]));
+    for (size_t i = 0; i < last; i++)
+        width += table->widths[i] + COLUMN_GAP;
     if (line_width == 0 || width <= line_width) {
         table_print(table, file, bold);
         return;
