@@ -62,11 +62,11 @@ static _Noreturn void end_process(const struct kept_lock *lock) {
     struct pollfd errors = {.fd = STDERR_FILENO, .events = POLLOUT};
     char line[PIPE_BUF];
 
-    snprintf(line, sizeof line, "raftkv: %.*s is lost. %s%s%s. Ending the process.\n",
+    snprintf(line, sizeof line, "raftkv: %.*s is lost. %s. %s%sEnding the process.\n",
              (int)MIN(strrchr(lock->key, '/') - lock->key, 1000), lock->key,
              lock->is_lost ? "Its key or its lease no longer exists"
                            : "Its lease could not be renewed in time",
-             *obstacle ? ": " : "", obstacle);
+             obstacle, *obstacle ? " " : "");
     if (poll(&errors, 1, 0) > 0)
         (void)fd_write(STDERR_FILENO, text_bytes(line));
     _exit(EX_TEMPFAIL);
