@@ -21,8 +21,10 @@ enum turn_verdict turn_decide(const struct turn_facts *facts) {
         !facts->had_enough_voters)
         return TURN_GO;
     /* A restart may be what this node needs. But if it has lost its leader only during the wait, an
-     * outage would restart all the nodes that a shared fault has held back. */
-    if (!cluster->has_leader && !facts->had_leader && facts->running_ms >= TURN_PATIENCE_MS)
+     * outage would restart all the nodes that a shared fault has held back. A silent node may be
+     * serving its clients well, so its machine stays up. */
+    if (!cluster->has_leader && !facts->had_leader && facts->running_ms >= TURN_PATIENCE_MS &&
+        (cluster->answers || !facts->reboots))
         return TURN_GO;
     if (!cluster->has_leader)
         return cluster->answers ? TURN_WAIT_LEADER : TURN_WAIT_SILENT;
@@ -30,7 +32,8 @@ enum turn_verdict turn_decide(const struct turn_facts *facts) {
         return TURN_WAIT_MEMBERS;
     if (cluster->voters < TURN_VOTERS_MIN)
         return TURN_WAIT_VOTERS;
-    if (!cluster->is_spare)
+    /* The reserve of the quota admits the turn of a restart, but a reboot's has no lease. */
+    if (!cluster->is_spare || (facts->reboots && cluster->is_at_quota))
         return TURN_WAIT_HEALTH;
     if (!facts->has_turn)
         return TURN_TAKE;
@@ -69,5 +72,9 @@ struct cluster_facts cluster_facts_from(const Raftkv__V1__StatusResponse *status
     facts.is_spare = health->state != RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE &&
                      (health->tolerated_failures == (voters.count - 1) / 2 ||
                       (voters.others_are_well && !voters.self_is_sound));
+    /* At its quota, a cluster counts as unavailable although its voters may be well. */
+    for (size_t i = 0; i < status->n_members; i++)
+        facts.is_at_quota |= health_has_alarm(status->members[i], ALARM_QUOTA_REACHED);
+    facts.is_spare |= facts.is_at_quota && voters.others_are_well && voters.self_is_linked;
     return facts;
 }

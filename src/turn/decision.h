@@ -21,12 +21,14 @@ struct cluster_facts {
     bool knows_members; /* the rest is known */
     unsigned voters;
     unsigned meant_voters; /* including members that are about to become voters */
-    bool is_well;          /* this member */
-    bool is_spare;         /* all voters are well, or this member is the only one that is not */
+    bool is_at_quota;
+    bool is_well;  /* this member */
+    bool is_spare; /* all voters are well, or this member is the only one that is not */
 };
 
 struct turn_facts {
     struct cluster_facts cluster;
+    bool reboots;
     bool is_inhibited; /* of a reboot: a program forbids it for now */
     bool is_starting;
     bool has_no_bus; /* the node is not meant to be on the system bus */

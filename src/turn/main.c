@@ -31,7 +31,6 @@ struct job {
     struct turn turn;
     struct turn_facts facts;
     struct unit_facts unit;
-    bool reboots;
     uint32_t pid;           /* of a restart: the process to replace */
     uint64_t running_since; /* transport_now() */
     uint64_t report_at;     /* when a wait goes to the journal */
@@ -94,10 +93,10 @@ static bool look_at_unit(struct job *job) {
 static enum turn_verdict judge(struct job *job) {
     struct turn_facts *facts = &job->facts;
 
-    facts->is_inhibited = job->reboots && system_inhibits_reboot();
+    facts->is_inhibited = job->facts.reboots && system_inhibits_reboot();
     facts->is_starting = !unit_is_running(&job->unit);
     /* A machine never reboots without a turn for lack of a bus. */
-    facts->has_no_bus = !job->reboots && process_has_no_bus(job->unit.pid);
+    facts->has_no_bus = !job->facts.reboots && process_has_no_bus(job->unit.pid);
     facts->cluster = facts->has_no_bus ? (struct cluster_facts){0} : turn_look(&job->turn);
     facts->had_leader |= facts->cluster.has_leader;
     facts->had_enough_voters |= facts->cluster.meant_voters >= TURN_VOTERS_MIN;
@@ -116,7 +115,7 @@ static bool await_turn(struct job *job) {
         [TURN_TAKE] = "",
         [TURN_KEEP] = "it has the turn, and makes sure that the voters stay well",
         [TURN_WAIT_INHIBITED] = "the reboot is inhibited, or packages are being installed",
-        [TURN_WAIT_STARTING] = "it is still starting",
+        [TURN_WAIT_STARTING] = "it is stopped, or still starting",
         [TURN_WAIT_SILENT] = "it does not answer on the bus",
         [TURN_WAIT_REPAIR] = "it is being repaired",
         [TURN_WAIT_LEADER] = "it has no leader",
@@ -125,17 +124,18 @@ static bool await_turn(struct job *job) {
         [TURN_WAIT_HEALTH] = "not all voters are well",
     };
 
-    while (look_at_unit(job) && (job->reboots || job->unit.pid == job->pid)) {
+    while (look_at_unit(job) && (job->facts.reboots || job->unit.pid == job->pid)) {
         enum turn_verdict verdict = judge(job);
 
         if (verdict == TURN_GO)
             return true;
         if (verdict != TURN_KEEP)
             turn_release(&job->turn);
-        if (verdict == TURN_TAKE && turn_take(&job->turn, job->reboots))
+        if (verdict == TURN_TAKE && turn_take(&job->turn, job->facts.reboots))
             verdict = TURN_KEEP;
         pause_for(job,
-                  job->reboots ? "does not let the machine reboot yet" : "is not restarted yet",
+                  job->facts.reboots ? "does not let the machine reboot yet"
+                                     : "is not restarted yet",
                   reasons[verdict],
                   verdict == TURN_TAKE || verdict == TURN_WAIT_HEALTH ? job->turn.problems : "");
     }
@@ -251,11 +251,12 @@ static int run_reboot(struct job *job) {
     if (count < 0)
         return fail("Cannot list the nodes of this machine: %s.", strerror(-count));
     if (count != 1)
-        return fail("A reboot in turn needs exactly one running raftkv@.service, but this machine "
+        return fail("A reboot in turn needs exactly one running or enabled raftkv@.service, but "
+                    "this machine "
                     "has %d. To reboot without a turn, run \"systemctl reboot\".",
                     count);
     job->turn.unit = unit;
-    job->reboots = true;
+    job->facts.reboots = true;
     if (look_at_unit(job) && process_has_no_bus(job->unit.pid))
         return fail("%s is not on the system bus, so it cannot take turns.", unit);
     sd_notify(false, "READY=1");

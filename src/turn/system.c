@@ -67,14 +67,14 @@ bool unit_is_down(const struct unit_facts *facts) {
            (strcmp(facts->active, "inactive") == 0 || strcmp(facts->active, "failed") == 0);
 }
 
-int system_find_nodes(char **ret_first) {
+static int find_nodes(const char *const states[static 3], char **ret_first) {
     _cleanup_(sd_bus_close_unrefp) sd_bus *bus = open_with(systemd_open_private);
     _cleanup_(sd_bus_message_unrefp) sd_bus_message *reply = NULL;
     const char *name;
     int count = 0;
     int r = !bus ? -ENOTCONN
                  : sd_bus_call_method(bus, MANAGER, "ListUnitsByPatterns", NULL, &reply, "asas", 3,
-                                      "active", "reloading", "activating", 1, "raftkv@*.service");
+                                      states[0], states[1], states[2], 1, "raftkv@*.service");
 
     if (r >= 0)
         r = sd_bus_message_enter_container(reply, 'a', "(ssssssouso)");
@@ -83,6 +83,12 @@ int system_find_nodes(char **ret_first) {
         if (count++ == 0)
             *ret_first = xstrdup(name);
     return r < 0 ? r : count;
+}
+
+/* systemd keeps a stopped unit loaded only if it has failed, or is wanted by another. */
+int system_find_nodes(char **ret_first) {
+    return find_nodes((const char *[]){"active", "reloading", "activating"}, ret_first)
+               ?: find_nodes((const char *[]){"inactive", "failed", "deactivating"}, ret_first);
 }
 
 bool process_has_no_bus(uint32_t pid) {

@@ -17,8 +17,8 @@ bool unit_is_running(const struct unit_facts *facts);
 /* It is not running, and nothing is going to start it. */
 bool unit_is_down(const struct unit_facts *facts);
 
-/* Returns the number of raftkv@.service units that run or start, or a negative errno. *ret_first is
- * the name (malloc'd) of one of them. */
+/* Returns the number of raftkv@.service units that run or start, or else of those that are stopped
+ * but enabled or failed, or a negative errno. *ret_first is the name (malloc'd) of one of them. */
 int system_find_nodes(char **ret_first);
 /* Whether the node that is this process is not meant to be on the system bus. */
 bool process_has_no_bus(uint32_t pid);

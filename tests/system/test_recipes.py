@@ -95,6 +95,25 @@ def test_a_reboot_that_is_cancelled_or_fails_gives_the_turn_back(site):
     assert turn(host) == ""
 
 
+def test_a_reboot_waits_for_a_stopped_node_and_stays_cancelled_after_an_upgrade(site, packages):
+    host = site[0]
+    node = f"raftkv@{host.name}.service"
+    host.run("systemctl", "stop", node)
+    follow_text(section(REBOOTS, "## Set it up"), [], {"all": [host]})
+    try:
+        host.write("/run/reboot-required", "")
+        waits_for(host, "it is stopped")
+        for unit in "raftkv-reboot.path", "raftkv-reboot.service":
+            host.run("systemctl", "stop", unit)
+        host.copy_in(packages.files[0], "/root/again.deb")
+        host.run("dpkg", "--install", "/root/again.deb")
+        assert host.show("raftkv-reboot", "ActiveState") == "inactive"
+    finally:
+        host.run("sh", "-ec", "rm /run/reboot-required; systemctl disable --quiet --now raftkv-reboot.path")
+        host.run("systemctl", "start", node)
+    wait_until("it is back", lambda: host.run("raftkvctl", "health", "--strict"))
+
+
 def test_members_reboot_in_turn(site):
     """The second machine is called localhost early in its boot, as with DHCP."""
     waiting, prompts = site[:3], {"all": site[:3]}

@@ -40,6 +40,9 @@ static void each_case_has_its_verdict(void **state) {
         {"its list of members is old", {.cluster = {LED}, LONG}, TURN_WAIT_MEMBERS},
         {"it is silent", {.running_ms = TURN_PATIENCE_MS - 1}, TURN_WAIT_SILENT},
         {"it has always been silent", {LONG}, TURN_GO},
+        {"its machine would reboot", {.reboots = true, LONG}, TURN_WAIT_SILENT},
+        {"a restart at the quota", {.cluster = {SPARE, .is_at_quota = true}}, TURN_TAKE},
+        {"a reboot at the quota", {.cluster = {SPARE, .is_at_quota = true}, .reboots = true}, TURN_WAIT_HEALTH},
         {"it has no leader", {.cluster = {.answers = true, OF(3)}}, TURN_WAIT_LEADER},
         {"it has never had a leader", {.cluster = {.answers = true, OF(3)}, LONG}, TURN_GO},
         {"it has lost its leader", {.cluster = {.answers = true, OF(3)}, .had_leader = true, LONG}, TURN_WAIT_LEADER},
@@ -115,6 +118,14 @@ static void the_only_ill_voter_is_spare_despite_harmless_alarms(void **state) {
     assert_false(facts(false).is_spare);
 }
 
+static void the_quota_holds_up_no_voter_unless_another_is_ill(void **state) {
+    (void)state;
+    raise_alarm(0, ALARM_QUOTA_REACHED);
+    assert_true(facts(false).is_spare && facts(false).is_at_quota && facts(false).is_well);
+    statuses[1].answers = false;
+    assert_false(facts(false).is_spare);
+}
+
 static void a_missing_link_makes_nobody_spare(void **state) {
     uint64_t id = statuses[SELF].id;
 
@@ -146,6 +157,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_case_has_its_verdict),
         cmocka_unit_test_setup(the_only_ill_voter_is_spare_despite_harmless_alarms, setup),
+        cmocka_unit_test_setup(the_quota_holds_up_no_voter_unless_another_is_ill, setup),
         cmocka_unit_test_setup(a_missing_link_makes_nobody_spare, setup),
         cmocka_unit_test_setup(a_successor_counts_as_a_meant_voter, setup),
         cmocka_unit_test_setup(a_node_in_repair_knows_nothing_and_is_no_outsider, setup),
