@@ -256,11 +256,11 @@ int main(void) {
 ```
 
 A thread of the library then renews the lease while the program is outside the library, over a connection of its own. If the lock is
-in doubt or lost, the program has a twelfth of the TTL to ask for the lock's state. Other calls do not count. Otherwise the
+in doubt or lost, the program has a twelfth of the TTL to ask for that lock's state. Other calls do not count. Otherwise the
 thread prints the reason and ends the process with status 75, before the lease can expire. No exit handler runs, and child
 processes go on, so run such a program as a systemd unit.
 
-The thread opens the TLS files again, so they must stay readable, also after *chdir*(2) or *setuid*(2). A child that takes over the client, as
+Choose a TTL of at least 20 round trips, because the thread must first connect and log in. It opens the TLS files again, so they must stay readable, also after *chdir*(2) or *setuid*(2). A child that takes over the client, as
 after *daemon*(3), must call *raftkv_client_process*() or *raftkv_lock_wait*() before it works. That starts its own thread.
 
 Each holder has a higher fencing token than

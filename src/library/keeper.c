@@ -18,6 +18,7 @@
 struct kept_lease {
     struct list entry;
     unsigned locks;
+    bool is_needed; /* one of its locks is not lost */
     struct lease_terms terms;
     struct raftkv_session *adopted; /* in the thread's client; NULL while the program renews it */
     uint64_t adopted_at;
@@ -138,6 +139,17 @@ static void drop_lease(struct kept_lease *lease) {
     free(lease);
 }
 
+/* A working connection is kept, because the program's new login may be meant for later ones. */
+static bool client_works(struct keeper *keeper) {
+    bool works = keeper->client->current;
+
+    LIST_EACH (struct kept_lease, lease, &keeper->leases, entry)
+        works &= !lease->adopted || !raftkv_session_failure(lease->adopted);
+    LIST_EACH (struct kept_lock, lock, &keeper->locks, entry)
+        works &= !lock->mirror || !raftkv_mirror_failure(lock->mirror);
+    return works;
+}
+
 static void change_client(struct keeper *keeper) {
     LIST_EACH (struct kept_lock, lock, &keeper->locks, entry)
         raftkv_mirror_free(TAKE(lock->mirror));
@@ -153,13 +165,21 @@ static bool look_after_all(struct keeper *keeper) {
     bool goes_on;
 
     pthread_mutex_lock(&keeper->mutex);
-    if (keeper->successor)
+    if (keeper->successor && !client_works(keeper))
         change_client(keeper);
+    LIST_EACH (struct kept_lock, lock, &keeper->locks, entry)
+        if (!lock->is_removed && !lock->is_lost)
+            lock->lease->is_needed = true;
     LIST_EACH (struct kept_lease, lease, &keeper->leases, entry) {
+        const bool is_needed = lease->is_needed;
+
+        lease->is_needed = false;
         if (lease->locks == 0)
             drop_lease(lease);
-        else
+        else if (is_needed)
             renew(keeper, lease, now);
+        else
+            raftkv_session_free(TAKE(lease->adopted));
     }
     LIST_EACH (struct kept_lock, lock, &keeper->locks, entry) {
         if (lock->is_removed)
@@ -197,6 +217,8 @@ static void on_woken(struct source *source, uint32_t events) {
 static void deinit(struct keeper *keeper, struct raftkv_client *client) {
     if (keeper->client)
         keeper->client->inner->free(keeper->client);
+    if (keeper->successor)
+        client->inner->free(keeper->successor);
     loop_close(&client->loop, &keeper->wakes_program);
     if (keeper->wakes_thread >= 0)
         close(keeper->wakes_thread);

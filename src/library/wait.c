@@ -71,21 +71,27 @@ int raftkv_session_wait(struct raftkv_session *session) {
     return r != 0 ? r : client_note_failure(client, raftkv_session_failure(session));
 }
 
-/* A forked child first needs a turn of the loop, in which its own thread takes the lock over. */
 static bool lock_is_decided(const void *data) {
     int state = raftkv_lock_get_state(data);
 
-    if (keeper_is_inherited(lock_client(data))) {
-        loop_wake(&lock_client(data)->loop, 0);
-        return false;
-    }
     return state == RAFTKV_LOCK_HELD || state == RAFTKV_LOCK_LOST;
+}
+
+static bool is_taken_over(const void *data) {
+    return !keeper_is_inherited(lock_client(data));
 }
 
 int raftkv_lock_wait(struct raftkv_lock *lock, int milliseconds) {
     struct raftkv_client *client = lock_client(lock);
-    int r = client_wait_until(client, lock_is_decided, lock, milliseconds);
+    int r = 0;
 
+    /* A forked child first needs a turn of the loop, in which its own thread takes the lock over.
+     */
+    if (keeper_is_inherited(client)) {
+        loop_wake(&client->loop, 0);
+        r = client_wait_until(client, is_taken_over, lock, -1);
+    }
+    r = r ?: client_wait_until(client, lock_is_decided, lock, milliseconds);
     return r != 0 ? r : client_note_failure(client, raftkv_lock_failure(lock));
 }
 

@@ -105,6 +105,15 @@ def test_a_program_that_asks_for_the_state_is_not_ended(node, directory, loss):
         assert program.wait() == 0 and program.lines(2)[1] == "not held"
 
 
+def test_the_thread_does_not_renew_for_a_lock_that_is_lost(node, directory):
+    with holder(node, directory, "polls") as program:
+        program.lines(1)
+        [lease] = (line.split("/")[-1] for line in ctl(node, "list", "locks/", "--keys-only").stdout.split())
+        assert lease in ctl(node, "lease", "list").stdout
+        assert ctl(node, "delete", "--prefix=locks/").returncode == 0
+        wait_until("the lease has ended", lambda: lease not in ctl(node, "lease", "list").stdout)
+
+
 def test_an_expired_lock_says_so(node, directory):
     words = (
         f"--endpoints={node.client_address}",

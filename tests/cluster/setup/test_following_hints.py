@@ -29,7 +29,8 @@ def messages_in(path):
 def test_every_hint_in_the_sources_is_followed():
     client = REPOSITORY / "src/raftkvctl"
     assert parse(messages_in(client / "setup/hazards.c"))[1] == []
-    for path in *client.glob("setup/*.[ch]"), *client.glob("rotation/*.[ch]"), client / "certificates/certificate_revoke.c":
+    sources = *client.glob("setup/*.[ch]"), *client.glob("rotation/*.[ch]")
+    for path in *sources, client / "certificates/certificate_revoke.c":
         assert parse(messages_in(path), f'(?=")({COMMAND})|: raftkvctl ')[1] == []
     tests = "".join(path.read_text() for path in REPOSITORY.glob("tests/cluster/*/*.py"))
     assert [name for name in TESTED if f"def {name}(" not in tests] == []

@@ -42,7 +42,8 @@ def warned(machine, *words):
 
 
 def test_the_reference_lists_every_hazard():
-    names = re.findall(r'ROW\(\s*\w+,\s*"([a-z-]+)"', (REPOSITORY / "src/raftkvctl/setup/hazards.c").read_text())
+    source = (REPOSITORY / "src/raftkvctl/setup/hazards.c").read_text()
+    names = re.findall(r'ROW\(\s*\w+,\s*"([a-z-]+)"', source)
     page = (REPOSITORY / "docs/reference/hazards.md").read_text()
     assert names and sorted(re.findall(r"^\| `([a-z-]+)` \|", page, re.MULTILINE)) == sorted(names)
 

@@ -78,7 +78,7 @@ int main(int argc, char **argv) {
         continue_in_child();
     if (strcmp(argv[2], "forks") == 0)
         raftkv_client_process(client);
-    if (strcmp(argv[2], "forks-and-waits") == 0 && raftkv_lock_wait(lock, -1) != 0)
+    if (strcmp(argv[2], "forks-and-waits") == 0 && raftkv_lock_wait(lock, 0) != 0)
         return 1;
     if (strcmp(argv[2], "logs-in") == 0)
         raftkv_client_set_user(client, "alice", getenv("NEW_PASSWORD"));
