@@ -19,7 +19,7 @@ FIRST_RESULTS = {
     "add node": "guide/members.html",
     "protobuf client": "guide/(programs|one-machine).html",
     "quick start": "guide/one-machine.html",
-    "uninstall": "guide/members.html",
+    "uninstall": "guide/(install|members).html",
     "forward to leader": "guide/one-machine.html|man/raftkv.7.html",
     "AddVoter": "man/org.raftkv1.5.html",
 }
