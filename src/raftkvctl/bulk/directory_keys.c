@@ -131,7 +131,8 @@ int directory_keys_read(struct directory_keys *keys, const struct arguments *arg
     file_modes_sort(&keys->modes);
     if (r == 0 && reader.has_readable_file && !(reader.top_mode & S_IXOTH))
         warning("Other users cannot enter %s, so all its files count as private, and are pulled as "
-                "such. If they are not, run \"chmod o+x\" on it.",
+                "such. To confirm that, run \"chmod o-r\" on the files; otherwise \"chmod o+x\" on "
+                "the directory.",
                 path);
     if (r != 0 || keys->count > 0)
         return r;
