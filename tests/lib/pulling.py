@@ -9,8 +9,11 @@ from contextlib import contextmanager, suppress
 from lib.cluster import RAFTKVCTL, assert_no_complaint, environment, run
 from lib.ctl import over_tcp
 from lib.processes import start_child
+from lib.rights import refusal_of
 from lib.small_disks import own_mounts
 from lib.waiting import LIMIT, wait_until
+
+LACKS_NAMESPACES = bool(refusal_of("unshare", "--mount"))
 
 
 def write_tree(directory, files):
@@ -36,6 +39,12 @@ def read_tree(directory):
     return files
 
 
+def for_this_machine(words):
+    """Lets a check run where pull gets no mount namespace, as in a container."""
+    checks = any(str(word).startswith("--prepare=") for word in words)
+    return ["--prepare-is-relative", *words] if checks and LACKS_NAMESPACES else list(words)
+
+
 class Site:
     def __init__(self, cluster, directory):
         self.cluster, self.directory, self.ctl = cluster, directory, over_tcp(*cluster.nodes)
@@ -48,7 +57,7 @@ class Site:
         return self.ctl("push", write_tree(self.source, files), self.prefix, "--yes", *words, **options)
 
     def pull(self, *words, **options):
-        return self.ctl("pull", self.prefix, self.target, *words, **options)
+        return self.ctl("pull", self.prefix, self.target, *for_this_machine(words), **options)
 
     def move_to_user(self):
         """Moves the target into a directory of an ordinary user. Returns the command prefix that runs pull as
@@ -119,7 +128,8 @@ class Follower:
         self.socket.bind(f"\0{address}")
         self.socket.setblocking(False)
         self.output = site.directory / "output"
-        command = [RAFTKVCTL, *site.ctl.where, "pull", site.prefix, site.target, "--follow", *words]
+        command = [RAFTKVCTL, *site.ctl.where, "pull", site.prefix, site.target, "--follow"]
+        command += for_this_machine(words)
         variables = environment(**{"NOTIFY_SOCKET": f"@{address}", **variables})
         with self.output.open("w") as file:
             self.process = start_child(command, env=variables, stdout=file, stderr=file)

@@ -9,7 +9,7 @@ from pathlib import Path
 from lib.cluster import RAFTKVCTL, RAFTKVD, assert_no_complaint, environment, run
 from lib.ctl import printed_command
 from lib.processes import start_child
-from lib.pulling import Site
+from lib.pulling import Site, for_this_machine
 from lib.waiting import LIMIT, wait_until
 
 INCOMPLETE, NOT_FOUND = 6, 12
@@ -48,11 +48,18 @@ class Machine:
         self.output = fleet.directory / f"{name}.output"
         self.broken = fleet.directory / f"{name}.broken"
         self.folder = f".rollouts/{prefix.rstrip('/')}//"
-        self.command = [program, *where, "pull", prefix, self.directory, "--follow", *words]
+        self.command = [program, *where, "pull", prefix, self.directory, "--follow", *for_this_machine(words)]
         self.start()
 
     def start(self, *words):
-        command = [*self.command, *words, "--", "sh", self.fleet.directory / "restart", self.name]
+        command = [
+            *self.command,
+            *for_this_machine(words),
+            "--",
+            "sh",
+            self.fleet.directory / "restart",
+            self.name,
+        ]
         with self.output.open("a") as file:
             variables = environment(**self.fleet.variables)
             self.process = start_child(command, env=variables, stdout=file, stderr=file)

@@ -24,6 +24,7 @@
 #include "service/watch/watcher.h"
 #include "tests/support/net/wire.h"
 #include "tests/support/skip.h"
+#include "base/cleanup.h"
 
 /* ---- the service ---- */
 
@@ -813,12 +814,17 @@ static void a_client_that_has_stopped_reading_is_closed_when_others_need_the_roo
 }
 
 /* Makes the socket's kernel ignore all packets, like a machine that has lost its power. */
-static void vanish(const struct wire *wire) {
+static bool vanish(int fd) {
     struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
     const struct sock_fprog program = {.len = 1, .filter = &drop};
 
-    assert_int_equal(setsockopt(wire->fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program),
-                     0);
+    return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program) == 0;
+}
+
+static bool can_vanish(void) {
+    _cleanup_close_ int fd = socket(AF_INET, SOCK_STREAM, 0);
+
+    return vanish(fd);
 }
 
 /* The clients that vanish one after the other also measure how long the first one pauses. */
@@ -826,6 +832,10 @@ static void a_paused_client_stays_connected_and_a_vanished_one_does_not(void **s
     struct world *world = *state;
     struct wire paused, gone;
 
+    if (!can_vanish()) {
+        puts("skipped: needs to filter the packets of a TCP socket");
+        skip();
+    }
     world->door->sessions.dead_after_s = 1;
     world->service.value_size = 6 * 1024 * 1024;
     connect_wire(world, &paused);
@@ -837,7 +847,7 @@ static void a_paused_client_stays_connected_and_a_vanished_one_does_not(void **s
         connect_wire(world, &gone);
         send_get(&gone, 1);
         await_count(world, &world->service.holding, 1);
-        vanish(&gone);
+        assert_true(vanish(gone.fd));
         answer_held(&world->service);
         await_connections(world, 1);
         wire_close(&gone);
