@@ -259,8 +259,7 @@ void raftkv_client_set_timeout(struct raftkv_client *client, uint32_t millisecon
 void raftkv_client_set_tls(struct raftkv_client *client, const char *authority,
                            const char *certificate, const char *key) {
     secure_files_set(&client->files, authority, certificate, key);
-    if (client->route_changed)
-        client->route_changed(client);
+    client_note_route_change(client);
 }
 
 void client_set_tls_choice(struct raftkv_client *client, const struct tls_choice *choice) {

@@ -25,6 +25,7 @@ bool keeper_has(const struct kept_lock *lock, const struct raftkv_client *client
 /* These two take NULL. The second records what the program has last been told about the lock. */
 void keeper_note_lost(struct kept_lock *lock);
 void keeper_note_answer(struct kept_lock *lock, bool is_held);
+/* Whether the thread or the program has found the lock lost. Takes NULL. */
 bool keeper_knows_loss(const struct kept_lock *lock);
 /* Whether the client's thread is in the process from which this one was forked. */
 bool keeper_is_inherited(const struct raftkv_client *client);

@@ -217,6 +217,5 @@ void raftkv_client_set_user(struct raftkv_client *client, const char *user, cons
     free(client->user);
     client->user = user ? xstrdup(user) : NULL;
     client->password = user ? xstrdup(password ? password : "") : NULL;
-    if (client->route_changed)
-        client->route_changed(client);
+    client_note_route_change(client);
 }

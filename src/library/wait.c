@@ -85,8 +85,7 @@ int raftkv_lock_wait(struct raftkv_lock *lock, int milliseconds) {
     struct raftkv_client *client = lock_client(lock);
     int r = 0;
 
-    /* A forked child first needs a turn of the loop, in which its own thread takes the lock over.
-     */
+    /* In a forked child, a turn of the loop starts the thread that keeps the lock. */
     if (keeper_is_inherited(client)) {
         loop_wake(&client->loop, 0);
         r = client_wait_until(client, is_taken_over, lock, -1);

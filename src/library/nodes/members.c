@@ -72,8 +72,7 @@ void members_learn(struct connection *connection, const Raftkv__V1__MembersRespo
     free(client->members);
     client->members = TAKE(list);
     endpoints_refresh(client);
-    if (client->route_changed)
-        client->route_changed(client);
+    client_note_route_change(client);
 }
 
 static void take_members(void *data, Raftkv__V1__Response **response,

@@ -23,9 +23,9 @@ void hints_for_alarms(FILE *file, size_t line_width, const Raftkv__V1__StatusRes
 void hint_for_lost_majority(FILE *file, const Raftkv__V1__StatusResponse *status);
 
 #define REPLACE_ADMIN_CERTIFICATE "\"raftkvctl invite --user=admin | raftkvctl join --force -\""
-#define SEE_RECOVERY                                               \
-    "If the members have new addresses, list those in Join=; see " \
-    "guide/members.md#add-or-move-a-member. If the "               \
-    "majority is gone for good, see guide/recovery.md#lost-majority."
+#define SEE_RECOVERY                                                                \
+    "If the members have new addresses, list those in Join=; see "                  \
+    "guide/members.md#add-or-move-a-member. If the majority is gone for good, see " \
+    "guide/recovery.md#lost-majority."
 /* Whether the message of a failed connection says that the node refuses the user's certificate. */
 bool message_rejects_certificate(const char *message);

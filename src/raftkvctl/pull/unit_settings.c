@@ -118,8 +118,7 @@ static void check_other_name(struct settings_file *file, const char *place, cons
         report_at(file, place, false,
                   "unknown key %.100s=, which only sets a variable for the commands. The keys are "
                   "PREFIX=, DIRECTORY=, PREPARE=, PREPARE_IS_RELATIVE=, COMMAND=, TIMEOUT=, "
-                  "ONE_AT_A_TIME= and "
-                  "COMMAND_TIMEOUT=.",
+                  "ONE_AT_A_TIME= and COMMAND_TIMEOUT=.",
                   name);
 }
 

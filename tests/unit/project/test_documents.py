@@ -8,6 +8,10 @@ import re
 import sys
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+
+from documents import anchor_of  # noqa: E402
+
 SOURCES = ["src", "proto", "tests", "bench", "dbus", "debian", "systemd", "scripts", "man", "python"]
 PRINTED_BY_RELEASES = """
     guide/certificates.md guide/disk-space.md guide/keys.md guide/lost-majority.md guide/members.md
@@ -29,7 +33,7 @@ def without_blocks(text):
 def anchors(page):
     """The headings of a page, as links name them."""
     headings = re.findall(r"^#+ (.*)$", without_blocks(page.read_text()), re.MULTILINE)
-    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
+    return set(map(anchor_of, headings))
 
 
 def check_links(page):
