@@ -34,7 +34,13 @@ THREAD_TESTS = [
     "tests/cluster/keys/test_reads.py",
     "tests/cluster/storage/test_verify_and_usage.py",
 ]
-THREAD_TARGETS = ["src/daemon/raftkvd", "tests/lib/programs/failing-disk.so", "tests/unit/test_lanes"]
+THREAD_TARGETS = [
+    "src/daemon/raftkvd",
+    "tests/lib/programs/failing-disk.so",
+    "tests/lib/programs/reused-descriptor",
+    "tests/lib/programs/visible-close.so",
+    "tests/unit/test_lanes",
+]
 THREAD_CLIENTS = ["src/raftkvctl/raftkvctl", "bench/raftkv-bench"]  # these come from build-test
 VM_PROGRAMS = ["src/daemon/raftkvd", "src/raftkvctl/raftkvctl", "bench/raftkv-bench"]
 VM_PROGRAMS += ["src/etcd_command/raftkv-etcd"]
@@ -212,7 +218,7 @@ def run_thread_sanitizer(run: Run) -> None:
     for client in THREAD_CLIENTS:
         (directory / client).unlink(missing_ok=True)
         (directory / client).symlink_to(ordinary / client)
-    run_meson(run, directory, "unit", ["lanes"], ["setarch", "-R"])
+    run_meson(run, directory, "unit", ["lanes", "reused-descriptor"], ["setarch", "-R"])
     run_pytest(run, "cluster", ["-n", "3", *THREAD_TESTS], ["setarch", "-R"], RAFTKV_BUILD=str(directory))
 
 

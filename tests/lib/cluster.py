@@ -31,11 +31,17 @@ COMPLAINTS = ("Sanitizer", "runtime error:", "Broken invariant", "corrupted", "d
 WITHOUT_LEAKS = {"ASAN_OPTIONS": "exitcode=99:detect_leaks=0"}
 
 
-def preloading(library):
-    """The variables that make a program load this library first."""
-    if " " in str(library):  # where the loader would split the path
-        return {"LD_PRELOAD": Path(library).name, "LD_LIBRARY_PATH": Path(library).parent}
-    return {"LD_PRELOAD": library}
+# Only a build with ThreadSanitizer has this library.
+ALWAYS_PRELOADED = list(BUILD.glob("tests/lib/programs/visible-close.so"))
+
+
+def preloading(*libraries):
+    """The variables that make a program load these libraries first."""
+    paths = [Path(library) for library in libraries]
+    if any(" " in str(path) for path in paths):  # where the loader would split the path
+        directories = ":".join(str(path.parent) for path in paths)
+        return {"LD_PRELOAD": ":".join(path.name for path in paths), "LD_LIBRARY_PATH": directories}
+    return {"LD_PRELOAD": ":".join(map(str, paths))}
 
 
 def with_wrong_clock(file):
@@ -50,12 +56,12 @@ def environment(**additions):
     kept = {k: v for k, v in os.environ.items() if not k.startswith(("RAFTKV", "DBUS_", "NOTIFY"))}
     kept["ASAN_OPTIONS"] = "exitcode=99:detect_leaks=1"
     kept["UBSAN_OPTIONS"] = "print_stacktrace=1:halt_on_error=1"
-    kept["TSAN_OPTIONS"] = f"suppressions='{Path(__file__).with_name('thread-sanitizer.supp')}'"
     kept["LC_ALL"] = "C.UTF-8"
     kept["RAFTKV_TLS"] = "no"
     kept["RAFTKV_CONFIG"] = "none"
-    if "LD_PRELOAD" in additions:
-        additions |= preloading(additions["LD_PRELOAD"])
+    wanted = [additions["LD_PRELOAD"]] if "LD_PRELOAD" in additions else []
+    if wanted or ALWAYS_PRELOADED:
+        additions |= preloading(*wanted, *ALWAYS_PRELOADED)
     return {**kept, **additions}
 
 

@@ -84,3 +84,17 @@ executable(
   dependencies: [dep_proto, client_dependencies],
   include_directories: includes,
 )
+
+# For lib/cluster.py, which loads it into programs without the sanitizer too.
+if get_option('b_sanitize') == 'thread'
+  shared_module('visible-close', 'visible_close.c', name_prefix: '', c_args: '-fno-sanitize=all', link_args: '-fno-sanitize=all')
+  reused_descriptor = executable(
+    'reused-descriptor',
+    'reused_descriptor.c',
+    link_with: lib_base,
+    dependencies: [libuv, threads],
+    include_directories: includes,
+  )
+  # A relative name, because the loader splits a path at its spaces.
+  test('reused-descriptor', reused_descriptor, env: ['LD_PRELOAD=./visible-close.so'], workdir: meson.current_build_dir(), suite: 'unit')
+endif
