@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <netinet/tcp.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +19,7 @@
 #include "daemon/source_record.h"
 #include "net/listen.h"
 #include "net/socket_address.h"
+#include "net/socket_owner.h"
 #include "node/peers/handshake.h"
 #include "store/fs/files.h"
 #include "store/fs/owner.h"
@@ -29,9 +31,15 @@ struct claim {
     const char *key;
 };
 
+struct tcp_socket {
+    struct sockaddr_storage local, remote;
+    ino_t inode;
+};
+
 struct survey {
     pid_t node;
     bool is_hidden;       /* the node's descriptors cannot be inspected */
+    bool guards_peers;    /* the restarted node would check who owns each link */
     char descriptors[32]; /* /proc/PID/fd */
     struct buffer files;  /* a struct stat for each descriptor of the node */
     struct buffer claims; /* of struct claim */
@@ -85,22 +93,11 @@ static bool node_has_open(const struct survey *survey, dev_t device, ino_t inode
     return false;
 }
 
-/* Parses a line of /proc/net/tcp or tcp6; see proc(5). Returns false unless the line describes a
- * listening socket. */
-static bool parse_listener(const char *line, struct sockaddr_storage *ret, ino_t *ret_inode) {
-    enum { STATE_LISTEN = 10, WORD_DIGITS = 8 };
+static struct sockaddr_storage parse_address(const char *host, unsigned port) {
     struct sockaddr_storage address = {0};
     uint32_t words[4] = {0};
-    char host[4 * WORD_DIGITS + 1];
-    unsigned port, state;
-    uintmax_t inode;
 
-    /* NOLINTBEGIN(cert-err34-c): the kernel writes these numbers */
-    if (sscanf(line, "%*s %32[0-9A-F]:%x %*s %x %*s %*s %*s %*s %*s %ju", host, &port, &state,
-               &inode) != 4)
-        return false;
-    if (state != STATE_LISTEN)
-        return false;
+    /* NOLINTNEXTLINE(cert-err34-c): the kernel writes these numbers */
     if (sscanf(host, "%8x%8x%8x%8x", &words[0], &words[1], &words[2], &words[3]) == 1) {
         address.ss_family = AF_INET;
         ((struct sockaddr_in *)&address)->sin_addr.s_addr = words[0];
@@ -108,10 +105,24 @@ static bool parse_listener(const char *line, struct sockaddr_storage *ret, ino_t
         address.ss_family = AF_INET6;
         memcpy(&((struct sockaddr_in6 *)&address)->sin6_addr, words, sizeof words);
     }
-    /* NOLINTEND(cert-err34-c) */
     *port_of(&address) = htons((uint16_t)port);
-    *ret = address;
-    *ret_inode = inode;
+    return address;
+}
+
+/* Parses a line of /proc/net/tcp or tcp6; see proc(5). Returns false unless the line describes a
+ * socket in the state `wanted`. */
+static bool parse_socket(const char *line, unsigned wanted, struct tcp_socket *ret) {
+    char host[33], remote_host[33];
+    unsigned port, remote_port, state;
+    uintmax_t inode;
+
+    /* NOLINTNEXTLINE(cert-err34-c): the kernel writes these numbers */
+    if (sscanf(line, "%*s %32[0-9A-F]:%x %32[0-9A-F]:%x %x %*s %*s %*s %*s %*s %ju", host, &port,
+               remote_host, &remote_port, &state, &inode) != 6 ||
+        state != wanted)
+        return false;
+    *ret = (struct tcp_socket){parse_address(host, port), parse_address(remote_host, remote_port),
+                               inode};
     return true;
 }
 
@@ -119,29 +130,41 @@ static bool overlap(struct sockaddr_storage *a, struct sockaddr_storage *b) {
     return covers(a, b) || covers(b, a);
 }
 
+/* Sets *ret (malloc'd) to the sockets in this state whose local address overlaps `address`, and
+ * returns their number. */
+static size_t find_sockets(struct sockaddr_storage *address, unsigned state,
+                           struct tcp_socket **ret) {
+    static const char *const tables[] = {"/proc/self/net/tcp", "/proc/self/net/tcp6"};
+    struct buffer found = BUFFER_NULL;
+
+    for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
+        _cleanup_fclose_ FILE *table = fopen(tables[i], "re");
+        struct tcp_socket entry;
+        char line[256];
+
+        while (table && fgets(line, sizeof line, table))
+            if (parse_socket(line, state, &entry) && overlap(&entry.local, address))
+                buffer_append(&found, &entry, sizeof entry);
+    }
+    *ret = (void *)found.data;
+    return found.size / sizeof **ret;
+}
+
 /* Whether an address that is in use becomes free when the node stops. `sockets` is the device
  * number (st_dev) that all sockets have in common. */
 static bool only_node_holds(const struct survey *survey, struct sockaddr_storage *address,
                             dev_t sockets) {
-    static const char *const tables[] = {"/proc/self/net/tcp", "/proc/self/net/tcp6"};
+    _cleanup_free_ struct tcp_socket *listeners = NULL;
+    const size_t count = find_sockets(address, TCP_LISTEN, &listeners);
     bool by_node = false, by_other = false;
 
-    for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
-        _cleanup_fclose_ FILE *table = fopen(tables[i], "re");
-        struct sockaddr_storage bound;
-        char line[256];
-        ino_t inode;
-
-        while (table && fgets(line, sizeof line, table)) {
-            if (!parse_listener(line, &bound, &inode) || !overlap(&bound, address))
-                continue;
-            if (!node_has_open(survey, sockets, inode))
-                by_other = true;
-            else if (covers(&bound, address))
-                return true;
-            else
-                by_node = true;
-        }
+    for (size_t i = 0; i < count; i++) {
+        if (!node_has_open(survey, sockets, listeners[i].inode))
+            by_other = true;
+        else if (covers(&listeners[i].local, address))
+            return true;
+        else
+            by_node = true;
     }
     return by_node && !by_other;
 }
@@ -238,6 +261,38 @@ static int check_addresses(struct survey *survey, const struct options *options,
     return r;
 }
 
+/* ---- links ---- */
+
+/* Each member dials this node, so the connections to the peer port show which members the restarted
+ * node would refuse. Members that are down are not noticed. */
+static int check_links_at(struct sockaddr_storage *address, struct failure *failure) {
+    _cleanup_free_ struct tcp_socket *links = NULL;
+    const size_t count = find_sockets(address, TCP_ESTABLISHED, &links);
+
+    for (size_t i = 0; i < count; i++) {
+        enum socket_owner owner = socket_owner_between(&links[i].local, &links[i].remote);
+
+        if (owner != SOCKET_OWNER_TRUSTED && owner != SOCKET_OWNER_GONE)
+            return failure_set(failure, ERROR_UNAVAILABLE,
+                               "The restarted node would refuse the link from port %u, because "
+                               "ListenPeers= has no TLS, and %s. Either set up TLS, or add the "
+                               "line AllowPlain=yes to the section [TLS], which lets every account "
+                               "read and write everything.",
+                               ntohs(*port_of(&links[i].remote)), socket_owner_objection(owner));
+    }
+    return 0;
+}
+
+static int check_links(const struct survey *survey, struct failure *failure) {
+    struct claim *claims = (void *)survey->claims.data;
+    int r = 0;
+
+    for (size_t i = 0; r == 0 && i < survey->claims.size / sizeof *claims; i++)
+        if (strcmp(claims[i].key, "ListenPeers") == 0)
+            r = check_links_at(&claims[i].address, failure);
+    return r;
+}
+
 /* ---- files ---- */
 
 /* Checks that `directory` is the data directory that the running node uses. Any other directory is
@@ -276,7 +331,8 @@ static void inherit_credentials_directory(pid_t node) {
             setenv("CREDENTIALS_DIRECTORY", entry + strlen(prefix), false);
 }
 
-static int check_files(const struct options *options, const char *file, struct failure *failure) {
+static int check_files(struct survey *survey, const struct options *options, const char *file,
+                       struct failure *failure) {
     _cleanup_(certificates_release) struct certificates certificates = {0};
     bool in_doubt;
     int r = options->etcd_lifecycle ? owner_try_to_become(options->data_directory, failure)
@@ -284,9 +340,11 @@ static int check_files(const struct options *options, const char *file, struct f
 
     if (r == 0)
         r = source_record_check(options, file, &in_doubt, failure);
-    if (r == 0 && certificates_can_be_checked())
-        r = certificates_open(&certificates, options, file, failure)
-                ?: plain_ports_check_kernel(&certificates, options, failure);
+    if (r != 0 || !certificates_can_be_checked())
+        return r;
+    r = certificates_open(&certificates, options, file, failure)
+            ?: plain_ports_check_kernel(&certificates, options, failure);
+    survey->guards_peers = r == 0 && plain_ports_guards_peers(&certificates, options);
     return r;
 }
 
@@ -318,10 +376,12 @@ int restart_check(const struct options *options, const char *file, pid_t node,
     if (r == 0)
         r = check_same_directory(&survey, options->data_directory, failure);
     if (r == 0)
-        r = check_files(options, file, failure);
+        r = check_files(&survey, options, file, failure);
     if (r == 0)
         r = check_releases(options->data_directory, failure);
     if (r == 0)
         r = check_addresses(&survey, options, failure);
+    if (r == 0 && survey.guards_peers)
+        r = check_links(&survey, failure);
     return r;
 }

@@ -14,8 +14,8 @@
 /*
  * Checks that the options name the data directory of the running process `node`, and that the
  * calling process can use that directory, the TLS files and the listen addresses. A port counts as
- * free if only `node` holds it. No member may run a release that the restarted node would refuse.
- * Returns 0, or a positive error code with the first problem in `failure`.
+ * free if only `node` holds it. No member may have a release or an account that the restarted node
+ * would refuse. Returns 0, or a positive error code with the first problem in `failure`.
  *
  * If the calling process runs as root, it switches to the user who owns the data, as at a start.
  */

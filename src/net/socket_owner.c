@@ -93,18 +93,14 @@ static bool is_trusted(uid_t owner) {
     return owner == 0 || (owner == geteuid() && (owner != OVERFLOW_UID || maps_all_accounts()));
 }
 
-enum socket_owner socket_owner_of_peer(int fd) {
-    struct sockaddr_storage here = {0}, there = {0};
+enum socket_owner socket_owner_between(struct sockaddr_storage *here,
+                                       struct sockaddr_storage *there) {
     struct inet_diag_msg found = {0};
-    int r;
+    int r = look_up(there, here, &found);
 
-    if (getsockname(fd, (struct sockaddr *)&here, &(socklen_t){sizeof here}) < 0 ||
-        getpeername(fd, (struct sockaddr *)&there, &(socklen_t){sizeof there}) < 0)
-        return SOCKET_OWNER_GONE;
-    r = look_up(&there, &here, &found);
     /* A kernel without the module tcp_diag answers as if the socket did not exist. */
     if (r == -ENOENT && socket_owner_probe() == 0)
-        return listen_is_loopback(&there) ? SOCKET_OWNER_GONE : SOCKET_OWNER_REMOTE;
+        return listen_is_loopback(there) ? SOCKET_OWNER_GONE : SOCKET_OWNER_REMOTE;
     if (r < 0)
         return SOCKET_OWNER_UNKNOWN;
     /* A socket that its process has closed has no inode, and is reported as root's. What it has
@@ -112,6 +108,15 @@ enum socket_owner socket_owner_of_peer(int fd) {
     if (found.idiag_inode == 0 || found.idiag_state == TCP_LISTEN)
         return SOCKET_OWNER_GONE;
     return is_trusted(found.idiag_uid) ? SOCKET_OWNER_TRUSTED : SOCKET_OWNER_OTHER;
+}
+
+enum socket_owner socket_owner_of_peer(int fd) {
+    struct sockaddr_storage here = {0}, there = {0};
+
+    if (getsockname(fd, (struct sockaddr *)&here, &(socklen_t){sizeof here}) < 0 ||
+        getpeername(fd, (struct sockaddr *)&there, &(socklen_t){sizeof there}) < 0)
+        return SOCKET_OWNER_GONE;
+    return socket_owner_between(&here, &there);
 }
 
 const char *socket_owner_objection(enum socket_owner owner) {

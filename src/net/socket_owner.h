@@ -5,6 +5,8 @@
  */
 #pragma once
 
+#include <sys/socket.h>
+
 enum socket_owner {
     SOCKET_OWNER_TRUSTED, /* root, or the account of this process */
     SOCKET_OWNER_OTHER,
@@ -16,6 +18,9 @@ enum socket_owner {
 /* `fd` is a connected TCP socket. The other end must have been accepted, if `fd` has dialled it.
  * This takes some microseconds, and does not block. */
 enum socket_owner socket_owner_of_peer(int fd);
+/* Likewise for a connection of any process. Returns the owner of its end at `there`. */
+enum socket_owner socket_owner_between(struct sockaddr_storage *here,
+                                       struct sockaddr_storage *there);
 /* Tests whether the kernel answers such questions. Returns 0 or a negative errno. */
 int socket_owner_probe(void);
 /* Returns why an owner is not trusted, as a static clause for messages, or NULL if it is. */

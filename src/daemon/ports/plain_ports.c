@@ -95,3 +95,14 @@ int plain_ports_check_kernel(const struct certificates *certificates, const stru
                        "every account read and write everything.",
                        address.key, address.url, strerror(-r));
 }
+
+bool plain_ports_guards_peers(const struct certificates *certificates,
+                              const struct options *options) {
+    const struct secure_rules rules = certificates_peer_rules(certificates, options);
+    char url[ADDRESS_MAX + 1];
+
+    for (const char *rest = options->listen_peers; address_list_next(&rest, url);)
+        if (!is_guarded(&rules, url))
+            return false;
+    return true;
+}

@@ -14,3 +14,6 @@ int plain_ports_check(const struct certificates *certificates, const struct opti
  * does not tell them. The node would start, but serve neither root nor its peers. */
 int plain_ports_check_kernel(const struct certificates *certificates, const struct options *options,
                              struct failure *failure);
+/* Whether the rule applies at every address of the peer port. */
+bool plain_ports_guards_peers(const struct certificates *certificates,
+                              const struct options *options);

@@ -26,6 +26,22 @@ def range_as_other(address):
     return run(*OTHER, "curl", "-s", "--noproxy", "*", url, "-d", '{"key": "a2V5"}').stdout
 
 
+def check_restart(node, settings, wrapper=()):
+    node.settings = settings
+    node.write_configuration()
+    variables = {"MAINPID": str(node.process.pid)}
+    if wrapper:  # the leak check needs ptrace, which strace is using
+        variables["ASAN_OPTIONS"] = "detect_leaks=0"
+    return run(*wrapper, *node.command(), "--check-restart", variables=variables)
+
+
+def assert_only_consent_passes_the_check(node, settings, reason, wrapper=()):
+    result = check_restart(node, settings, wrapper)
+    assert result.returncode == INVALID_CONFIGURATION, result.stderr
+    assert reason in result.stderr and "AllowPlain=yes" in result.stderr
+    assert check_restart(node, (*settings, *ALLOW_PLAIN), wrapper).returncode == 0
+
+
 @pytest.mark.parametrize("key", ["ListenClients", "ListenPeers", "ListenEtcd"])
 @pytest.mark.parametrize("host", ["0.0.0.0", "[::]"])
 def test_a_port_beyond_loopback_needs_tls_or_consent(make_node, key, host):
@@ -43,10 +59,14 @@ def test_the_check_before_a_restart_names_the_line_to_add(make_node):
     listen = f"ListenEtcd=0.0.0.0:{free_port()}", "AdvertiseEtcd=192.0.2.1:2379"
     node = make_node(bootstrap=True, settings=(*listen, *ALLOW_PLAIN))
     node.start()
-    node.settings = listen
-    node.write_configuration()
-    result = run(*node.command(), "--check-restart", variables={"MAINPID": str(node.process.pid)})
-    assert result.returncode == INVALID_CONFIGURATION and "AllowPlain=yes" in result.stderr
+    assert_only_consent_passes_the_check(node, listen, "is not loopback")
+
+
+def test_the_check_before_a_restart_fails_if_the_kernel_does_not_tell_owners(make_node):
+    node = make_node(bootstrap=True)
+    node.start()
+    failing = ["strace", "-qq", "--output=/dev/null", "--trace=sendto", "--inject=sendto:error=EPERM"]
+    assert_only_consent_passes_the_check(node, (), "tcp_diag", failing)
 
 
 @pytest.mark.parametrize("consent", [(), ALLOW_PLAIN], ids=["default", "allowed"])
@@ -68,8 +88,7 @@ def test_another_account_needs_a_login_or_consent(make_cluster, consent):
     assert as_other(RAFTKVCTL, *ctl.where, *login, "get", "key", input=TOKEN).stdout == "value\n"
 
 
-def test_a_node_of_another_account_cannot_link(make_cluster, make_node, directory):
-    [member] = make_cluster(1, ("AllowJoin=voter",)).nodes
+def join_as_other(member, make_node, directory):
     directory.chmod(0o755)
     other = make_node("other", directory / "other", settings=(f"Join={member.peer_address}", *ALLOW_PLAIN))
     os.chown(directory / "other", 4000, 4000)
@@ -77,8 +96,24 @@ def test_a_node_of_another_account_cannot_link(make_cluster, make_node, director
     other.program.write_bytes(RAFTKVD.read_bytes())
     other.program.chmod(0o755)
     other.launch(OTHER)
+    return other
+
+
+def test_a_node_of_another_account_cannot_link(make_cluster, make_node, directory):
+    [member] = make_cluster(1, ("AllowJoin=voter",)).nodes
+    other = join_as_other(member, make_node, directory)
     wait_until("it is refused", lambda: "belongs to another account" in other.said())
     assert len(over_tcp(member).json("member", "list")["members"]) == 1
+
+
+def test_the_check_before_a_restart_notices_a_member_of_another_account(make_cluster, make_node, directory):
+    member, _ = make_cluster(2, ("AllowJoin=voter", *ALLOW_PLAIN)).nodes
+    assert check_restart(member, ()).returncode == 0
+    other = join_as_other(member, make_node, directory)
+    wait_until("it has joined", lambda: len(over_tcp(member).json("member", "list")["members"]) == 3)
+    wait_until("it has linked", lambda: check_restart(member, ()).returncode != 0)
+    assert_only_consent_passes_the_check(member, (), "another account")
+    assert check_restart(other, (), OTHER).returncode == 0  # it trusts the nodes of root
 
 
 @pytest.mark.parametrize("read_only", [False, True])
