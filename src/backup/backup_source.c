@@ -1,3 +1,11 @@
+/*
+ * Converting every other source into a backup costs a copy of the data. In return, all sources pass
+ * the same validation, and a failure leaves nothing behind.
+ *
+ * To restore from etcd, backup/etcd takes the latest version of each key from etcd's database file,
+ * and applies nothing from etcd's write-ahead log. It holds a shared lock on the file, which it
+ * cannot get while etcd runs.
+ */
 #include "backup/backup_source.h"
 
 #include <errno.h>
@@ -139,6 +147,9 @@ static int open_archive(struct backup_source *source, const char *path,
     if (output < 0)
         return output;
     replace_file(source, output);
+    if (options->end_of != 0)
+        return archive_replay_end(path, options->end_of, output, &source->context, &source->point,
+                                  failure);
     return archive_replay(path, options->until, output, &source->context, &source->point, failure);
 }
 

@@ -29,6 +29,7 @@ struct backup_source_options {
     /* The point to restore from an archive; if empty, the archive's end. Other kinds of source fail
      * if it is set. */
     struct point until;
+    uint64_t end_of; /* a cluster's ID, to read its end from an archive instead; or 0 */
     enum digest_policy etcd_digest;
     /* Do not convert a file in etcd's format. Only source->etcd is usable then, and the header of a
      * backup. */

@@ -2,4 +2,13 @@
  * ordinary one. A role's rights to KEY also apply to that key. */
 #pragma once
 
+#include <string.h>
+
+#include "base/memory.h"
+
 #define FILE_MODES_ROOT ".file-modes/"
+
+static inline bool is_below_file_modes_root(struct bytes key) {
+    return key.size >= strlen(FILE_MODES_ROOT) &&
+           memcmp(key.data, FILE_MODES_ROOT, strlen(FILE_MODES_ROOT)) == 0;
+}

@@ -72,6 +72,14 @@ static void note_mention(void *data, const struct option_key *key, const struct 
     heir->keys[key - option_keys].is_mentioned = line > 0;
 }
 
+/* Login tokens did not expire by default before 0.13.0. An upgrade gives the current default to
+ * such a cluster, and so must a restore. */
+static bool is_former_default(const struct inheritance *inheritance, size_t index,
+                              const char *value) {
+    return index == KEY_ETCD_TOKEN_LIFETIME && strcmp(value, "0s") == 0 && inheritance->release &&
+           strverscmp(inheritance->release, "0.13") < 0;
+}
+
 static void compare_key(struct heir *heir, size_t index, const struct inheritance *inheritance) {
     const struct option_key *key = &option_keys[index];
     struct shared_setting *wanted = &heir->keys[index].wanted;
@@ -84,7 +92,8 @@ static void compare_key(struct heir *heir, size_t index, const struct inheritanc
         is_omitted = inheritance->omits_tls && strcmp(key->section, "TLS") == 0;
     else
         return;
-    if (strcmp(wanted->value, get_setting(&heir->options, index).value) == 0)
+    if (strcmp(wanted->value, get_setting(&heir->options, index).value) == 0 ||
+        is_former_default(inheritance, index, wanted->value))
         return;
     heir->keys[index].differs = true;
     heir->keys[index].may_copy = wanted->value[0] && !heir->keys[index].is_mentioned &&

@@ -16,6 +16,7 @@ void shared_options_format(const struct options *options, char ret[static SETTIN
 /* What a cluster passes on to a new node. */
 struct inheritance {
     const char *settings; /* untrusted text from shared_options_format(); may be NULL */
+    const char *release;  /* the version that has written `settings`; NULL if unknown */
     uint64_t lifetime_ms; /* the lifetime of certificates; overrides `settings` unless 0 */
     bool omits_tls;       /* `settings` must not change the section [TLS] */
     bool only_compares;   /* only report the differences, and copy nothing */

@@ -89,7 +89,7 @@ int merge_add_change(void *data, const Raftkv__V1__Change *change, struct failur
         return add_item(merge, merge->ranges, key, numbers, 1, bytes_in(change->range_end),
                         failure);
     default:
-        if (compare_with_prefix(key, merge->context->prefix) != 0)
+        if (!backup_wants(merge->context, key))
             return 0;
         if (change->kind == RAFTKV__V1__CHANGE_KIND__CHANGE_KIND_DELETE)
             return sorter_add(merge->keys, key, none, failure);

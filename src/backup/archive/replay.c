@@ -1,3 +1,20 @@
+/*
+ * archive_replay() writes the cluster's state at a requested time or revision into a temporary
+ * backup. It sorts the changes since the newest earlier base by key, in bounded memory, and merges
+ * them with that base in one pass.
+ *
+ * Each archived change holds the result of a write, so a replay executes no command again. All
+ * changes of a revision have the same time, so a restore never splits a transaction.
+ *
+ * After the cluster is rolled back or its clock is set, the same revision or time can occur twice
+ * in an archive, in different timelines. The replay refuses to restore such a point, because it
+ * cannot know which one is meant. It refuses even if only one of the two timelines is intact.
+ *
+ * When a client retries a write in a session, the cluster returns the stored answer instead of
+ * writing again. An archive does not hold these answers, so after a restore a retried write could
+ * take effect twice. The replay therefore turns each session into a plain lease: its keys remain,
+ * but clients can no longer write in that session.
+ */
 #include "backup/archive/replay.h"
 
 #include <inttypes.h>
@@ -279,6 +296,22 @@ static int find_route(struct archive *archive, struct point point,
     }
 }
 
+static struct archive_point describe_point(const struct archive *archive, const struct route *route,
+                                           struct archive_position position) {
+    struct archive_point point = {
+        .cluster_id = route->base.cluster_id,
+        .position = position,
+        .newest = newest_of(archive),
+        .last_revision = last_revision_of(archive, &route->base),
+        .last_cluster_id = archive->files[archive->count - 1].cluster_id,
+        .timeline = route->base.timeline,
+    };
+
+    for (size_t i = 0; i < archive->count; i++)
+        cluster_ids_add(&point.clusters, archive->files[i].cluster_id);
+    return point;
+}
+
 int archive_replay(const char *path, struct point point, int fd,
                    const struct backup_context *context, struct archive_point *ret,
                    struct failure *failure) {
@@ -310,11 +343,27 @@ int archive_replay(const char *path, struct point point, int fd,
         position.time = route.position.time;
         warn_of_other_timelines(&archive, &route.base, context);
     }
-    *ret = (struct archive_point){route.base.cluster_id,
-                                  position,
-                                  newest_of(&archive),
-                                  last_revision_of(&archive, &route.base),
-                                  doubtful,
-                                  archive.files[archive.count - 1].cluster_id};
+    *ret = describe_point(&archive, &route, position);
+    ret->doubtful_time = doubtful;
     return 0;
+}
+
+int archive_replay_end(const char *path, uint64_t cluster_id, int fd,
+                       const struct backup_context *context, struct archive_point *ret,
+                       struct failure *failure) {
+    _cleanup_(archive_deinit) struct archive archive = ARCHIVE_NULL;
+    struct archive_position position;
+    struct route route;
+    int r = archive_open(&archive, path, failure);
+
+    if (r != 0)
+        return r;
+    do {
+        if (route_find_end(&archive, cluster_id, &route) != 0)
+            return archive_fail_empty(&archive, failure);
+        r = replay_route(&archive, &route, false, fd, context, &position, failure);
+    } while (route.blocked);
+    if (r == 0)
+        *ret = describe_point(&archive, &route, position);
+    return r;
 }

@@ -7,6 +7,7 @@
 
 #include "backup/archive/archive.h"
 #include "backup/format/backup_context.h"
+#include "base/cluster/cluster_ids.h"
 #include "base/moment.h"
 
 /* Describes the state that a point has selected. */
@@ -19,6 +20,8 @@ struct archive_point {
     uint64_t last_revision;         /* of this cluster, in the point's timeline or a later one */
     bool doubtful_time;       /* the point is a time, and the cluster's clock was set afterwards */
     uint64_t last_cluster_id; /* that of the archive's last timeline */
+    uint64_t timeline;
+    struct cluster_ids clusters; /* all that the archive has */
 };
 
 /*
@@ -34,6 +37,10 @@ struct archive_point {
 int archive_replay(const char *path, struct point point, int fd,
                    const struct backup_context *context, struct archive_point *ret,
                    struct failure *failure);
+/* Likewise, for the last state of one cluster that can be restored, which is never ambiguous. */
+int archive_replay_end(const char *path, uint64_t cluster_id, int fd,
+                       const struct backup_context *context, struct archive_point *ret,
+                       struct failure *failure);
 
 struct archive_totals {
     uint64_t files, bytes;

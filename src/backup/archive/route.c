@@ -129,6 +129,19 @@ int route_find(const struct archive *archive, struct point point, struct route *
     return ERROR_NOT_FOUND;
 }
 
+int route_find_end(const struct archive *archive, uint64_t cluster_id, struct route *ret) {
+    size_t count;
+    _cleanup_free_ struct archive_span *spans = archive_spans(archive, &count);
+
+    while (count > 0 && spans[count - 1].cluster_id != cluster_id)
+        count--;
+    if (count == 0)
+        return ERROR_NOT_FOUND;
+    *ret = route_in(archive, &spans[count - 1],
+                    (struct point){.revision = spans[count - 1].last.revision});
+    return 0;
+}
+
 /* ---- following ---- */
 
 struct archive_file *route_base(const struct archive *archive, const struct route *route) {

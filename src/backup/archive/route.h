@@ -27,6 +27,8 @@ struct route {
  */
 int route_find(const struct archive *archive, struct point point, struct route *ret,
                struct failure *failure);
+/* Likewise, to the last revision of one cluster that can be restored. */
+int route_find_end(const struct archive *archive, uint64_t cluster_id, struct route *ret);
 
 /* The route's base in the current list, or NULL. */
 struct archive_file *route_base(const struct archive *archive, const struct route *route);

@@ -49,7 +49,7 @@ static int add_change(void *data, const struct bolt_item *item, struct failure *
         return bolt_damaged(failure, item->offset, "a change has no key, or another revision.");
     keys->bytes += item->value.size;
     backup_show_progress(keys->context, "sorting etcd's keys", keys->bytes, keys->file->size);
-    if (compare_with_prefix(key, keys->context->prefix) != 0)
+    if (!backup_wants(keys->context, key))
         return 0;
     location = (struct change_location){item->offset, deletes ? 0 : item->value.size};
     return sorter_add(keys->changes, shorten(key, memory),

@@ -40,7 +40,7 @@ struct etcd_keys {
 
 typedef int etcd_key_visitor(void *data, const Etcd__KeyValue *item, struct failure *failure);
 
-/* Sorts the changes by key, and skips keys that lack the context's prefix. Call etcd_keys_deinit()
+/* Sorts the changes by key, and skips keys that the context does not want. Call etcd_keys_deinit()
  * afterwards, even after an error. */
 int etcd_keys_sort(struct etcd_keys *keys, const struct etcd_file *file,
                    const struct backup_context *context, struct failure *failure);

@@ -38,7 +38,8 @@ struct backup_builder *backup_builder_new(int fd, const struct backup_header *he
     builder->snapshot.protocol = header->snapshot.protocol;
     builder->leases = sorter_new(context->temporary, SORT_MEMORY);
     builder->shared = sorter_new(context->temporary, SORT_MEMORY);
-    snprintf(own.version, sizeof own.version, "%s", raftkv_version);
+    if (!own.version[0])
+        snprintf(own.version, sizeof own.version, "%s", raftkv_version);
     backup_writer_begin(&builder->backup, &own, &builder->output);
     return builder;
 }
@@ -114,7 +115,7 @@ int backup_builder_add_key(struct backup_builder *builder, const struct snapshot
     const uint64_t lease = record->record.lease;
     int r = 0;
 
-    if (compare_with_prefix(key, builder->context->prefix) != 0)
+    if (!backup_wants(builder->context, key))
         return 0;
     if (key.size == 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "The data is invalid: A key is empty.");

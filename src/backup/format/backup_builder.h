@@ -20,8 +20,9 @@ int sorter_add_message(struct sorter *sorter, struct bytes name, const ProtobufC
 struct backup_builder;
 
 /* Creates a builder that writes to `fd`, from the current file position, or nowhere if that is -1.
- * Borrows the context. The header's index and term must be above 0 and below BACKUP_NUMBER_LIMIT;
- * its version is ignored. */
+ * Borrows the context. The header's index and term must be above 0 and below BACKUP_NUMBER_LIMIT.
+ * Its version is kept, because the defaults in its settings are those of that release. An empty one
+ * becomes this release. */
 struct backup_builder *backup_builder_new(int fd, const struct backup_header *header,
                                           const struct backup_context *context);
 struct backup_builder *backup_builder_free(struct backup_builder *builder);
@@ -30,7 +31,7 @@ static inline void backup_builder_freep(struct backup_builder **builder) {
     backup_builder_free(*builder);
 }
 
-/* Adds a key. Keys must come in ascending order. Those without the context's prefix are skipped. */
+/* Adds a key. Keys must come in ascending order. Those that are not wanted are skipped. */
 int backup_builder_add_key(struct backup_builder *builder, const struct snapshot_record *record,
                            struct failure *failure);
 

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "base/file_modes_root.h"
+
 void backup_warn(const struct backup_context *context, const char *format, ...) {
     char sentence[1024];
     va_list arguments;
@@ -29,6 +31,16 @@ void backup_show_progress(const struct backup_context *context, const char *phas
 
 int backup_may_continue(const struct backup_context *context, struct failure *failure) {
     return context->may_continue ? context->may_continue(context->data, failure) : 0;
+}
+
+bool backup_wants(const struct backup_context *context, struct bytes key) {
+    const size_t skipped = strlen(FILE_MODES_ROOT);
+
+    if (compare_with_prefix(key, context->prefix) == 0)
+        return true;
+    return context->with_file_modes && is_below_file_modes_root(key) &&
+           compare_with_prefix((struct bytes){key.data + skipped, key.size - skipped},
+                               context->prefix) == 0;
 }
 
 int compare_with_prefix(struct bytes key, struct bytes prefix) {

@@ -8,6 +8,7 @@
 struct backup_context {
     const char *temporary; /* the directory for temporary files */
     struct bytes prefix;   /* only keys with this prefix are wanted */
+    bool with_file_modes;  /* so are the keys that hold their modes (base/file_modes_root.h) */
     bool keys_only;        /* users, roles and the leases' lists of keys are not wanted */
     /* Gets a sentence about data that is left out, exceeds a limit, or may be missing. */
     void (*warn)(void *data, const char *sentence);
@@ -28,6 +29,9 @@ void backup_note_loss(const struct backup_context *context);
 void backup_show_progress(const struct backup_context *context, const char *phase, uint64_t done,
                           uint64_t total);
 int backup_may_continue(const struct backup_context *context, struct failure *failure);
+/* Whether the context's `prefix` and `with_file_modes` select this key. */
+bool backup_wants(const struct backup_context *context, struct bytes key);
+
 /* Returns 0 if `key` starts with `prefix`. Otherwise the result is negative if `key` sorts before
  * the keys with that prefix, and positive if it sorts after them. */
 int compare_with_prefix(struct bytes key, struct bytes prefix);

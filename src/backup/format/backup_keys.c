@@ -77,7 +77,7 @@ int backup_keys_survey(struct backup_keys *keys, const struct snapshot_chunk *ch
     int r = 0;
 
     for (size_t i = 0; i < chunk->count; i++)
-        keys->stored += compare_with_prefix(key_of(&chunk->records[i]), keys->context->prefix) == 0;
+        keys->stored += backup_wants(keys->context, key_of(&chunk->records[i]));
     for (size_t i = 0; r == 0 && i < chunk->shared_count; i++) {
         if (chunk->shared[i].name.data[0] == SHARED_DELETE)
             r = add_tombstone(keys, chunk->shared[i].data, failure);
@@ -136,7 +136,7 @@ int backup_keys_next(struct backup_keys *keys, const struct snapshot_record **re
             continue;
         }
         record = &keys->chunk.records[keys->next++];
-        if (compare_with_prefix(key_of(record), keys->context->prefix) != 0)
+        if (!backup_wants(keys->context, key_of(record)))
             continue;
         keys->passed++;
         if (!backup_keys_hides(keys, key_of(record), record->record.modify_revision)) {

@@ -22,7 +22,7 @@ struct backup_keys {
 
     /* Results of the first pass */
     struct backup_summary summary;
-    uint64_t stored; /* keys with the context's prefix, hidden ones included */
+    uint64_t stored; /* keys that the context wants, hidden ones included */
     Raftkv__V1__StoredDelete *tombstones[RANGE_DELETES_MAX];
     size_t tombstones_count;
 
@@ -35,7 +35,7 @@ struct backup_keys {
 
 /* Runs the first pass, which verifies the file and collects the tombstones. */
 int backup_keys_verify(struct backup_keys *keys, struct failure *failure);
-/* Returns the next key with the context's prefix, in ascending order, or ERROR_NOT_FOUND after the
+/* Returns the next key that the context wants, in ascending order, or ERROR_NOT_FOUND after the
  * last. The record is valid until the next call. */
 int backup_keys_next(struct backup_keys *keys, const struct snapshot_record **ret,
                      struct failure *failure);

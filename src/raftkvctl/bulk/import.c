@@ -2,6 +2,9 @@
  * import: writes the keys of an export (input/export.h), a backup or an archive, in transactions of
  * many puts. Keys with a lease, such as those of locks, are skipped, because their leases are not
  * imported, and the keys would never expire.
+ *
+ * The input of --dry-run may be in any order, so it cannot be compared as in compare/comparison.c.
+ * That command sends each batch to the node, which compares it with the stored keys.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -14,6 +17,7 @@
 #include "raftkvctl/bulk/batch.h"
 #include "raftkvctl/bulk/bulk.h"
 #include "raftkvctl/bulk/interruption.h"
+#include "raftkvctl/bulk/lock_keys.h"
 #include "raftkvctl/core/point.h"
 #include "raftkvctl/input/export.h"
 #include "raftkvctl/output/output_changes.h"
@@ -141,8 +145,9 @@ static int finish_batch(struct import *import) {
 
 /* ---- input ---- */
 
-static int take_key(struct import *import, struct bytes key, struct bytes value, bool leased) {
+static int take_key(struct import *import, struct bytes key, struct bytes value, bool has_lease) {
     const struct batch_item item = {.key = key, .value = value};
+    const bool leased = has_lease || is_turn_key(key); /* nothing would release that lock either */
     int r = leased || batch_can_take(import->batch, &item) ? 0 : finish_batch(import);
 
     if (r != 0)
@@ -203,6 +208,7 @@ static int take_record(struct import *import, const struct snapshot_record *reco
 
 static int import_keys(struct import *import, struct backup_keys *keys, struct failure *failure) {
     const struct snapshot_record *record;
+    bool has_prefix = false; /* the modes of deleted files do not count */
     uint64_t visible = 0;
     int r;
 
@@ -212,13 +218,15 @@ static int import_keys(struct import *import, struct backup_keys *keys, struct f
     if (keys->tombstones_count == 0 && keys->stored > import->skip)
         import->total = keys->stored - import->skip;
     while ((r = backup_keys_next(keys, &record, failure)) == 0) {
+        has_prefix |= compare_with_prefix((struct bytes){record->key, record->key_size},
+                                          keys->context->prefix) == 0;
         r = ++visible > import->skip ? take_record(import, record) : 0;
         if (r != 0)
             return r;
     }
     if (r != ERROR_NOT_FOUND)
         return r;
-    if (visible == 0 && keys->context->prefix.size > 0)
+    if (!has_prefix && keys->context->prefix.size > 0)
         shortfall("%s", import->archived_revision > 0
                             ? "The archive has no keys with this prefix at that point."
                             : "The backup has no keys with this prefix.");
@@ -233,6 +241,7 @@ static int import_backup(struct import *import, const char *directory, struct fa
     const struct arguments *arguments = import->invocation->arguments;
     const struct backup_source_options options = {
         .context.prefix = text_bytes(arguments->prefix ?: ""),
+        .context.with_file_modes = true,
         .context.keys_only = true,
         .context.warn = report_warning,
         .context.progress = show_backup_progress,

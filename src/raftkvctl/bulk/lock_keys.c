@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/cluster/turn_key.h"
+
 static bool is_below(struct bytes key, const char *folder) {
     return key.size > strlen(folder) && memcmp(key.data, folder, strlen(folder)) == 0;
 }
@@ -17,11 +19,17 @@ static bool is_lease(struct bytes text, uint64_t lease) {
            bytes_compare(text, text_bytes(hex)) == 0;
 }
 
+bool is_turn_key(struct bytes key) {
+    return bytes_compare(key, text_bytes(TURN_KEY)) == 0;
+}
+
 bool is_key_of_lock(const Raftkv__V1__KeyValue *item) {
     const uint8_t *slash =
         item && item->lease > 0 ? memrchr(item->key.data, '/', item->key.len) : NULL;
     struct bytes name;
 
+    if (item && is_turn_key(bytes_in(item->key)))
+        return true;
     if (!slash || slash == item->key.data)
         return false;
     name = (struct bytes){item->key.data, (size_t)(slash - item->key.data)};

@@ -10,6 +10,7 @@
 #include "raftkvctl/certificates/renewal.h"
 #include "raftkvctl/certificates/signing.h"
 #include "raftkvctl/core/option_rules.h"
+#include "raftkvctl/routing/own_target.h"
 #include "tls/certificates/signer.h"
 
 int64_t certificate_lifetime(const struct arguments *arguments) {
@@ -348,7 +349,8 @@ int run_certificate_renew(struct invocation *invocation, const struct arguments 
 }
 
 int run_certificate_revoke(struct invocation *invocation, const struct arguments *arguments) {
-    return run_task(invocation, arguments, certificate_revoke);
+    return own_target_check_authority(invocation, arguments)
+               ?: run_task(invocation, arguments, certificate_revoke);
 }
 
 int run_certificate_update_crl(struct invocation *invocation, const struct arguments *arguments) {

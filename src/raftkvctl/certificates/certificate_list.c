@@ -86,8 +86,8 @@ static void print(const struct output *output, const char *name,
 /* The note is always printed, because a restored cluster may have no record of its restore. */
 void certificate_note_unlisted(const char *user) {
     notice("If this cluster was ever restored, certificates that were issued after the backup are "
-           "not listed, "
-           "and still work. \"raftkvctl certificate revoke user %s\" revokes those too.",
+           "not listed, and still work. On a member, \"raftkvctl certificate revoke user %s\" "
+           "revokes those too.",
            user);
 }
 

@@ -57,11 +57,6 @@ static bool is_rollout_record(struct bytes key) {
            memmem(key.data, key.size, "//", 2);
 }
 
-static bool is_file_mode(struct bytes key) {
-    return key.size > strlen(FILE_MODES_ROOT) &&
-           memcmp(key.data, FILE_MODES_ROOT, strlen(FILE_MODES_ROOT)) == 0;
-}
-
 bool selection_contains(const struct arguments *arguments, struct bytes key) {
     _cleanup_free_ char *text = NULL;
 
@@ -72,7 +67,7 @@ bool selection_contains(const struct arguments *arguments, struct bytes key) {
     if (is_rollout_record(key) && selection_prefix(arguments).size == 0)
         return false;
     /* The mode of a file is compared and written together with the file's own key. */
-    if (is_file_mode(key) && selection_prefix(arguments).size < strlen(FILE_MODES_ROOT))
+    if (is_below_file_modes_root(key) && selection_prefix(arguments).size < strlen(FILE_MODES_ROOT))
         return false;
     if (arguments->match.count + arguments->exclude.count == 0)
         return true;

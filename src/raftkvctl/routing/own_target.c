@@ -63,7 +63,7 @@ static bool names_file(const struct arguments *arguments) {
  * NULL. selects_other_user() does the same for a variable that selects another user. */
 static const char *selects_other_node(const struct arguments *arguments,
                                       const struct local_node *node) {
-    _cleanup_free_ char *own = local_node_addresses(node, arguments->flags & COMMAND_OWN_CLUSTER);
+    _cleanup_free_ char *own = local_node_addresses(node, !(arguments->flags & COMMAND_OWN_FILES));
     _cleanup_(client_options_deinit) struct client_options settings = {0};
 
     if (arguments->endpoints)
@@ -138,4 +138,20 @@ int own_target_check(struct invocation *invocation, const struct arguments *argu
                       "name the node with --name=%s.",
                       variable, deletes ? "node or user" : "cluster", arguments->command->name,
                       deletes ? " or a user's files with --directory=" : "");
+}
+
+int own_target_check_authority(struct invocation *invocation, const struct arguments *arguments) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    size_t count = access(CONFIG_DIRECTORY, W_OK) == 0 ? local_nodes_list(&nodes) : 0, others = 0;
+
+    if (arguments->authority || count == 0)
+        return 0;
+    for (size_t i = 0; i < count; i++)
+        others += selects_other_node(arguments, &nodes[i]) != NULL;
+    if (others < count)
+        return 0;
+    return fail_usage(invocation,
+                      "%s selects another cluster, but \"%s\" acts on this machine's own. Run it "
+                      "on a member of the cluster that you mean, or name the CA with --authority=.",
+                      arguments->endpoints ?: arguments->config, arguments->command->name);
 }

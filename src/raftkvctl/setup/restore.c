@@ -448,6 +448,7 @@ void restore_inherit_settings(const struct restore *restore, struct inheritance 
     struct new_node *node = restore->node;
 
     inheritance->settings = header->shared_settings;
+    inheritance->release = header->version;
     inheritance->only_compares = node->survey.has_file;
     /* Do not inherit the TLS settings in two cases. First, if the backup has no roles, because then
      * only the requirement of a certificate keeps strangers out. Second, if the cluster had no CA

@@ -74,12 +74,13 @@ int restored_access_read(struct restored_access *access, struct backup_source *s
                          struct failure *failure) {
     int r;
 
-    access->has_later_changes = source->point.newest.revision > source->point.position.revision;
-    access->last_revision = source->point.last_revision;
+    access->point = source->point;
     source->keys.shared = collect;
     source->keys.data = access;
     r = backup_keys_verify(&source->keys, failure);
     revoked_set_sort(&access->revoked);
+    access->lineage = source->keys.summary.header.replaces;
+    cluster_ids_add(&access->lineage, source->keys.summary.header.cluster_id);
     return r;
 }
 
@@ -89,13 +90,17 @@ static void free_records(struct access_records *records) {
     free(records->items);
 }
 
+static void end_free(struct restored_access **end) {
+    if (*end)
+        restored_access_deinit(*end);
+    free(TAKE(*end));
+}
+
 void restored_access_deinit(struct restored_access *access) {
     free_records(&access->users);
     free_records(&access->roles);
     buffer_deinit(&access->revoked);
-    if (access->end)
-        restored_access_deinit(access->end);
-    free(access->end);
+    end_free(&access->end);
 }
 
 bool restored_access_is_enforced(const struct restored_access *access) {
@@ -104,32 +109,40 @@ bool restored_access_is_enforced(const struct restored_access *access) {
 
 /* ---- later revocations ---- */
 
-/* Returns NULL if the end cannot be read. Such damage may be the reason why the user restores an
- * earlier point. */
-static struct restored_access *read_end(const char *path, struct point end_point) {
+static bool are_related(const struct restored_access *a, const struct restored_access *b) {
+    for (size_t i = 0; i < a->lineage.count; i++)
+        if (cluster_ids_have(&b->lineage, a->lineage.ids[i]))
+            return true;
+    return false;
+}
+
+/* Damage is no error, because it may be the reason why the user restores an earlier point. */
+static void add_end(struct restored_access *access, const char *path, uint64_t cluster_id) {
+    const struct backup_source_options options = {.end_of = cluster_id};
     _cleanup_(backup_source_close) struct backup_source source = {0};
-    struct restored_access *end = xcalloc(1, sizeof *end);
+    _cleanup_(end_free) struct restored_access *end = xcalloc(1, sizeof *end);
     struct failure ignored;
 
-    if (backup_source_open(&source, path, &(struct backup_source_options){.until = end_point},
-                           &ignored) == 0 &&
-        restored_access_read(end, &source, &ignored) == 0)
-        return end;
-    restored_access_deinit(end);
-    free(end);
-    return NULL;
+    if (backup_source_open(&source, path, &options, &ignored) != 0 ||
+        restored_access_read(end, &source, &ignored) != 0 || !are_related(access, end))
+        return;
+    buffer_append(&access->revoked, end->revoked.data, end->revoked.size);
+    if (end->point.timeline < access->point.timeline)
+        return;
+    end_free(&access->end);
+    if (end->point.position.revision == end->point.last_revision)
+        access->end = TAKE(end);
 }
 
 void restored_access_add_later(struct restored_access *access, const char *path, X509 *authority) {
     _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
+    const struct archive_point *point = &access->point;
 
-    /* If an unrelated cluster follows, the archive has no default end, and that of the restored
-     * cluster counts. */
-    if (access->has_later_changes)
-        access->end = read_end(path, (struct point){0})
-                          ?: read_end(path, (struct point){.revision = access->last_revision});
-    if (access->end)
-        buffer_append(&access->revoked, access->end->revoked.data, access->end->revoked.size);
+    /* A replacement from an earlier backup may lack revocations, so each cluster counts. */
+    for (size_t i = 0; i < point->clusters.count; i++)
+        if (point->clusters.ids[i] != point->cluster_id ||
+            point->last_revision > point->position.revision)
+            add_end(access, path, point->clusters.ids[i]);
     local_admin_load_crls_of_nodes(&crls);
     for (int i = 0; authority && i < sk_X509_CRL_num(crls); i++)
         if (crl_is_signed_by(sk_X509_CRL_value(crls, i), authority))

@@ -15,8 +15,8 @@ struct restored_access {
     struct access_records users, roles;
     struct buffer revoked; /* all revocations, as a sorted set of base/cluster/revoked_set.h */
     bool is_disabled;
-    bool has_later_changes;      /* the archive continues after the restored point */
-    uint64_t last_revision;      /* of the restored cluster in the archive */
+    struct archive_point point;  /* zero unless the source is an archive */
+    struct cluster_ids lineage;  /* the source's cluster, and those that it replaces */
     struct restored_access *end; /* that of the archive; NULL if it is not read */
 };
 
@@ -26,8 +26,9 @@ int restored_access_read(struct restored_access *access, struct backup_source *s
 void restored_access_deinit(struct restored_access *access);
 
 bool restored_access_is_enforced(const struct restored_access *access);
-/* If `path` is an archive with later changes, reads it to its end. Then adds the revocations from
- * there to `revoked`, and those that this machine's nodes know of the CA, which may be NULL. */
+/* If `path` is an archive, reads the end of the restored cluster, and of each that a restore or a
+ * recovery relates to it. Adds the revocations from there to `revoked`, and those that this
+ * machine's nodes know of the CA, which may be NULL. */
 void restored_access_add_later(struct restored_access *access, const char *path, X509 *authority);
 /* Warns that the restore undoes later changes of users and roles. It names each such change if
  * restored_access_add_later() has found them. */

@@ -103,11 +103,6 @@ struct look {
     int result;
 };
 
-static bool is_file_mode(struct bytes key) {
-    return key.size >= strlen(FILE_MODES_ROOT) &&
-           memcmp(key.data, FILE_MODES_ROOT, strlen(FILE_MODES_ROOT)) == 0;
-}
-
 /* Whether the span holds only the modes of pushed files to which the user has this right. Without
  * this rule, a role for one prefix would get private files without their protection. */
 static bool may_use_modes(const struct kv_user *user, enum kv_right right,
@@ -117,7 +112,8 @@ static bool may_use_modes(const struct kv_user *user, enum kv_right right,
     bool partly;
 
     /* An end that is the root itself would become the empty end, which means no limit. */
-    if (!is_file_mode(modes->first) || !is_file_mode(modes->end) || modes->end.size == skipped)
+    if (!is_below_file_modes_root(modes->first) || !is_below_file_modes_root(modes->end) ||
+        modes->end.size == skipped)
         return false;
     files = (struct kv_span){{modes->first.data + skipped, modes->first.size - skipped},
                              {modes->end.data + skipped, modes->end.size - skipped}};

@@ -17,7 +17,7 @@ pytestmark = needs_mounts
 
 SECRET, ENCODED_KEY, ENCODED_SECRET = "hunter2", "YXBwL3NlY3JldA==", "aHVudGVyMg=="
 ACCOUNT = 4000
-NOT_FOUND, COMPARE_FAILED, DENIED, INCOMPLETE = 12, 14, 24, 7
+USAGE, NOT_FOUND, COMPARE_FAILED, DENIED, INCOMPLETE = 2, 12, 14, 24, 7
 OF_CERTIFICATES = {"certificate", "certificate on the etcd port", "certificate made by hand", "invitation"}
 
 
@@ -161,22 +161,32 @@ def test_certificates_stay_revoked_after_a_restore_on_another_member(network, di
     assert not alice.ways_in() & OF_CERTIFICATES
 
 
-def test_a_restore_keeps_a_later_revocation_although_an_empty_cluster_ends_the_archive(network, directory):
+def test_a_restore_keeps_the_revocations_of_each_related_cluster_in_the_archive(network, directory):
+    """The archive has the cluster, its replacement from an earlier backup, and an empty cluster."""
     [first] = form_cluster(network, 1)
-    laptop, archive = add_user(network, first, "alice"), directory / "archive"
+    laptops = {name: add_user(network, first, name) for name in ("alice", "bob", "carol")}
+    archive, backup = directory / "archive", directory / "backup"
 
     def dry_import(*words):
         return first.ctl("import", archive, "--dry-run", *words)
+
+    def revoke_and_stop(name):
+        first.ok("certificate", "revoke", "user", name)
+        last = first.ok("put", "later", "")["revision"]
+        wait_until("it has that", lambda: first.ok("check", archive)["spans"][-1]["last_revision"] >= last)
+        stop(first)
+        for crl in *first.etc.rglob("*.crl"), *first.data.rglob("*.crl"):
+            crl.unlink()  # so that only the archive knows of the revocation
 
     command = [*first.enter, first.raftkvctl, "archive", archive]
     with start_child(command, env=environment(**first.variables)) as archiver:
         try:
             wait_until("it has a base", lambda: dry_import().returncode == 0)
             point = first.ok("put", "app/secret", SECRET)["revision"]
-            first.ok("certificate", "revoke", "user", "alice")
-            last = first.ok("put", "later", "")["revision"]
-            wait_until("it has the revocation", lambda: dry_import(f"--until={last}").returncode == 0)
-            stop(first)
+            first.ok("backup", backup)
+            revoke_and_stop("alice")
+            set_up(first, "init", f"--restore={backup}", "--replace", "--force")
+            revoke_and_stop("bob")
             shutil.rmtree(first.data / first.name)
             write(first.etc / f"{first.name}.conf.d/mistake.conf", "[Node]", "Bootstrap=yes")
             first.launch(first.name)
@@ -185,11 +195,27 @@ def test_a_restore_keeps_a_later_revocation_although_an_empty_cluster_ends_the_a
             archiver.terminate()
     stop(first)
     shutil.rmtree(first.etc / f"{first.name}.conf.d")
-    for crl in *first.etc.rglob("*.crl"), *first.data.rglob("*.crl"):
-        crl.unlink()  # so that only the archive knows of the revocation
     set_up(first, "init", f"--restore={archive}", f"--until={point}", "--replace", "--force")
-    assert first.ctl("get", "app/secret").returncode == 0
-    assert "revoked" in laptop.ctl("get", "app/secret").stderr
+    answers = {name: laptop.ctl("get", "app/secret") for name, laptop in laptops.items()}
+    assert [name for name, answer in answers.items() if "revoked" in answer.stderr] == ["alice", "bob"]
+    assert answers["carol"].returncode == 0
+
+
+def test_a_revocation_for_another_cluster_is_not_made_in_that_of_the_machine(network):
+    [production] = form_cluster(network, 1)
+    laptop, revoke = add_user(network, production, "alice"), ("certificate", "revoke", "user", "alice")
+    own, other = production.ok("member", "list")["members"][0]["client_address"], "127.0.0.1:5711"
+    config = write(production.directory / "staging.conf", "[Client]", f"Endpoints={other}")
+    for result in (
+        production.ctl(*revoke, f"--config={config}"),
+        production.ctl(*revoke, f"--endpoints={other}"),
+        production.ctl(*revoke, RAFTKV_CONFIG=str(config)),
+        production.ctl(*revoke, RAFTKV_ENDPOINTS=other),
+    ):
+        assert "another cluster" in refusal(result, USAGE)
+    laptop.ok("put", "app/works", "yes")
+    production.ok(*revoke, RAFTKV_ENDPOINTS=own)
+    assert "revoked" in laptop.ctl("get", "app/works").stderr
 
 
 def test_a_revoked_node_gets_no_more_writes_and_mistakes_fail(network):

@@ -1,9 +1,12 @@
-"""The latest release restores backups and archives, even with fields that it does not know."""
+"""The latest release and this one restore each other's backups, even with fields that they do not know."""
 
+import re
 import shutil
 
+import pytest
+
 from lib.cluster import RAFTKVCTL, environment
-from lib.machines import add_user, set_up, stop
+from lib.machines import add_user, set_up, stop, write
 from lib.processes import start_process
 from lib.releases import LATEST, build_release
 from lib.small_disks import needs_mounts
@@ -40,3 +43,28 @@ def test_the_latest_release_restores_users_with_revocations_and_later_changes(ne
         assert old.ok(*restore)["finished"]
         assert old.ok("get", "key")["value"] == "value"
         assert [user["name"] for user in old.ok("user", "list")["users"]] == ["admin", "shop"]
+
+
+@pytest.mark.parametrize(
+    "is_old, lifetime, copied", [(True, None, None), (True, "1h", "1h"), (False, "0", "0s")]
+)
+def test_a_restore_copies_the_lifetime_of_tokens_unless_it_is_the_former_default(
+    network, directory, is_old, lifetime, copied
+):
+    first = network.add()
+    if is_old:
+        first.use_programs(build_release(LATEST) / "src")
+    if lifetime:
+        write(first.etc / "conf.d/tokens.conf", "[Node]", f"EtcdTokenLifetimeSec={lifetime}")
+    set_up(first, *INIT)
+    first.ok("backup", directory / "backup")
+    command = [RAFTKVCTL, "archive", directory / "archive"]
+    archiver = start_process(command, directory / "archiver", environment(**first.variables), first.enter)
+    wait_until("there is a base", lambda: list(directory.glob("archive/*.base")))
+    archiver.terminate()
+    archiver.wait(LIMIT)
+    for source in "backup", "archive":
+        second = network.add()
+        second.ok(*INIT, f"--restore={directory / source}", "--copy")
+        settings = (second.etc / f"{second.name}.conf").read_text()
+        assert re.findall("EtcdTokenLifetimeSec=(.*)", settings) == ([copied] if copied else []), source

@@ -250,6 +250,21 @@ static void a_damaged_end_is_not_silently_left_out(void **state) {
     assert_int_equal(count_faults(f), 1);
 }
 
+static void the_end_of_a_cluster_is_found_despite_damage_and_a_later_cluster(void **state) {
+    struct fixture *f = *state;
+    _cleanup_close_ int fd = memfd_create("backup", MFD_CLOEXEC);
+    struct archive_point end;
+
+    write_two_bases(f);
+    flip_byte(f, find_file(f, ARCHIVE_CHANGES, 9), 60);
+    start_timeline(f, CLUSTER + 1, AT(8, 100));
+    write_base(f, AT(8, 100));
+    assert_int_equal(archive_replay_end(f->directory, CLUSTER, fd, &f->context, &end, &f->failure),
+                     0);
+    assert_true(end.cluster_id == CLUSTER && end.clusters.count == 2);
+    assert_true(end.position.revision == 8 && end.last_revision == 9);
+}
+
 static void small_files_replace_a_damaged_combined_one(void **state) {
     struct fixture *f = *state;
 
@@ -338,6 +353,7 @@ int main(void) {
         WITH_ARCHIVE(an_older_base_replaces_a_damaged_one),
         WITH_ARCHIVE(a_point_behind_a_missing_file_is_refused_with_points_that_work),
         WITH_ARCHIVE(a_damaged_end_is_not_silently_left_out),
+        WITH_ARCHIVE(the_end_of_a_cluster_is_found_despite_damage_and_a_later_cluster),
         WITH_ARCHIVE(small_files_replace_a_damaged_combined_one),
         WITH_ARCHIVE(files_may_be_combined_and_removed_while_they_are_read),
         WITH_ARCHIVE(a_point_outside_the_spans_is_refused),
