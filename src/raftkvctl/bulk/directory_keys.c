@@ -6,32 +6,70 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/limits.h"
+#include "base/starts_with.h"
 #include "base/temporary.h"
 #include "raftkvctl/input/walk.h"
 #include "raftkvctl/output/notice.h"
 
-/* Links that lead to one directory twice at each level would never end otherwise. */
-enum { FOLLOWED_DIRECTORIES_MAX = 10000 };
+/* Links that lead to one directory twice at each level multiply its contents. So there are limits
+ * on such links, and on what is read again because another link has led there before. */
+enum {
+    FOLLOWED_DIRECTORIES_MAX = 10000,
+    REPEATED_ENTRIES_MAX = 200000,
+    REPEATED_BYTES_MAX = 256 * 1024 * 1024,
+};
+
+struct followed_links {
+    struct buffer targets;  /* of struct link_target, one for each link to a directory */
+    unsigned repeated_from; /* the depth from which the walk repeats a directory; 0: it does not */
+    uint64_t repeated_entries, repeated_bytes;
+};
+
+struct link_target {
+    uint64_t inode, major, minor;
+};
 
 struct directory_reader {
     struct directory_keys *keys;
     const char *top;
-    mode_t top_mode;
+    /* By depth: whether other users cannot reach the directory that the walk is in. */
+    bool is_closed[FILE_DEPTH_MAX + 2];
     bool has_readable_file; /* by its own mode */
-    unsigned followed_directories;
+    struct followed_links links;
     struct buffer value;
 };
 
 static void reader_deinit(struct directory_reader *reader) {
+    buffer_deinit(&reader->links.targets);
     buffer_deinit(&reader->value);
 }
 
-/* Whether the file's own mode, or that of a pushed directory above it, keeps other users out. */
-static bool is_private(const struct directory_reader *reader, const struct walk_entry *file) {
-    for (const struct walk_entry *above = file->parent; above; above = above->parent)
-        if (!(above->status.stx_mode & S_IXOTH))
+/* Whether a followed link leads into a directory that other users cannot enter, or that cannot be
+ * examined. As for other files, the directories above the pushed one do not count. */
+static bool leads_into_private(const struct directory_reader *reader,
+                               const struct walk_entry *link) {
+    _cleanup_free_ char *path = xasprintf("%s/%s", reader->top, link->path);
+    _cleanup_free_ char *target = realpath(path, NULL), *top = realpath(reader->top, NULL);
+    struct stat status;
+
+    if (!target || !top)
+        return true;
+    for (char *slash; (slash = strrchr(target, '/'));) {
+        *slash = 0;
+        if (starts_with(top, target) && top[slash - target] == '/')
+            return false;
+        if (stat(target, &status) < 0 || !(status.st_mode & S_IXOTH))
             return true;
-    return !(reader->top_mode & S_IXOTH) || !(file->status.stx_mode & S_IROTH);
+    }
+    return false;
+}
+
+/* Whether the entry's own mode, or that of a directory on the way to it, keeps other users out. */
+static bool is_private(const struct directory_reader *reader, const struct walk_entry *entry) {
+    const mode_t needed = S_ISDIR(entry->status.stx_mode) ? S_IXOTH : S_IROTH;
+
+    return reader->is_closed[entry->depth] || !(entry->status.stx_mode & needed) ||
+           (entry->is_followed && leads_into_private(reader, entry));
 }
 
 static unsigned mode_of(const struct directory_reader *reader, const struct walk_entry *file) {
@@ -40,6 +78,7 @@ static unsigned mode_of(const struct directory_reader *reader, const struct walk
     return (is_private(reader, file) ? FILE_PRIVATE : 0) | (is_executable ? FILE_EXECUTABLE : 0);
 }
 
+/* Is also called for a directory that is too deep, and refuses it. */
 static int check_file(const char *top, const struct walk_entry *entry, const char *key,
                       unsigned mode, struct failure *failure) {
     const size_t size_max = KEY_SIZE_MAX - (mode != 0 ? strlen(FILE_MODES_ROOT) : 0);
@@ -50,7 +89,7 @@ static int check_file(const char *top, const struct walk_entry *entry, const cha
             "%s/%s is a symbolic link, not a regular file. To push what it leads to, "
             "use --dereference. To leave it out, use --exclude=.",
             top, entry->path);
-    if (!S_ISREG(entry->status.stx_mode))
+    if (!S_ISREG(entry->status.stx_mode) && !S_ISDIR(entry->status.stx_mode))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "%s/%s is not a regular file. To leave it out, use --exclude=.", top,
                            entry->path);
@@ -59,6 +98,44 @@ static int check_file(const char *top, const struct walk_entry *entry, const cha
                            "A key may have %zu bytes and be %d directories deep. This path is too "
                            "long: %s/%s",
                            size_max, FILE_DEPTH_MAX, top, entry->path);
+    return 0;
+}
+
+/* Adds a link's target. Returns whether an earlier link has the same one. */
+static bool add_target(struct followed_links *links, const struct statx *status) {
+    const struct link_target target = {status->stx_ino, status->stx_dev_major,
+                                       status->stx_dev_minor};
+    bool is_known = false;
+
+    for (size_t at = 0; at < links->targets.size && !is_known; at += sizeof target)
+        is_known = memcmp(links->targets.data + at, &target, sizeof target) == 0;
+    buffer_append(&links->targets, &target, sizeof target);
+    return is_known;
+}
+
+static int count_followed(struct followed_links *links, const char *top,
+                          const struct walk_entry *entry, struct failure *failure) {
+    if (entry->depth < links->repeated_from)
+        links->repeated_from = 0;
+    if (links->repeated_from > 0) {
+        links->repeated_entries++;
+        links->repeated_bytes += S_ISREG(entry->status.stx_mode) ? entry->status.stx_size : 0;
+    }
+    if (entry->is_followed && S_ISDIR(entry->status.stx_mode) &&
+        add_target(links, &entry->status) && links->repeated_from == 0)
+        links->repeated_from = entry->depth + 1;
+    if (links->targets.size / sizeof(struct link_target) > FOLLOWED_DIRECTORIES_MAX)
+        return failure_set(failure, ERROR_TOO_LARGE,
+                           "--dereference follows at most %d links to directories, and %s/%s is "
+                           "one more. To leave some out, use --exclude=.",
+                           FOLLOWED_DIRECTORIES_MAX, top, entry->path);
+    if (links->repeated_entries > REPEATED_ENTRIES_MAX ||
+        links->repeated_bytes > REPEATED_BYTES_MAX)
+        return failure_set(
+            failure, ERROR_TOO_LARGE,
+            "Links to the same directory may repeat at most %d files and %d MiB, and "
+            "%s/%s is beyond that. To leave some out, use --exclude=.",
+            REPEATED_ENTRIES_MAX, REPEATED_BYTES_MAX >> 20, top, entry->path);
     return 0;
 }
 
@@ -80,14 +157,15 @@ static int read_entry(void *data, struct walk_entry *entry, struct failure *fail
                            "The symbolic link %s/%s cannot be followed: %s. To leave it out, use "
                            "--exclude=.",
                            reader->top, entry->path, strerror(-followed));
-    if (!entry->skip && is_directory && entry->is_followed &&
-        ++reader->followed_directories > FOLLOWED_DIRECTORIES_MAX)
-        return failure_set(failure, ERROR_TOO_LARGE,
-                           "--dereference follows at most %d links to directories, and %s/%s is "
-                           "one more. To leave some out, use --exclude=.",
-                           FOLLOWED_DIRECTORIES_MAX, reader->top, entry->path);
-    if (entry->skip || is_directory)
+    if (entry->skip)
         return 0;
+    r = count_followed(&reader->links, reader->top, entry, failure);
+    if (r != 0)
+        return r;
+    if (is_directory && entry->depth <= FILE_DEPTH_MAX) {
+        reader->is_closed[entry->depth + 1] = mode & FILE_PRIVATE;
+        return 0;
+    }
     r = check_file(reader->top, entry, key, mode, failure);
     if (r != 0)
         return r;
@@ -120,7 +198,7 @@ int directory_keys_read(struct directory_keys *keys, const struct arguments *arg
 
     if (fd < 0 || fstat(fd, &status) < 0)
         return failure_at_path(failure, -errno, path, NULL);
-    reader.top_mode = status.st_mode;
+    reader.is_closed[0] = !(status.st_mode & S_IXOTH);
     keys->sorted = sorter_new(temporary_directory(), SORTER_MEMORY_DEFAULT);
     keys->selection = *arguments;
     keys->selection.positional_count = 0;
@@ -129,7 +207,7 @@ int directory_keys_read(struct directory_keys *keys, const struct arguments *arg
     keys->selection.exclude = keys->exclusions.patterns;
     r = directory_walk(fd, &walk, failure);
     file_modes_sort(&keys->modes);
-    if (r == 0 && reader.has_readable_file && !(reader.top_mode & S_IXOTH))
+    if (r == 0 && reader.has_readable_file && reader.is_closed[0])
         warning("Other users cannot enter %s, so all its files count as private, and are pulled as "
                 "such. To confirm that, run \"chmod o-r\" on the files; otherwise \"chmod o+x\" on "
                 "the directory.",

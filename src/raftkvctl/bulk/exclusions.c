@@ -2,13 +2,18 @@
 
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <inttypes.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/escape.h"
 #include "base/starts_with.h"
+#include "base/text_join.h"
 #include "base/without_const.h"
 #include "raftkvctl/compare/key_stream.h"
 #include "raftkvctl/compare/selection.h"
+
+enum { NAMES_SHOWN_MAX = 5 };
 
 /* Excludes each key that consists of the string `literal`, followed by text that matches
  * `pattern`. */
@@ -113,40 +118,58 @@ void exclusions_init(struct exclusions *exclusions, const struct arguments *argu
     }
 }
 
+static bool matches(const struct exclusions *exclusions, struct exclusion *exclusion,
+                    const char *key) {
+    for (size_t i = 0; i < exclusion->count; i++)
+        if (fnmatch(exclusions->patterns.words[exclusion->first + i], key, 0) == 0)
+            return exclusion->has_matched = true;
+    return false;
+}
+
 bool exclusions_match(struct exclusions *exclusions, const char *key) {
     bool any = false;
+
+    for (size_t i = 0; i < exclusions->count; i++)
+        any |= matches(exclusions, &exclusions->list[i], key);
+    return any;
+}
+
+/* Push leaves a key with a lease alone in any case, so no pattern is the reason why that stays. */
+static void note_key(struct exclusions *exclusions, const Raftkv__V1__KeyValue *item) {
+    _cleanup_free_ char *key = xasprintf("%.*s", (int)item->key.len, (const char *)item->key.data);
 
     for (size_t i = 0; i < exclusions->count; i++) {
         struct exclusion *exclusion = &exclusions->list[i];
 
-        for (size_t j = 0; j < exclusion->count; j++)
-            if (fnmatch(exclusions->patterns.words[exclusion->first + j], key, 0) == 0)
-                any = exclusion->has_matched = true;
+        if (matches(exclusions, exclusion, key) && item->lease == 0 &&
+            ++exclusion->kept <= NAMES_SHOWN_MAX) {
+            _cleanup_free_ char *shown = text_escape(item->key.data, item->key.len);
+
+            text_join(&exclusion->kept_names, ", ", shown);
+        }
     }
-    return any;
 }
 
-static bool all_have_matched(const struct exclusions *exclusions) {
-    for (size_t i = 0; i < exclusions->count; i++)
-        if (!exclusions->list[i].has_matched)
-            return false;
-    return true;
+static void report(const struct exclusion *exclusion) {
+    char more[48] = "";
+
+    if (!exclusion->has_matched)
+        warning("--exclude=%s matches no file and no key.", exclusion->given);
+    if (exclusion->kept > NAMES_SHOWN_MAX)
+        snprintf(more, sizeof more, ", and %" PRIu64 " more", exclusion->kept - NAMES_SHOWN_MAX);
+    if (exclusion->kept > 0)
+        notice("--exclude=%s matches existing keys, which are neither updated nor deleted: %s%s.",
+               exclusion->given, exclusion->kept_names, more);
 }
 
-int exclusions_warn_unused(struct exclusions *exclusions, struct invocation *invocation) {
+int exclusions_report(struct exclusions *exclusions, struct invocation *invocation) {
     _cleanup_(key_stream_close) struct key_stream stream = {0};
-    int status = all_have_matched(exclusions) ? 0 : key_stream_open_names(&stream, invocation);
+    int status = exclusions->count == 0 ? 0 : key_stream_open_names(&stream, invocation);
 
-    while (status == 0 && stream.item && !all_have_matched(exclusions)) {
-        _cleanup_free_ char *key =
-            xasprintf("%.*s", (int)stream.item->key.len, (const char *)stream.item->key.data);
-
-        exclusions_match(exclusions, key);
-        status = key_stream_advance(&stream);
-    }
+    for (; status == 0 && stream.item; status = key_stream_advance(&stream))
+        note_key(exclusions, stream.item);
     for (size_t i = 0; status == 0 && i < exclusions->count; i++)
-        if (!exclusions->list[i].has_matched)
-            warning("--exclude=%s matches no file and no key.", exclusions->list[i].given);
+        report(&exclusions->list[i]);
     return status;
 }
 
@@ -154,5 +177,7 @@ void exclusions_deinit(struct exclusions *exclusions) {
     for (size_t i = 0; i < exclusions->patterns.count; i++)
         free(without_const(exclusions->patterns.words[i]));
     free(exclusions->patterns.words);
+    for (size_t i = 0; i < exclusions->count; i++)
+        free(exclusions->list[i].kept_names);
     free(exclusions->list);
 }

@@ -8,6 +8,8 @@ struct exclusion {
     const char *given;
     size_t first, count; /* the range in exclusions.patterns that was derived from `given` */
     bool has_matched;
+    uint64_t kept;    /* how many of the cluster's keys without a lease it matches */
+    char *kept_names; /* the first of them, for a message */
 };
 
 /* A zeroed struct excludes nothing. */
@@ -25,7 +27,8 @@ void exclusions_init(struct exclusions *exclusions, const struct arguments *argu
                      const char *prefix, int top);
 /* Whether an --exclude= pattern matches the key. Sets `has_matched` for each pattern that does. */
 bool exclusions_match(struct exclusions *exclusions, const char *key);
-/* Warns of each pattern that has matched no file, and matches no key of the selected prefix.
+/* Names the keys of the selected prefix that each pattern keeps in the cluster, because a file that
+ * was pushed earlier stays published. Warns of each pattern that matches no file and no key.
  * Returns an exit status. */
-int exclusions_warn_unused(struct exclusions *exclusions, struct invocation *invocation);
+int exclusions_report(struct exclusions *exclusions, struct invocation *invocation);
 void exclusions_deinit(struct exclusions *exclusions);

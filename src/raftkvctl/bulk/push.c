@@ -46,7 +46,7 @@ static int push_keys(struct invocation *invocation, struct directory_keys *keys,
     int status = write_plan_make_push(&plan, invocation, keys);
 
     if (status == 0)
-        status = exclusions_warn_unused(&keys->exclusions, invocation);
+        status = exclusions_report(&keys->exclusions, invocation);
     if (status == 0 && plan.writes > 0 && plan.undo_revision == 0)
         plan.undo_revision = rollout_undo_revision(invocation, keys->selection.prefix);
     if (batch_holds(plan.writes, plan.writes_size))

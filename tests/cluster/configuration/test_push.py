@@ -103,6 +103,18 @@ def test_a_pattern_that_matches_neither_file_nor_key_is_named(site):
     assert re.findall(r"--exclude=(\S+) matches no file", said) == [".evn", "/c"]
 
 
+def test_excluded_keys_that_stay_in_the_cluster_are_named(site):
+    files = {"a": "", "shop/.env": "old", "gone\x1b/.env": "", **{f"own/{number}": "" for number in range(7)}}
+    site.push(files)
+    site.ctl("put", f"{site.prefix}backends/a", "up", "--ttl=1h")
+    patterns = [f"--exclude={pattern}" for pattern in ("own", ".env", "backends", "new")]
+    said = site.push({"a": "", "shop/.env": "new", "new": ""}, *patterns).stderr.replace(site.prefix, "")
+    assert re.findall(r"--exclude=(\S+) .* deleted: (.*)\.", said) == [
+        ("own", "own/0, own/1, own/2, own/3, own/4, and 2 more"),
+        (".env", r"gone\x1b/.env, shop/.env"),
+    ]
+
+
 def test_symbolic_links_are_followed_on_request(site):
     outside = write_tree(site.directory / "archive", {"cert": "2"})
     write_tree(site.source, {"available/a": "1"})

@@ -4,6 +4,7 @@ import os
 
 import pytest
 
+from lib.archiver import Archiver
 from lib.pulling import Site, write_tree
 from lib.waiting import wait_until
 
@@ -49,11 +50,43 @@ def test_modes_follow_pushes_and_reverts_and_add_no_key_to_the_prefix(cluster, d
     assert pulled(site) == MODES | {"deep/group": 0o600, "new": 0o644}
 
 
+@pytest.mark.parametrize("kind", ["backup", "archive"])
+def test_an_import_of_one_prefix_brings_the_modes_of_its_files(make_cluster, directory, kind):
+    old, new = make_cluster(1), make_cluster(1)
+    site, other, gone = (Site(old, directory) for _ in range(3))
+    with Archiver(directory, f"--endpoints={old.nodes[0].client_address}") as archiver:
+        archiver.start()
+        archiver.wait_until_it_says("Saved a base")
+        for each in site, other, gone:
+            push(each, MODES)
+        archiver.wait_until_it_has(site.ctl.json("delete", f"--prefix={gone.prefix}")["revision"])
+    site.ctl("backup", directory / "backup")
+    source = archiver.place if kind == "archive" else directory / "backup"
+    site.ctl = Site(new, directory).ctl
+    site.ctl("import", f"--prefix={site.prefix}", source)
+    assert pulled(site) == MODES | {"deep/group": 0o600}
+    assert all(site.prefix.encode() in key for key in new.nodes[0].contents())
+    assert "has no keys" in site.ctl("import", f"--prefix={gone.prefix}", source, status=7).stderr
+
+
 def test_files_of_a_private_directory_are_private(cluster, directory):
     site = Site(cluster, directory)
     push(site, {"password": 0o644}, top=0o700)
     assert "count as private" in site.ctl("push", site.source, site.prefix, "--dry-run").stderr
     assert pulled(site) == {"password": 0o600}
+
+
+def test_files_behind_links_into_a_private_directory_are_private(cluster, directory):
+    site = Site(cluster, directory)
+    files = dict.fromkeys(["vault/a", "vault/b/c", "open/a", "top/own/a"], "text")
+    home = write_tree(directory / "home", files)
+    links = {"file": "../vault/a", "below": "../vault/b", "public": "../open/a", "inner": "own/a"}
+    for name, target in links.items():
+        (home / "top" / name).symlink_to(target)
+    for closed in home, home / "vault", home / "top/own":  # directories above the pushed one do not count
+        closed.chmod(0o700)
+    site.ctl("push", home / "top", site.prefix, "--yes", "--dereference")
+    assert pulled(site) == dict.fromkeys(["file", "below/c", "inner", "own/a"], 0o600) | {"public": 0o644}
 
 
 def test_a_following_pull_sees_a_change_of_the_mode_alone(cluster, directory):
