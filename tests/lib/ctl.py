@@ -33,12 +33,12 @@ class Ctl:
         return json.loads(self("--output=json", *words, **options).stdout)
 
     @contextmanager
-    def asking(self, *words, command="revert"):
+    def asking(self, *words, command="revert", wrapper=()):
         """Runs a command that waits for the answer to its confirmation prompt."""
         keyboard, terminal = pty.openpty()
         with start_child(
-            [RAFTKVCTL, *self.where, command, *words], stdin=terminal, stdout=subprocess.PIPE, bufsize=0,
-            stderr=subprocess.PIPE, env=environment(),
+            [*wrapper, RAFTKVCTL, *self.where, command, *words], stdin=terminal, stdout=subprocess.PIPE,
+            bufsize=0, stderr=subprocess.PIPE, env=environment(),
         ) as process:  # fmt: skip
             try:
                 yield Question(process, keyboard)

@@ -3,6 +3,9 @@
  * conditional write is a nested transaction of its own. A batch can have more writes than a
  * transaction may have operations, so there are three levels: the batch, groups of writes, and
  * single writes.
+ *
+ * Each conditional write requires that its key is still as the preview saw it, so a batch can
+ * safely be sent twice.
  */
 #include "raftkvctl/bulk/batch.h"
 
@@ -11,6 +14,7 @@
 #include "base/limits.h"
 #include "base/without_const.h"
 #include "proto/bytes.h"
+#include "raftkvctl/bulk/known_leases.h"
 #include "raftkvctl/compare/file_modes.h"
 
 typedef Raftkv__V1__Compare Compare;
@@ -28,6 +32,7 @@ enum {
 
 _Static_assert(GROUPS_MAX + BATCH_ITEMS_MAX * (1 + COMPARES_MAX) + 2 <= TRANSACTION_PARTS_MAX,
                "a batch fits into a transaction");
+_Static_assert((int)BATCH_ITEMS_MAX <= KNOWN_LEASES_MAX, "its leases can be looked up together");
 
 /* ---- items ---- */
 
@@ -225,45 +230,26 @@ static int check_results(const struct batch *batch, const Response *response, si
 
 /* ---- writing ---- */
 
-struct lease_identity lease_identity_of(const Raftkv__V1__Lease *lease) {
-    return (struct lease_identity){lease->id, lease->granted, lease->ttl_ms, lease->owner,
-                                   lease->of_other_user};
-}
-
-int lease_look_up(struct invocation *invocation, uint64_t lease, struct lease_identity *ret) {
-    Raftkv__V1__LeasesRequest body = RAFTKV__V1__LEASES_REQUEST__INIT;
-    _cleanup_(response_free) Response *response = NULL;
-    struct failure failure = {0};
-    int r, status;
-
-    body.lease = lease;
-    /* The response also lists the lease's keys, which are not needed. Start that list at a very
-     * high key to keep it short. */
-    body.keys_from = bytes_field_of("\xff\xff");
-    r = invocation_try(invocation, REQUEST_OF(LEASES, leases, &body), &response, &failure);
-    *ret = (struct lease_identity){0};
-    if (r == 0 && response_code(response) == ERROR_NOT_FOUND)
-        return 0;
-    status = fail_call(invocation, r, response, &failure);
-    if (status == 0 && response->leases->n_leases > 0)
-        *ret = lease_identity_of(response->leases->leases[0]);
-    return status;
-}
-
 /* After the node has refused a batch, marks the items whose lease has ended or belongs to another
  * user, so that the next attempt skips them. Checking the leases before the first attempt would
  * skip too many items, because a node with etcd's access rules accepts another user's lease. */
 static int drop_unusable_leases(struct batch *batch, bool *ret_any) {
+    struct known_leases known = {0};
+    int status;
+
+    for (struct batch_item *item = batch->items; item < batch->items + batch->count; item++)
+        if (item->outcome == BATCH_WRITTEN)
+            known_leases_add(&known, item->lease);
+    status = known_leases_look_up(&known, batch->writes.invocation);
+    if (status != 0)
+        return status;
     for (struct batch_item *item = batch->items; item < batch->items + batch->count; item++) {
-        struct lease_identity lease;
-        int status;
+        const struct lease_identity *lease;
 
         if (item->lease == 0 || item->outcome != BATCH_WRITTEN)
             continue;
-        status = lease_look_up(batch->writes.invocation, item->lease, &lease);
-        if (status != 0)
-            return status;
-        if (lease.id == 0 || lease.of_other_user) {
+        lease = known_leases_find(&known, item->lease);
+        if (!lease || lease->of_other_user) {
             item->outcome = BATCH_LEASE_GONE;
             *ret_any = true;
         }

@@ -100,8 +100,3 @@ Raftkv__V1__TransactionOperation *batch_operation_set_mode(struct batch_operatio
                                                            const struct batch_item *item);
 /* Sends a request with writes_try(), returns that function's result, and sets `outcome_unknown`. */
 int batch_send(struct batch *batch, Request *request, Response **ret, struct failure *failure);
-
-struct lease_identity lease_identity_of(const Raftkv__V1__Lease *lease);
-/* Looks up a lease. `ret` has the ID 0 if the lease does not exist, or is not visible to the
- * user. */
-int lease_look_up(struct invocation *invocation, uint64_t lease, struct lease_identity *ret);

@@ -1,65 +1,67 @@
 #include "raftkvctl/bulk/known_leases.h"
 
-#include <stdlib.h>
+#include "base/check.h"
+#include "proto/bytes.h"
 
-/* A page costs about as much as this many look-ups, so a few keys never list a million leases. */
-enum { PAGE_LEASES = 10000, MISSES_PER_PAGE = 32 };
+static size_t position_of(const struct known_leases *known, uint64_t lease) {
+    size_t i = 0;
 
-static int list_next_page(struct known_leases *known, struct invocation *invocation) {
-    Raftkv__V1__LeasesRequest body = RAFTKV__V1__LEASES_REQUEST__INIT;
-    _cleanup_(response_free) Response *response = NULL;
+    while (i < known->count && known->ids[i] != lease)
+        i++;
+    return i;
+}
+
+void known_leases_add(struct known_leases *known, uint64_t lease) {
+    if (lease == 0 || position_of(known, lease) < known->count)
+        return;
+    check(known->count < KNOWN_LEASES_MAX);
+    known->ids[known->count++] = lease;
+}
+
+static struct lease_identity identity_in(const Response *response) {
+    const Raftkv__V1__Lease *lease;
+
+    if (response->error || response->leases->n_leases == 0)
+        return (struct lease_identity){0};
+    lease = response->leases->leases[0];
+    return (struct lease_identity){lease->id, lease->granted, lease->ttl_ms, lease->owner,
+                                   lease->of_other_user};
+}
+
+int known_leases_look_up(struct known_leases *known, struct invocation *invocation) {
+    _cleanup_free_ Raftkv__V1__LeasesRequest *bodies = xmalloc(known->count * sizeof *bodies);
+    _cleanup_free_ Request *requests = xmalloc(known->count * sizeof *requests);
+    Response *responses[KNOWN_LEASES_MAX] = {0};
     struct failure failure = {0};
     int r, status;
 
-    body.from = known->next;
-    body.limit = PAGE_LEASES;
-    r = invocation_try(invocation, REQUEST_OF(LEASES, leases, &body), &response, &failure);
-    known->may_not_list = r == 0 && response_code(response) == ERROR_PERMISSION_DENIED;
-    if (known->may_not_list)
+    if (known->count == 0)
         return 0;
-    status = fail_call(invocation, r, response, &failure);
-    if (status != 0)
-        return status;
-    for (size_t i = 0; i < response->leases->n_leases; i++) {
-        const struct lease_identity lease = lease_identity_of(response->leases->leases[i]);
-
-        buffer_append(&known->listed, &lease, sizeof lease);
+    for (size_t i = 0; i < known->count; i++) {
+        raftkv__v1__leases_request__init(&bodies[i]);
+        bodies[i].lease = known->ids[i];
+        /* The response also lists the lease's keys, which are not needed. Start that list at a very
+         * high key to keep it short. */
+        bodies[i].keys_from = bytes_field_of("\xff\xff");
+        requests[i] = *REQUEST_OF(LEASES, leases, &bodies[i]);
     }
-    known->next = response->leases->next;
-    known->has_all = known->next == 0;
-    return 0;
-}
-
-static int compare_with_lease(const void *id, const void *lease) {
-    const uint64_t a = *(const uint64_t *)id, b = ((const struct lease_identity *)lease)->id;
-
-    return (a > b) - (a < b);
-}
-
-int known_leases_find(struct known_leases *known, struct invocation *invocation, uint64_t lease,
-                      struct lease_identity *ret) {
-    __auto_type cached = &known->cache[lease % KNOWN_LEASES_CACHED];
-    const size_t count = known->listed.size / sizeof *ret;
-    int status = 0;
-
-    if (known->has_all || lease < known->next) {
-        const struct lease_identity *found =
-            count > 0 ? bsearch(&lease, known->listed.data, count, sizeof *ret, compare_with_lease)
-                      : NULL;
-
-        *ret = found ? *found : (struct lease_identity){0};
-        return 0;
+    invocation_restart_timeout(invocation);
+    progress_set_waiting(true);
+    r = transport_call_many(invocation->transport, requests, known->count, responses, &failure);
+    status = fail_call(invocation, r, NULL, &failure);
+    for (size_t i = 0; i < known->count; i++) {
+        if (status == 0 && response_code(responses[i]) != ERROR_NOT_FOUND)
+            status = fail_call(invocation, 0, responses[i], &failure);
+        if (status == 0)
+            known->found[i] = identity_in(responses[i]);
+        response_free(&responses[i]);
     }
-    if (cached->id != lease) {
-        status = lease_look_up(invocation, lease, &cached->found);
-        cached->id = lease;
-        if (status == 0 && !known->may_not_list && ++known->misses % MISSES_PER_PAGE == 0)
-            status = list_next_page(known, invocation);
-    }
-    *ret = cached->found;
     return status;
 }
 
-void known_leases_deinit(struct known_leases *known) {
-    buffer_deinit(&known->listed);
+const struct lease_identity *known_leases_find(const struct known_leases *known, uint64_t lease) {
+    const size_t i = position_of(known, lease);
+
+    check(i < known->count);
+    return known->found[i].id > 0 ? &known->found[i] : NULL;
 }

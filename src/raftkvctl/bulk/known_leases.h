@@ -1,24 +1,22 @@
-/* Looks up the leases of many keys in few round trips. Each key with a TTL has a lease of its own.
- */
+/* Looks up the leases of many keys in one round trip. Each key with a TTL has a lease of its own,
+ * and listing all leases would need the permission inspect. */
 #pragma once
 
-#include "raftkvctl/bulk/batch.h"
+#include "raftkvctl/compare/key_stream.h"
 
-enum { KNOWN_LEASES_CACHED = 1021 };
+enum { KNOWN_LEASES_MAX = TRANSPORT_CALLS_MAX };
 
-/* Valid when zeroed. */
+/* Empty when zeroed. */
 struct known_leases {
-    struct {
-        uint64_t id;
-        struct lease_identity found;
-    } cache[KNOWN_LEASES_CACHED]; /* of single look-ups */
-    unsigned misses;
-    struct buffer listed; /* of struct lease_identity, sorted: all leases below `next` */
-    uint64_t next;
-    bool has_all, may_not_list;
+    uint64_t ids[KNOWN_LEASES_MAX];
+    struct lease_identity found[KNOWN_LEASES_MAX];
+    size_t count;
 };
 
-/* Like lease_look_up(), but the result may be from an earlier call. */
-int known_leases_find(struct known_leases *known, struct invocation *invocation, uint64_t lease,
-                      struct lease_identity *ret);
-void known_leases_deinit(struct known_leases *known);
+/* Adds a lease for known_leases_look_up(). Ignores 0, and a lease that has been added before. */
+void known_leases_add(struct known_leases *known, uint64_t lease);
+/* Returns an exit status. */
+int known_leases_look_up(struct known_leases *known, struct invocation *invocation);
+/* Returns a lease that has been added and looked up, or NULL if it does not exist or is not visible
+ * to the user. */
+const struct lease_identity *known_leases_find(const struct known_leases *known, uint64_t lease);

@@ -3,9 +3,11 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "base/arena.h"
 #include "base/key_lease_ids.h"
 #include "base/limits.h"
 #include "base/temporary.h"
+#include "proto/copy.h"
 #include "raftkvctl/bulk/known_leases.h"
 #include "raftkvctl/bulk/lock_keys.h"
 #include "raftkvctl/compare/comparison.h"
@@ -18,10 +20,20 @@ struct step_header {
     uint64_t action, lease, expected, needs_lease, sets_mode, mode;
 };
 
+enum { WAITING_MAX = KNOWN_LEASES_MAX, WAITING_BYTES_MAX = 8 * 1024 * 1024 };
+
 struct planner {
     struct write_plan *plan;
     const struct comparison *comparison;
     const struct key_stream *before;
+
+    /* Differences that wait until their leases are looked up together. Those without a lease wait
+     * behind them, because steps are made in key order. */
+    struct {
+        const Raftkv__V1__KeyValue *old, *current;
+    } waiting[WAITING_MAX];
+    size_t waiting_count, waiting_bytes;
+    struct arena copies;
     struct known_leases leases;
 };
 
@@ -65,20 +77,15 @@ static bool is_same_lease(const struct planner *planner, const Raftkv__V1__KeyVa
            original->owner == lease->owner;
 }
 
-/* Finds out whether the key `old` can be restored with its lease, which must still exist in the
- * cluster. *ret_usable is also true if `old` is NULL or has no lease. */
-static int check_lease(struct planner *planner, const Raftkv__V1__KeyValue *old, bool *ret_usable) {
-    const uint64_t lease = old ? old->lease : 0;
-    struct lease_identity found;
-    int status;
+/* Whether the key `old` can be restored with its lease, which must still exist in the cluster. Also
+ * true if `old` is NULL or has no lease. */
+static bool has_usable_lease(const struct planner *planner, const Raftkv__V1__KeyValue *old) {
+    const struct lease_identity *found;
 
-    if (lease == 0) {
-        *ret_usable = true;
-        return 0;
-    }
-    status = known_leases_find(&planner->leases, planner->plan->invocation, lease, &found);
-    *ret_usable = found.id > 0 && is_same_lease(planner, old, &found);
-    return status;
+    if (!old || old->lease == 0)
+        return true;
+    found = known_leases_find(&planner->leases, old->lease);
+    return found && is_same_lease(planner, old, found);
 }
 
 static int store_step(struct write_plan *plan, struct sorter *store, const struct plan_step *step) {
@@ -204,8 +211,7 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
     const ProtobufCBinaryData *key = old ? &old->key : &current->key;
     struct plan_step step = {.item = {.key = {key->data, key->len}, .deletes = !old}};
     bool is_left_alone = planner->plan->pushes && current && current->lease > 0;
-    bool usable = false;
-    int status;
+    bool usable;
 
     if (current && planner->plan->invocation->arguments->only_deleted &&
         !is_marker_of_revert(step.item.key))
@@ -224,9 +230,7 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
         step.item.lease = old->lease;
     }
     add_mode(planner->comparison, &step.item);
-    status = is_left_alone ? 0 : check_lease(planner, old, &usable);
-    if (status != 0)
-        return status;
+    usable = !is_left_alone && has_usable_lease(planner, old);
     if (!usable && !is_left_alone && may_get_new_ttl(old, current)) {
         usable = step.item.needs_lease = planner->plan->invocation->arguments->revert_ttl_ms > 0;
         planner->plan->keys_needing_ttl += !usable;
@@ -243,17 +247,52 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
     return store_step(planner->plan, planner->plan->store, &step);
 }
 
+static int add_waiting_steps(struct planner *planner) {
+    int status = known_leases_look_up(&planner->leases, planner->plan->invocation);
+
+    for (size_t i = 0; status == 0 && i < planner->waiting_count; i++)
+        status = add_step(planner, planner->waiting[i].old, planner->waiting[i].current);
+    planner->waiting_count = planner->waiting_bytes = planner->leases.count = 0;
+    arena_deinit(&planner->copies);
+    planner->copies = (struct arena){0};
+    return status;
+}
+
+static const Raftkv__V1__KeyValue *keep_copy(struct planner *planner,
+                                             const Raftkv__V1__KeyValue *item) {
+    if (!item)
+        return NULL;
+    planner->waiting_bytes += item->key.len + item->value.len;
+    return message_copy_into(&planner->copies, &item->base);
+}
+
+static int add_difference(struct planner *planner, const Raftkv__V1__KeyValue *old,
+                          const Raftkv__V1__KeyValue *current) {
+    const uint64_t lease = old ? old->lease : 0;
+
+    if (lease == 0 && planner->waiting_count == 0)
+        return add_step(planner, old, current);
+    known_leases_add(&planner->leases, lease);
+    planner->waiting[planner->waiting_count].old = keep_copy(planner, old);
+    planner->waiting[planner->waiting_count++].current = keep_copy(planner, current);
+    if (planner->waiting_count < WAITING_MAX && planner->waiting_bytes < WAITING_BYTES_MAX)
+        return 0;
+    return add_waiting_steps(planner);
+}
+
 static int add_steps(struct write_plan *plan, struct comparison *comparison) {
     struct planner planner = {
         .plan = plan, .comparison = comparison, .before = &comparison->before};
     int status = 0;
 
     while (status == 0 && !comparison_ended(comparison)) {
-        status = add_step(&planner, comparison->old_item, comparison->new_item);
+        status = add_difference(&planner, comparison->old_item, comparison->new_item);
         if (status == 0)
             status = comparison_next(comparison);
     }
-    known_leases_deinit(&planner.leases);
+    if (status == 0)
+        status = add_waiting_steps(&planner);
+    arena_deinit(&planner.copies);
     plan->keys_without_lease = comparison->new_without_lease;
     return status;
 }

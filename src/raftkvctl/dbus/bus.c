@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <systemd/sd-bus.h>
 
 #include "base/address.h"
@@ -18,6 +19,7 @@
 #include "raftkvctl/transport/transport.h"
 
 enum { CALL_AGAIN_MIN_MS = 100 }; /* less time is not worth another call */
+enum { CALLS_IN_FLIGHT_MAX = 100 }; /* by default, dbus-daemon's system bus allows 128 */
 
 struct bus_transport {
     struct transport base;
@@ -187,16 +189,12 @@ static uint64_t limit_calls(const struct bus_transport *t) {
     return timeout_us;
 }
 
-static int send_once(struct transport *base, Raftkv__V1__Request *request,
-                    Raftkv__V1__Response **ret, struct failure *failure) {
-    struct bus_transport *t = container_of(base, struct bus_transport, base);
-    _cleanup_(sd_bus_message_unrefp) sd_bus_message *m = NULL, *reply = NULL;
-    _cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
-    int r;
+static int prepare_call(struct bus_transport *t, const Raftkv__V1__Request *request,
+                        sd_bus_message **m, struct failure *failure) {
+    int r = t->bus ? 0 : bus_connect(t->address, t->deadline, &t->bus, failure);
 
-    r = t->bus ? 0 : bus_connect(t->address, t->deadline, &t->bus, failure);
     if (r == 0)
-        r = bus_call_new(t->bus, t->destination, request, &m, failure);
+        r = bus_call_new(t->bus, t->destination, request, m, failure);
     if (r != 0)
         return r;
     if (transport_left(t->deadline) == 0) {
@@ -204,13 +202,14 @@ static int send_once(struct transport *base, Raftkv__V1__Request *request,
                     t->destination);
         return -ETIMEDOUT;
     }
-    r = bus_call_with_progress(t->bus, m, request, base, limit_calls(t), &error, &reply);
-    if (r < 0)
-        return interpret_error(t, &error, r, request, ret, failure);
-    if (is_operation(request) &&
-        request->operation->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_CANCEL)
-        return show_operation(base, request, ret, failure);
-    r = bus_read_reply(reply, request, ret);
+    return 0;
+}
+
+static int read_reply(const struct bus_transport *t, sd_bus_message *reply,
+                      const Raftkv__V1__Request *request, Raftkv__V1__Response **ret,
+                      struct failure *failure) {
+    int r = bus_read_reply(reply, request, ret);
+
     if (r < 0) {
         failure_set(failure, ERROR_UNAVAILABLE, "%s sent an invalid reply: %s.", t->destination,
                     strerror(-r));
@@ -218,6 +217,24 @@ static int send_once(struct transport *base, Raftkv__V1__Request *request,
         return failure->code;
     }
     return 0;
+}
+
+static int send_once(struct transport *base, Raftkv__V1__Request *request,
+                    Raftkv__V1__Response **ret, struct failure *failure) {
+    struct bus_transport *t = container_of(base, struct bus_transport, base);
+    _cleanup_(sd_bus_message_unrefp) sd_bus_message *m = NULL, *reply = NULL;
+    _cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
+    int r = prepare_call(t, request, &m, failure);
+
+    if (r != 0)
+        return r;
+    r = bus_call_with_progress(t->bus, m, request, base, limit_calls(t), &error, &reply);
+    if (r < 0)
+        return interpret_error(t, &error, r, request, ret, failure);
+    if (is_operation(request) &&
+        request->operation->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_CANCEL)
+        return show_operation(base, request, ret, failure);
+    return read_reply(t, reply, request, ret, failure);
 }
 
 /* Operations get the longest time limit from the node, so their Timeout is a result. */
@@ -304,6 +321,64 @@ static int bus_call(struct transport *base, Raftkv__V1__Request *request,
     }
 }
 
+struct pending_read {
+    sd_bus_slot *slot;
+    sd_bus_message *reply;
+    uint64_t sent_at;
+};
+
+static int start_read(struct bus_transport *t, const Request *request, struct pending_read *read,
+                      struct failure *failure) {
+    _cleanup_(sd_bus_message_unrefp) sd_bus_message *m = NULL;
+    int r = prepare_call(t, request, &m, failure);
+
+    if (r != 0)
+        return r;
+    read->sent_at = transport_now();
+    r = sd_bus_call_async(t->bus, &read->slot, m, bus_keep_reply, &read->reply, limit_calls(t));
+    if (r < 0)
+        return failure_set(failure, ERROR_UNAVAILABLE, "%s: %s", t->destination, strerror(-r));
+    return 0;
+}
+
+static int finish_read(struct bus_transport *t, Request *request, struct pending_read *read,
+                       Response **ret, struct failure *failure) {
+    const sd_bus_error *error;
+    int r = bus_await_reply(t->bus, &read->reply);
+
+    if (r < 0)
+        return failure_set(failure, ERROR_UNAVAILABLE, "%s: %s", t->destination, strerror(-r));
+    error = sd_bus_message_get_error(read->reply);
+    if (!error)
+        return read_reply(t, read->reply, request, ret, failure);
+    r = interpret_error(t, error, -sd_bus_error_get_errno(error), request, ret, failure);
+    if (r != 0 || !may_call_again(t, request, (*ret)->error, read->sent_at))
+        return r;
+    response_free(ret);
+    return bus_call(&t->base, request, ret, failure);
+}
+
+static int bus_call_many(struct transport *base, Request requests[], size_t count, Response *ret[],
+                         struct failure *failure) {
+    struct bus_transport *t = container_of(base, struct bus_transport, base);
+    int r = 0;
+
+    for (size_t first = 0; r == 0 && first < count; first += CALLS_IN_FLIGHT_MAX) {
+        const size_t size = MIN(count - first, (size_t)CALLS_IN_FLIGHT_MAX);
+        struct pending_read reads[CALLS_IN_FLIGHT_MAX] = {0};
+
+        for (size_t i = 0; r == 0 && i < size; i++)
+            r = start_read(t, &requests[first + i], &reads[i], failure);
+        for (size_t i = 0; i < size; i++) {
+            if (r == 0)
+                r = finish_read(t, &requests[first + i], &reads[i], &ret[first + i], failure);
+            sd_bus_slot_unref(reads[i].slot);
+            sd_bus_message_unref(reads[i].reply);
+        }
+    }
+    return r;
+}
+
 static void bus_set_deadline(struct transport *base, uint64_t deadline) {
     container_of(base, struct bus_transport, base)->deadline = deadline;
 }
@@ -320,7 +395,8 @@ static void bus_free(struct transport *base) {
 
 struct transport *transport_bus_new(const char *address, const char *node, uint64_t deadline) {
     static const struct transport_operations operations = {
-        .call = bus_call, .set_deadline = bus_set_deadline, .free = bus_free};
+        .call = bus_call, .call_many = bus_call_many, .set_deadline = bus_set_deadline,
+        .free = bus_free};
     struct bus_transport *t = xcalloc(1, sizeof *t);
 
     t->base.operations = &operations;

@@ -82,20 +82,14 @@ int transport_tcp_result(const struct raftkv_client *client, const struct raftkv
     return client_status(client).reached_node ? failure->code : -EHOSTUNREACH;
 }
 
-static int tcp_call(struct transport *base, Request *request, Response **ret,
-                    struct failure *failure) {
-    struct tcp_transport *t = container_of(base, struct tcp_transport, base);
-    uint32_t timeout_ms = (uint32_t)transport_left(t->deadline);
-    struct waiter waiter = {.transport = t};
+static void start_call(struct waiter *waiter, Request *request) {
+    struct tcp_transport *t = waiter->transport;
+    const struct transport *base = &t->base;
     struct raftkv_pending *call;
-    int r = transport_tcp_client(base, &t->client, failure);
 
-    if (r < 0)
-        return r;
-    login_refresh(base->login, t->client);
     request->progress = base->progress != NULL;
-    call = client_call_new(t->client, request, timeout_ms,
-                           (struct receiver){.take = take, .data = &waiter});
+    call = client_call_new(t->client, request, (uint32_t)transport_left(t->deadline),
+                           (struct receiver){.take = take, .data = waiter});
     call_set_policy(call, base->repeats ? RETRY_ALWAYS : RETRY_IF_SAFE, GIVE_UP_IF_UNAVAILABLE);
     if (base->repeats && request->body_case == RAFTKV__V1__REQUEST__BODY_GRANT_LEASE)
         call_set_harmless(call);
@@ -103,16 +97,48 @@ static int tcp_call(struct transport *base, Request *request, Response **ret,
         call_set_patient(call);
     if (base->session)
         session_take(base->session, call);
-    r = client_wait_until(t->client, is_done, &waiter, -1);
+}
+
+static int finish_call(struct waiter *waiter, Response **ret, struct failure *failure) {
+    struct tcp_transport *t = waiter->transport;
+    int r = client_wait_until(t->client, is_done, waiter, -1);
+
     check(r == 0); /* it has descriptors of its own, and no callback */
-    base->was_repeated |= base->repeats && client_status(t->client).was_in_doubt;
-    if (waiter.response) {
-        *ret = waiter.response;
+    t->base.was_repeated |= t->base.repeats && client_status(t->client).was_in_doubt;
+    if (waiter->response) {
+        *ret = waiter->response;
         return 0;
     }
-    *failure = waiter.failure;
+    *failure = waiter->failure;
     return client_status(t->client).reached_node || failure->outcome_unknown ? (int)failure->code
                                                                              : -EHOSTUNREACH;
+}
+
+static int tcp_call_many(struct transport *base, Request requests[], size_t count, Response *ret[],
+                         struct failure *failure) {
+    struct tcp_transport *t = container_of(base, struct tcp_transport, base);
+    _cleanup_free_ struct waiter *waiters = xcalloc(count, sizeof *waiters);
+    struct failure ignored;
+    int r = transport_tcp_client(base, &t->client, failure);
+
+    if (r < 0)
+        return r;
+    login_refresh(base->login, t->client);
+    for (size_t i = 0; i < count; i++) {
+        waiters[i].transport = t;
+        start_call(&waiters[i], &requests[i]);
+    }
+    for (size_t i = 0; i < count; i++) {
+        int result = finish_call(&waiters[i], &ret[i], r == 0 ? failure : &ignored);
+
+        r = r ?: result;
+    }
+    return r;
+}
+
+static int tcp_call(struct transport *base, Request *request, Response **ret,
+                    struct failure *failure) {
+    return tcp_call_many(base, request, 1, ret, failure);
 }
 
 static void tcp_set_deadline(struct transport *base, uint64_t deadline) {
@@ -129,7 +155,8 @@ static void tcp_free(struct transport *base) {
 
 struct transport *transport_tcp_new(const char *const *endpoints, size_t count, uint64_t deadline) {
     static const struct transport_operations operations = {
-        .call = tcp_call, .set_deadline = tcp_set_deadline, .free = tcp_free};
+        .call = tcp_call, .call_many = tcp_call_many, .set_deadline = tcp_set_deadline,
+        .free = tcp_free};
     struct tcp_transport *t = xcalloc(1, sizeof *t);
 
     t->base.operations = &operations;

@@ -20,6 +20,8 @@ struct transport;
 struct transport_operations {
     int (*call)(struct transport *transport, Request *request, Response **ret,
                 struct failure *failure);
+    int (*call_many)(struct transport *transport, Request requests[], size_t count, Response *ret[],
+                     struct failure *failure);
     void (*set_deadline)(struct transport *transport, uint64_t deadline);
     void (*free)(struct transport *transport);
 };
@@ -80,7 +82,18 @@ static inline int transport_call(struct transport *transport, Request *request, 
 }
 
 /*
- * The same, until this deadline, for a write that does no harm when it is sent twice:
+ * Sends up to TRANSPORT_CALLS_MAX reads without waiting for each response in turn. Returns as
+ * transport_call() does for the first one that fails. `ret` must be zeroed, and the caller frees
+ * its responses even after a failure.
+ */
+enum { TRANSPORT_CALLS_MAX = 500 };
+static inline int transport_call_many(struct transport *transport, Request requests[], size_t count,
+                                      Response *ret[], struct failure *failure) {
+    return transport->operations->call_many(transport, requests, count, ret, failure);
+}
+
+/*
+ * Like transport_call(), until this deadline, for a write that does no harm when it is sent twice:
  * it is sent again while an earlier try may have taken effect and none was
  * answered. It then sets `was_repeated`: the response is the last try's, whose conditions may have
  * failed because an earlier try took effect.

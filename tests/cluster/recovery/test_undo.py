@@ -5,6 +5,7 @@ import os
 import random
 import re
 import shlex
+import shutil
 import signal
 import subprocess
 import threading
@@ -502,17 +503,34 @@ def test_import_previews_its_writes_and_can_keep_existing_keys(ctl, client):
     assert stored(client) == {**{key.encode(): b"1" for key in keys}, **before}
 
 
-def test_keys_with_leases_of_their_own_take_few_requests(ctl, client):
-    def requests():
-        lines = ctl("metrics").stdout.splitlines()
-        return sum(int(line.split()[-1]) for line in lines if 'requests_total{request="leases"' in line)
+@pytest.mark.skipif(not shutil.which("strace"), reason="needs strace")
+@pytest.mark.parametrize("route", [over_tcp, over_bus])
+def test_keys_with_leases_of_their_own_take_few_round_trips(make_cluster, tmp_path, route):
+    """Over TCP, the user may not list leases. One lease ends before the question, and one after it."""
+    node = make_cluster(1).leader()
+    root, trace = over_bus(node), tmp_path / "trace"
+    root("user", "set", "shop", "app")
+    root("user", "set", "admin", "admin", "--account=4711")
+    (tmp_path / "token").write_text(token := root("user", "token", "shop").stdout)
+    root("role", "set", "admin", "administer")
+    root("role", "set", "app", "read-write:own/")
+    login = ["--user=shop", f"--password-file={tmp_path}/token"] if route is over_tcp else []
+    ctl = Ctl(*route(node).where, *login)
+    with node.client() as client:
+        client.call("authenticate", user="shop", password=token.strip())
+        leases = {b"own/%03d" % number: grant(client) if number % 7 else 0 for number in range(700)}
+        for key, lease in leases.items():
+            point = client.put(key, key, lease=lease).revision
+        delete_prefix(client, b"own/")
+        client.call("revoke_lease", lease=leases.pop(b"own/699"))
 
-    leases = {b"own/%03d" % number: grant(client) for number in range(300)}
-    for key, lease in leases.items():
-        revision = client.put(key, b"old", lease=lease).revision
-    client.call("delete", range=raftkv.KeyRange(prefix=b"own/"))
-    client.call("revoke_lease", lease=leases.pop(b"own/299"))
-    before = requests()
-    ctl("revert", "--prefix=own/", f"--to={revision}", "--yes", status=INCOMPLETE)
-    assert 0 < requests() - before < 50
-    assert {item.key: item.lease for item in client.list(b"own/").items} == leases
+        strace = ["strace", f"--output={trace}", "--trace=sendmsg,recvmsg,recvfrom", "--successful-only"]
+        strace += ["--env=ASAN_OPTIONS=detect_leaks=0"]  # the leak check needs ptrace too
+        with ctl.asking("--prefix=own/", f"--to={point}", wrapper=strace) as question:
+            client.call("revoke_lease", lease=leases.pop(b"own/001"))
+            question.answer()
+            assert "reverted 698 keys, skipped 2" in question.result(INCOMPLETE)[0]
+        restored = {item.key: (item.value, item.lease) for item in client.list(b"own/").items}
+        assert restored == {key: (key, lease) for key, lease in leases.items()}
+    round_trips = re.findall(r"^sendmsg.*\n^recv", trace.read_text(), re.MULTILINE)
+    assert 0 < len(round_trips) < 60
