@@ -1,21 +1,22 @@
 #include "base/base64.h"
 
-void base64_encode(struct bytes bytes, char *to) {
+static inline void encode_group(const uint8_t bytes[3], char *to) {
     static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    const uint32_t group = (uint32_t)bytes[0] << 16 | (uint32_t)bytes[1] << 8 | bytes[2];
 
-    for (size_t i = 0; i < bytes.size; i += 3) {
-        size_t left = bytes.size - i;
-        uint32_t group = (uint32_t)bytes.data[i] << 16;
+    to[0] = digits[group >> 18];
+    to[1] = digits[group >> 12 & 63];
+    to[2] = digits[group >> 6 & 63];
+    to[3] = digits[group & 63];
+}
 
-        if (left > 1)
-            group |= (uint32_t)bytes.data[i + 1] << 8;
-        if (left > 2)
-            group |= bytes.data[i + 2];
-        *to++ = digits[group >> 18];
-        *to++ = digits[group >> 12 & 63];
-        *to++ = left > 1 ? digits[group >> 6 & 63] : '=';
-        *to++ = left > 2 ? digits[group & 63] : '=';
-    }
+void base64_encode(struct bytes bytes, char *to) {
+    for (; bytes.size >= 3; bytes.data += 3, bytes.size -= 3, to += 4)
+        encode_group(bytes.data, to);
+    if (bytes.size == 0)
+        return;
+    encode_group((uint8_t[]){bytes.data[0], bytes.size > 1 ? bytes.data[1] : 0, 0}, to);
+    memset(to + 1 + bytes.size, '=', 3 - bytes.size);
 }
 
 bool base64_decode(struct bytes text, uint8_t *to, size_t *ret_size) {

@@ -42,25 +42,36 @@ char *escape_line(char *buffer, size_t size, const char *text) {
     return buffer;
 }
 
-/* Appends a byte that is not part of a printable multibyte character. Writes up to five bytes, and
- * returns the end of those that count. It uses tables, because branches on binary data would be
- * mispredicted. */
-static char *append_byte(char *end, uint8_t byte) {
-    enum { PLAIN, BACKSLASH, NEWLINE, RETURN, TAB, HEX };
-    static const uint8_t kinds[256] = {
-        [0 ... 8] = HEX, ['\t'] = TAB,      ['\n'] = NEWLINE,   [11 ... 12] = HEX,
-        ['\r'] = RETURN, [14 ... 31] = HEX, ['\\'] = BACKSLASH, [127 ... 255] = HEX,
-    };
-    static const uint8_t sizes[] = {[PLAIN] = 1, [BACKSLASH... TAB] = 2, [HEX] = 4};
-    static const char letters[] = " \\nrtx", digits[] = "0123456789abcdef";
-    uint8_t kind = kinds[byte];
+/* How a byte is written if it is not part of a printable multibyte character. This is a table,
+ * because branches on binary data would be mispredicted. */
+struct byte_form {
+    char text[4];
+    uint32_t size;
+};
 
-    end[0] = '\\';
-    end[1] = letters[kind];
-    end[2] = digits[byte >> 4];
-    end[3] = digits[byte & 15];
-    end[kind == PLAIN ? 0 : 4] = (char)byte;
-    return end + sizes[kind];
+#define IS_PLAIN(b) ((b) >= ' ' && (b) <= '~' && (b) != '\\')
+#define LETTER(b) \
+    ((b) == '\\' ? '\\' : (b) == '\n' ? 'n' : (b) == '\r' ? 'r' : (b) == '\t' ? 't' : 'x')
+#define DIGIT(n) ((n) < 10 ? '0' + (n) : 'a' - 10 + (n))
+#define FORM_SIZE(b) (IS_PLAIN(b) ? 1 : LETTER(b) == 'x' ? 4 : 2)
+#define FORM(b) \
+    { {IS_PLAIN(b) ? (char)(b) : '\\', LETTER(b), DIGIT((b) / 16), DIGIT((b) % 16)}, FORM_SIZE(b) }
+#define FORMS_4(b) FORM(b), FORM((b) + 1), FORM((b) + 2), FORM((b) + 3)
+#define FORMS_16(b) FORMS_4(b), FORMS_4((b) + 4), FORMS_4((b) + 8), FORMS_4((b) + 12)
+#define FORMS_64(b) FORMS_16(b), FORMS_16((b) + 16), FORMS_16((b) + 32), FORMS_16((b) + 48)
+
+static const struct byte_form byte_forms[256] = {FORMS_64(0), FORMS_64(64), FORMS_64(128),
+                                                 FORMS_64(192)};
+
+/* Writes four bytes, and returns the end of those that count. */
+static char *append_byte(char *end, uint8_t byte) {
+    memcpy(end, byte_forms[byte].text, sizeof byte_forms[byte].text);
+    return end + byte_forms[byte].size;
+}
+
+/* One test for the two bytes at `data`, which binary data rarely passes. */
+static bool may_begin_multibyte(const uint8_t *data) {
+    return ((data[0] << 8 | data[1]) & 0xc0c0) == 0xc080;
 }
 
 /* Returns the length of the printable multibyte character at `data`, or 0 if there is none. */
@@ -68,8 +79,7 @@ static size_t printable_multibyte(const uint8_t *data, size_t size) {
     uint32_t character;
     size_t length;
 
-    /* One test for both bytes, which binary data rarely passes. */
-    if (size < 2 || ((data[0] << 8 | data[1]) & 0xc0c0) != 0xc080)
+    if (size < 2 || !may_begin_multibyte(data))
         return 0;
     length = utf8_decode(data, size, &character);
     return length > 0 && !escape_is_control(character) ? length : 0;
@@ -79,22 +89,24 @@ static char *escape_bytes(const uint8_t *data, size_t size, bool within_quotes) 
     char *text = xmalloc(size * 4 + 1), *end = text;
 
     for (size_t i = 0; i < size;) {
+        const size_t stop = MIN(size - 1, i + 2 * ASCII_RUN);
+        size_t length;
+
         if (!within_quotes && ascii_run_within(data + i, size - i, ' ', '~', '\\')) {
             end = mempcpy(end, data + i, ASCII_RUN);
             i += ASCII_RUN;
             continue;
         }
-        for (size_t stop = MIN(size, i + ASCII_RUN); i < stop;) {
-            size_t length = printable_multibyte(data + i, size - i);
-
-            if (length > 0)
-                end = mempcpy(end, data + i, length);
-            else if (within_quotes && data[i] == '"')
-                end = stpcpy(end, "\\x22");
-            else
-                end = append_byte(end, data[i]);
-            i += length ?: 1;
-        }
+        for (; !within_quotes && i < stop && !may_begin_multibyte(data + i); i++)
+            end = append_byte(end, data[i]);
+        length = printable_multibyte(data + i, size - i);
+        if (length == 0 && within_quotes && data[i] == '"')
+            end = stpcpy(end, "\\x22");
+        else if (length == 0)
+            end = append_byte(end, data[i]);
+        for (size_t k = 0; k < length; k++)
+            *end++ = (char)data[i + k];
+        i += length ?: 1;
     }
     *end = 0;
     return text;

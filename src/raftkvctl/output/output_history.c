@@ -27,7 +27,7 @@ static void add_row(struct output_list *list, const Raftkv__V1__Event *event, bo
     const Raftkv__V1__KeyValue *item = event->item;
     bool is_put = event->kind == RAFTKV__V1__EVENT_KIND__EVENT_KIND_PUT;
 
-    table_add_format(list->table, "%" PRIu64, item->modify_revision);
+    table_add_number(list->table, item->modify_revision, 0);
     if (with_time && event->time > 0)
         table_add_format(list->table, "%s", moment_format((int64_t)event->time).text);
     else if (with_time)
@@ -39,7 +39,7 @@ static void add_row(struct output_list *list, const Raftkv__V1__Event *event, bo
     else
         table_add_format(list->table, "%s", is_put ? "put" : "delete");
     if (is_put)
-        table_add_format(list->table, "%" PRIu64, item->version);
+        table_add_number(list->table, item->version, 0);
     else
         table_add(list->table, text_cell(""));
     if (!list->keys_only)

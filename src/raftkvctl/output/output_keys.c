@@ -154,8 +154,8 @@ void output_list_page(struct output_list *list, const Raftkv__V1__ListResponse *
             continue;
         }
         table_add(list->table, text_escape(item->key.data, item->key.len));
-        table_add_format(list->table, "%" PRIu64, item->modify_revision);
-        table_add_format(list->table, "%" PRIu64, item->version);
+        table_add_number(list->table, item->modify_revision, 0);
+        table_add_number(list->table, item->version, 0);
         if (!list->keys_only)
             table_add(list->table, text_escape(item->value.data, item->value.len));
     }
@@ -219,7 +219,8 @@ void output_import(const struct output *output, uint64_t count, uint64_t leased,
 static void print_field(const struct output *output, const ProtobufCBinaryData *bytes) {
     _cleanup_free_ char *text = bytes ? text_escape(bytes->data, bytes->len) : NULL;
 
-    fprintf(output->file, "\t%s", text ? text : "");
+    fputc('\t', output->file);
+    fputs(text ?: "", output->file);
 }
 
 void output_event(const struct output *output, const Raftkv__V1__Event *event, bool keys_only,

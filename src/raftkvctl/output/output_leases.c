@@ -43,10 +43,17 @@ static struct table *new_table(void) {
 }
 
 static void add_row(struct table *table, const Raftkv__V1__Lease *lease) {
-    table_add_format(table, "%" PRIu64, lease->id);
-    table_add_format(table, "%g", (double)lease->ttl_ms / 1000);
-    table_add_format(table, "%.1f", (double)lease->remaining_ms / 1000);
-    table_add_format(table, "%" PRIu64, lease->key_count);
+    table_add_number(table, lease->id, 0);
+    /* Formatting a double is slow, so the usual cases do without. */
+    if (lease->ttl_ms % 1000 == 0 && lease->ttl_ms / 1000 < 1000000)
+        table_add_number(table, lease->ttl_ms / 1000, 0);
+    else
+        table_add_format(table, "%g", (double)lease->ttl_ms / 1000);
+    if (lease->remaining_ms % 100 != 50)
+        table_add_number(table, (lease->remaining_ms + 50) / 100, 1);
+    else
+        table_add_format(table, "%.1f", (double)lease->remaining_ms / 1000);
+    table_add_number(table, lease->key_count, 0);
 }
 
 void output_lease(const struct output *output, const Raftkv__V1__Lease *lease) {

@@ -64,13 +64,27 @@ void table_add_format(struct table *table, const char *format, ...) {
     table_add(table, text_escape((const uint8_t *)cell, (size_t)n));
 }
 
+void table_add_number(struct table *table, uint64_t number, unsigned decimals) {
+    char text[sizeof "18446744073709551615."], *start = text + sizeof text;
+
+    *--start = 0;
+    for (unsigned digits = 0; number > 0 || digits <= decimals; digits++, number /= 10) {
+        if (digits == decimals && decimals > 0)
+            *--start = '.';
+        *--start = (char)('0' + number % 10);
+    }
+    table_add(table, xstrdup(start));
+}
+
 /* Nothing is padded behind the last column, so that lines don't end with spaces. */
 static void print_cell(const struct table *table, FILE *file, size_t column, const char *text) {
     bool last = column + 1 == table->columns;
 
     fputs(text, file);
-    if (!last)
-        fprintf(file, "%*s", (int)(table->widths[column] - text_width(text) + COLUMN_GAP), "");
+    if (last)
+        return;
+    for (size_t width = text_width(text); width < table->widths[column] + COLUMN_GAP; width++)
+        fputc(' ', file);
 }
 
 void table_limit_width(struct table *table, size_t line_width) {

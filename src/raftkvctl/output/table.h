@@ -2,6 +2,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <stdio.h>
 
 struct table;
@@ -13,6 +14,9 @@ void table_add(struct table *table, char *cell);
 /* Formats the next cell and escapes it. */
 void table_add_format(struct table *table, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Adds the number, with a point before its last `decimals` digits, of which there are at most 19.
+ * For long tables, this is much faster than a format. */
+void table_add_number(struct table *table, uint64_t number, unsigned decimals);
 /* Prints the rows, with the headers the first time, and drops the rows. Column widths only grow
  * from one printing to the next. `bold`: for a terminal. */
 void table_print(struct table *table, FILE *file, bool bold);

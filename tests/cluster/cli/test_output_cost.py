@@ -17,7 +17,9 @@ pytestmark = pytest.mark.skipif(SANITIZED or not shutil.which("valgrind"), reaso
 
 KEYS, VALUE_SIZE = 20, 50000
 # By prefix and format. An optimized build needs half to two thirds of these.
-INSTRUCTIONS_A_BYTE_MAX = {("text", "table"): 10, ("text", "json"): 20, ("binary", "json"): 36}
+INSTRUCTIONS_A_BYTE_MAX = {
+    ("text", "table"): 10, ("text", "json"): 20, ("binary", "table"): 40, ("binary", "json"): 36,
+}  # fmt: skip
 
 
 def instructions(ctl, *words):
