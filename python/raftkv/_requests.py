@@ -6,8 +6,11 @@ from dataclasses import dataclass
 from typing import Any, Generic, Literal, TypeVar
 
 from . import _library
+from ._errors import InvalidArgument, TooLarge
 from ._library import Range, argument, lib
-from ._values import TTL_MAX, Data, Item, Items, encode, item_of, milliseconds, unsigned
+from ._values import REQUEST_BYTES_MAX, TTL_MAX, Data, Item, Items, encode, item_of, milliseconds, unsigned
+
+ELEMENTS_MAX = 128  # conditions of a transaction, and operations in each branch
 
 T = TypeVar("T")
 Relation = Literal["==", "!=", "<", ">"]
@@ -283,10 +286,18 @@ class TransactionResult:
 
 
 def list_of(kind: type, given: T | Iterable[T], what: str) -> list[T]:
-    elements = list(given) if isinstance(given, Iterable) else [given]
-    for element in elements:
+    """Checks the limits while it reads, because `given` may be endless."""
+    elements: list[Any] = []
+    size = 0
+    for element in given if isinstance(given, Iterable) else [given]:
         if not isinstance(element, kind):
             raise TypeError(f"{what} takes objects of raftkv.{kind.__name__}, not {type(element).__name__}")
+        if len(elements) == ELEMENTS_MAX:
+            raise InvalidArgument(f"{what} has too many elements; the limit is {ELEMENTS_MAX}.")
+        size += len(getattr(element, "_key")) + len(getattr(element, "_value", b""))
+        if size > REQUEST_BYTES_MAX:
+            raise TooLarge(f"{what} has at least {size} bytes; a transaction may have 4 MiB.")
+        elements.append(element)
     return elements
 
 

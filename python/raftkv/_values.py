@@ -17,6 +17,7 @@ def encode(data: Data, what: str) -> bytes:
     if not isinstance(data, (str, bytes, bytearray, memoryview)):
         raise TypeError(f"{what} must be str or bytes, not {type(data).__name__}")
     if (size := data.nbytes if isinstance(data, memoryview) else len(data)) > REQUEST_BYTES_MAX:
+        what = what.removeprefix("the ")
         raise TooLarge(f"The {what} has at least {size} bytes. A value may have 4 MiB, and a key 4 KiB.")
     return data.encode("utf-8", "surrogateescape") if isinstance(data, str) else bytes(data)
 

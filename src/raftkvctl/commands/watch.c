@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/environment.h"
+#include "base/limits.h"
 #include "base/memory.h"
 #include "base/shortage.h"
 #include "raftkvctl/commands/commands.h"
@@ -317,6 +318,11 @@ int run_watch(struct invocation *invocation, const struct arguments *arguments) 
         return fail_usage(
             invocation, "watch requires KEY, --prefix=, --from= or --to=. An empty prefix selects "
                         "all keys.");
+    /* The node cannot even decode a request with very many keys. */
+    if (request.n_keys + request.n_ranges > WATCH_KEYS_MAX)
+        return fail_code(invocation, ERROR_INVALID_ARGUMENT,
+                         "The watch has %zu keys and ranges; the limit is %d.",
+                         request.n_keys + request.n_ranges, WATCH_KEYS_MAX);
     if (!runs && (arguments->initial || arguments->batch_ms > 0))
         return fail_usage(invocation, "--initial and --batch require a command after \"--\".");
     for (int i = 0; i < arguments->command_at; i++) {

@@ -1,5 +1,6 @@
 #include "raftkvctl/input/export.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "base/limits.h"
@@ -10,6 +11,9 @@
 enum format { FORMAT_RAFTKV, FORMAT_ETCD, FORMAT_CONSUL };
 
 enum { HELD_BYTES_MAX = 64 * 1024 * 1024 };
+/* An export may have any size, but an endless one without keys must not be read for ever. The
+ * largest item takes 24 MiB as JSON. */
+enum { BYTES_WITHOUT_ITEM_MAX = 32 * 1024 * 1024 };
 
 /* The flags with which "consul lock" and Consul's client library mark their keys. */
 #define CONSUL_LOCK UINT64_C(0x2ddccbc058a50c18)
@@ -203,6 +207,7 @@ static int take_item(struct reader *reader, enum format format, struct place pla
     _cleanup_(item_deinit) struct export_item item = {0};
     int r;
 
+    reader->source->limit = reader->source->offset + BYTES_WITHOUT_ITEM_MAX;
     reader->format = format;
     reader->has_values |= format != FORMAT_ETCD || has(object, "value");
     if (++reader->count <= reader->skip)
@@ -270,9 +275,13 @@ int export_read(struct source *source, uint64_t skip, export_taker *take, void *
 
     if (r != 0)
         return r;
+    source->limit = source->offset + BYTES_WITHOUT_ITEM_MAX;
     do
         r = read_one(&reader, failure);
     while (r == 0 && source_skip_blanks(source, true) != SOURCE_END);
+    if (source->error == EFBIG)
+        r = fail_at(failure, source->place, "The input goes on for more than %d MiB without a key.",
+                    BYTES_WITHOUT_ITEM_MAX >> 20);
     drop_held(&reader);
     buffer_deinit(&reader.held);
     if (r == 0 && reader.truncated)

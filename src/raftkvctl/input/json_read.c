@@ -96,6 +96,9 @@ static int read_value(struct source *source, struct json_object **ret, struct fa
             *ret = pieces.value;
             return 0;
         }
+        if (json_tokener_get_error(tokener) == json_tokener_error_depth)
+            return fail_at(failure, source->place, "This JSON value is nested more than %d deep.",
+                           JSON_TOKENER_DEFAULT_DEPTH);
         if (pieces.error)
             return fail_at(failure, source->place, "Invalid JSON: %s.", pieces.error);
         if (count.parts > PARTS_MAX)
@@ -104,7 +107,10 @@ static int read_value(struct source *source, struct json_object **ret, struct fa
                 "This JSON value has more than %d parts, so it is no key with its value.",
                 PARTS_MAX);
     }
-    return fail_at(failure, place, "This JSON value is too large for a key and its value.");
+    return fail_at(
+        failure, place,
+        "This JSON value has more than %zu bytes, which is too large for a key and its value.",
+        VALUE_TEXT_MAX);
 }
 
 /* Consumes this character, or fails. */

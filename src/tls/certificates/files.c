@@ -36,6 +36,7 @@ char *certificate_path(const char *directory, enum certificate_file file) {
 
 int certificate_file_read(const char *path, struct buffer *ret, struct failure *failure) {
     bool is_standard = strcmp(path, "-") == 0;
+    const char *name = is_standard ? "standard input" : path;
     int fd = is_standard ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC), r;
 
     if (fd < 0)
@@ -43,7 +44,12 @@ int certificate_file_read(const char *path, struct buffer *ret, struct failure *
     r = certificate_text_read(fd, ret);
     if (!is_standard)
         close(fd);
-    return r < 0 ? say_errno(is_standard ? "standard input" : path, -r, failure) : 0;
+    if (r == -EFBIG) {
+        failure_set(failure, ERROR_INTERNAL, "%s is larger than %d MiB.", name,
+                    CERTIFICATE_FILE_MAX >> 20);
+        return r;
+    }
+    return r < 0 ? say_errno(name, -r, failure) : 0;
 }
 
 int certificates_load(const char *path, STACK_OF(X509) * *ret, struct buffer *ret_text,

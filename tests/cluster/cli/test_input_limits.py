@@ -34,6 +34,22 @@ def test_a_pipe_that_never_ends_is_refused(raftkvctl, words, source):
     assert 0 < result.returncode < 128 and result.stderr.startswith(b"raftkvctl: ")
 
 
+@pytest.mark.parametrize(
+    "source, command, said",
+    [
+        ("yes ''", "import -", "32 MiB without a key"),
+        ("yes '[]'", "import -", "32 MiB without a key"),
+        (f"""echo '{{"other": ['; yes '"{"x" * 100}",' """, "import -", "32 MiB without a key"),
+        ("""printf '["'; yes | tr -d '\\n'""", "import -", "more than 25194496 bytes"),
+        ("yes '['", "import -", "more than 32 deep"),
+        ("yes", "certificate show", "8 MiB"),
+    ],
+    ids=["blanks", "empty exports", "other data", "string", "nesting", "certificate"],
+)
+def test_the_refusal_of_an_endless_pipe_names_the_limit(raftkvctl, source, command, said):
+    assert said in refusal("sh", "-c", f'({source}) | "$@" {command}', "sh", *raftkvctl)
+
+
 @needs_mounts
 def test_an_endless_tail_after_a_backup_does_not_fill_the_disk(raftkvctl, directory):
     run(*raftkvctl, "backup", directory / "backup", check=True)
@@ -51,6 +67,28 @@ def test_cycles_and_doubled_links_end_a_push(raftkvctl, directory, target, said)
     assert said in refusal(*raftkvctl, "push", directory / "0", "app/", "--yes", "--dereference")
 
 
+@pytest.mark.parametrize("files, size", [(1, 4 << 20), (500, 0)])
+def test_doubled_links_do_not_multiply_files_without_limit(raftkvctl, directory, files, size):
+    for level in range(12):
+        (directory / str(level)).mkdir()
+        for name in "ab":
+            (directory / str(level) / name).symlink_to(f"../{level + 1}")
+    (directory / "12").mkdir()
+    for number in range(files):
+        (directory / "12" / str(number)).write_bytes(bytes(size))
+    push = *raftkvctl, "push", directory / "0", "app/", "--dry-run", "--dereference"
+    assert "at most 200000 files and 256 MiB" in refusal("prlimit", f"--fsize={512 << 20}", *push)
+
+
+def test_a_push_does_not_descend_without_limit(raftkvctl, directory):
+    (directory / ("d/" * 200)).mkdir(parents=True)
+    assert "64 directories deep" in refusal(*raftkvctl, "push", directory / "d", "app/", "--yes")
+
+
+def test_a_watch_of_very_many_keys_names_the_limit(raftkvctl):
+    assert "the limit is 128" in refusal(*raftkvctl, "watch", *map(str, range(50000)))
+
+
 @pytest.mark.parametrize("kind, limit", [("role", 65), ("user", 33)])
 def test_too_many_arguments_name_the_limit(raftkvctl, kind, limit):
     assert f"at most {limit} arguments" in refusal(*raftkvctl, kind, "set", *["read:"] * 100)
@@ -61,8 +99,17 @@ def test_a_configuration_is_not_read_past_many_complaints(directory):
     assert "limit of 1000 errors and warnings" in refusal(RAFTKVD, f"--config={file}", "--check-config", "n")
 
 
-def test_load_settings_refuses_a_long_run_of_blanks(directory):
-    (file := directory / "app.env").write_text(f"A=a{' ' * 200000}b\n")
-    assert "500 blanks in a row" in refusal(
-        "/usr/bin/python3", REPOSITORY / "examples/load-settings", "a/", file
-    )
+SETTINGS = {
+    "blanks.env": (f"A=a{' ' * 200000}b\n", "500 blanks in a row"),
+    "other-blanks.env": ("A=a" + "\xa0\f" * 200000 + "b\n", "500 blanks in a row"),
+    "comments.env": ("#\n" * 4000000, "200000 lines"),
+    "many.json": (f"[{'[[]],' * 1600000}1]", "200000 names and values"),
+    "deep.json": ("[" * 100000, "100 deep"),
+}
+
+
+@pytest.mark.parametrize("name", SETTINGS)
+def test_load_settings_names_its_limits(directory, name):
+    text, said = SETTINGS[name]
+    (directory / name).write_text(text, encoding="utf-8")
+    assert said in refusal("/usr/bin/python3", REPOSITORY / "examples/load-settings", "a/", directory / name)

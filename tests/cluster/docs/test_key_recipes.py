@@ -59,6 +59,8 @@ MISTAKES = [
     ("a.yml", b"db/host: a\ndb: {host: b}\n", "db/host' appears twice"),
     ("a.yml", b"routes: {/api: a}\n", "'/api'"),
     ("a.json", b'{"half": "\\ud800"}', "half' has half of a surrogate pair"),
+    ("a.json", b'{"nul": "secret\\u0000"}', "nul' has a NUL"),
+    ("a.yml", b"names: !!set {secret}\n", "names' is a set"),
     ("a.yml", b"a: &a [*a]\n", "more than 200000"),
     (
         "a.yml",

@@ -143,6 +143,26 @@ def test_an_oversized_request_is_refused_before_it_is_copied(address):
     assert output_of(text, address) == ["refused"] * 3
 
 
+def test_endless_conditions_and_operations_are_refused(address):
+    text = """
+        import itertools, resource
+        store = raftkv.Client()
+        store.put("small", "")
+        resource.setrlimit(resource.RLIMIT_DATA, (256 << 20, 256 << 20))
+        for call in (
+            lambda: store.transaction(then=[raftkv.Put("key", "")] * 3000000),
+            lambda: store.transaction(otherwise=itertools.repeat(raftkv.Get("key"))),
+            lambda: store.update("key", str, only_if=itertools.repeat(raftkv.Exists("key"))),
+            lambda: store.transaction(then=(raftkv.Put("key", bytes(4 << 20)) for _ in range(128))),
+        ):
+            try:
+                call()
+            except raftkv.Error as error:
+                print(type(error).__name__, str(error).split()[-1])
+    """
+    assert output_of(text, address) == ["InvalidArgument 128."] * 3 + ["TooLarge MiB."]
+
+
 def test_a_blocking_program_does_not_import_asyncio(address):
     text = """
         import sys
