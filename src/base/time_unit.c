@@ -66,6 +66,8 @@ char *time_span_doubt(const char *text) {
             return NULL;
         if (at == letters + 1 && *letters == 'M')
             return xasprintf("may mean %.*smin%s or %.*smonths%s", size, text, at, size, text, at);
+        if (at == letters && *at && at != next)
+            return NULL; /* invalid, as "1,5" is */
         if (at == letters && *next)
             return xasprintf("may mean %.*s%s or the sum %.*ss %s", size, text, next, size, text,
                              next);

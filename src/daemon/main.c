@@ -214,7 +214,7 @@ static int run_temporary_node(struct options *options, const struct arguments *a
     return run_node(options, arguments, temporary.file);
 }
 
-int main(int argc, char **argv) {
+static int run(int argc, char **argv) {
     static struct options options;
     static struct arguments arguments;
     _cleanup_free_ char *file = NULL;
@@ -258,4 +258,13 @@ int main(int argc, char **argv) {
     if (arguments.work != WORK_RUN)
         return run_writing_tool(&options, file, &arguments);
     return refuse_stray(&options, file) ? EX_CONFIG : run_node(&options, &arguments, file);
+}
+
+int main(int argc, char **argv) {
+    int status = run(argc, argv);
+
+    if (status != EXIT_SUCCESS || (fflush(stdout) == 0 && !ferror(stdout)))
+        return status;
+    fputs("raftkvd: Cannot write to standard output.\n", stderr);
+    return EXIT_FAILURE;
 }

@@ -21,8 +21,10 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/environment.h"
 #include "base/memory.h"
 #include "base/version.h"
+#include "config/client_options.h"
 #include "raftkvctl/backup/backup.h"
 #include "raftkvctl/certificates/new_authority.h"
 #include "raftkvctl/certificates/renewal.h"
@@ -135,7 +137,22 @@ static bool needs_openssl(const struct arguments *arguments) {
            (arguments->flags & COMMAND_HASHES);
 }
 
+/* Whether $HOME or $XDG_CONFIG_HOME selects other settings than the account's own. */
+static bool has_settings_of_other_home(void) {
+    _cleanup_free_ char *home = home_directory((char *[]){NULL});
+    _cleanup_free_ char *usual = xasprintf("%s/.config/raftkv/" CONFIG_CLIENT_FILE, home ?: "");
+    _cleanup_free_ char *used = client_options_file_of_user(OWN_ENVIRONMENT);
+
+    return used && strcmp(used, usual) != 0 &&
+           (access(used, F_OK) == 0 || access(usual, F_OK) == 0);
+}
+
 static void keep_route_in_suggestions(const struct arguments *arguments) {
+    static const char *const variables[] = {
+        "RAFTKV_CONFIG",        "RAFTKV_ENDPOINTS",       "RAFTKV_TLS",
+        TLS_VARIABLE_AUTHORITY, TLS_VARIABLE_CERTIFICATE, TLS_VARIABLE_KEY_FILE,
+        "RAFTKV_USER",          "RAFTKV_PASSWORD_FILE",
+    };
     const struct {
         enum option_id id;
         const char *value;
@@ -150,9 +167,12 @@ static void keep_route_in_suggestions(const struct arguments *arguments) {
     for (size_t i = 0; i < sizeof options / sizeof *options; i++)
         if (arguments->given[options[i].id])
             suggestion_keep_option(option_name(options[i].id), options[i].value);
-    suggestion_keep_variable("RAFTKV_CONFIG");
-    suggestion_keep_variable("RAFTKV_ENDPOINTS");
-    suggestion_keep_variable("RAFTKV_TLS");
+    for (size_t i = 0; i < sizeof variables / sizeof *variables; i++)
+        suggestion_keep_variable(variables[i]);
+    if (has_settings_of_other_home()) {
+        suggestion_keep_variable("HOME");
+        suggestion_keep_variable("XDG_CONFIG_HOME");
+    }
 }
 
 static int dispatch(struct invocation *invocation, struct arguments *arguments,
@@ -212,6 +232,14 @@ static void restore_stderr(void) {
     stderr = raw_stderr;
 }
 
+/* With stdio's 4 KiB, a long list would spend much of its time in system calls. */
+static void enlarge_output_buffer(void) {
+    static char buffer[64 * 1024];
+
+    if (isatty(STDOUT_FILENO) != 1)
+        setvbuf(stdout, buffer, _IOFBF, sizeof buffer);
+}
+
 int main(int argc, char **argv) {
     _cleanup_(route_deinit) struct route route = {0};
     struct arguments arguments = {0};
@@ -221,6 +249,7 @@ int main(int argc, char **argv) {
     bool has_route_failed;
 
     progress_init();
+    enlarge_output_buffer();
     secrets_init(argv);
     raw_stderr = stderr;
     stderr = safe_stream_open(raw_stderr); /* glibc allows this assignment */
@@ -231,6 +260,7 @@ int main(int argc, char **argv) {
         status = backup_receives_messages(&arguments)
                      ? dispatch_quietly(&invocation, &arguments, &route)
                      : dispatch(&invocation, &arguments, &route);
+    errno = EIO; /* the cause of an earlier failure is not known any more */
     if (status == 0 && (fflush(stdout) != 0 || ferror(stdout)))
         status = fail_local(&invocation, "standard output: %s", strerror(errno));
     if (status == 0 && notice_has_shortfall)

@@ -1,5 +1,6 @@
 """The Cockpit page in a browser, against three nodes. RAFTKV_SCREENSHOTS=DIRECTORY saves pictures of it."""
 
+import itertools
 import re
 import time
 from signal import SIGHUP
@@ -12,12 +13,13 @@ import cockpit_server
 from cockpit_page import Page, chromium
 from lib import load
 from lib.certificates import client_context
-from lib.cluster import RAFTKVCTL, make_directory, run
+from lib.cluster import RAFTKVCTL, make_directory, run, with_wrong_clock
+from lib.ctl import over_tcp
 from lib.damage import lose_keys
 from lib.faults import FAILING_DISK, damaged_member_behind_proxy
 from lib.rollouts import INCOMPLETE, Fleet
 from lib.values import MIB
-from lib.waiting import SANITIZED
+from lib.waiting import SANITIZED, wait_until
 
 pytestmark = pytest.mark.skipif(not cockpit_server.can_run(), reason="needs root and a network namespace")
 
@@ -233,6 +235,29 @@ def test_text_keeps_its_line_ends_and_is_not_discarded_by_escape(page, client):
     assert client.get(b"dos") == b"one\r\ntwo\r\nthree\r\n"
 
 
+def test_pasted_text_keeps_its_line_ends(page, client):
+    client.put(b"pasted", b"old")
+    page.go("key", key="pasted")
+    page.click("Edit")
+    page.script("document.oncopy = event => (event.clipboardData.setData('text', 'a\\r\\nb'), false)")
+    page.find("textarea").send_keys(Keys.CONTROL, "acv")
+    page.confirm("Save")
+    assert client.get(b"pasted") == b"a\r\nb"
+
+
+def test_an_open_dialog_uses_the_node_that_the_page_has_moved_to(page, cluster):
+    with cluster.node("nodeB").client() as client:
+        revision = client.call("put", key=b"moved", value=b"old").revision
+        client.put(b"moved", b"new")
+        page.go("key", key="moved")
+        page.click(f"Restore revision {revision}")
+        cluster.node("nodeA").stop()
+        page.shows("nodeA is unavailable")
+        cluster.leader()
+        page.confirm("Restore")
+        assert client.get(b"moved") == b"old"
+
+
 def test_saving_a_key_that_has_expired_warns_that_it_will_not_expire_again(page, client):
     lease = client.call("grant_lease", ttl_ms=600000).lease
     client.call("put", key=b"session", value=b"a", lease=lease)
@@ -331,9 +356,9 @@ def test_rollouts_show_each_machine_and_why_it_is_stuck(page, cluster):
         fleet.ctl("delete", f"--prefix={prefix}")
 
 
-def test_permissions_follow_administrative_access(page, client):
+def test_permissions_follow_administrative_access(page, cluster, client):
     client.put(b"secret", b"hidden")
-    page.go("key", key="secret")
+    page.go("key", key="secret", node=cluster.leader().name)  # which has the client
     page.shows("hidden")
     page.set_administrative_access(False)
     try:
@@ -482,6 +507,31 @@ def test_the_page_is_not_healthy_while_writes_hang(page, cluster):
     finally:
         switch.unlink()
     page.shows("Healthy")
+
+
+@pytest.mark.skipif(SANITIZED, reason="no library can be preloaded")
+def test_a_turn_that_lasts_an_hour_is_shown_with_its_holder_and_the_remedy(page, cluster, directory):
+    """The node is a cluster of its own, because its clocks jump."""
+    node, later, hours = cluster.make_node(bootstrap=True), directory / "later", itertools.count(1)
+    node.start(wrapper=with_wrong_clock(directory / "none"), LATER=later)
+
+    def warns_after_another_hour():
+        (directory / "next").write_text(str(3600 * next(hours)))
+        (directory / "next").rename(later)
+        return node.status().stuck_turn
+
+    try:
+        over_tcp(node)("put", "reboot/turn", "db-7 machine boot")
+        wait_until("the node warns", warns_after_another_hour)
+        page.go("overview", node=node.name)
+        page.shows("db-7 has had it for over an hour")
+        page.shows('run "raftkvctl delete reboot/turn"')
+        page.shows("Healthy")
+        page.screenshot("stuck-turn")
+        over_tcp(node)("delete", "reboot/turn")
+        page.wait("the warning ends", lambda: "db-7" not in page.text())
+    finally:
+        node.stop()
 
 
 def test_the_page_survives_the_loss_of_the_leader_the_majority_and_all_nodes(page, cluster):

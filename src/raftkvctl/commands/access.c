@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "proto/access_list.h"
 #include "raftkvctl/commands/commands.h"
+#include "raftkvctl/output/suggestion.h"
 #include "raftkvctl/output/text.h"
 
 /* Sends a change of users or roles, and prints the result. All such requests have the same type of
@@ -15,8 +16,11 @@ static int change(struct invocation *invocation, Request *request) {
     if (status == 0)
         output_access_changed(&invocation->output, response->set_role->revision);
     if (status == 0 && request->body_case == RAFTKV__V1__REQUEST__BODY_SET_ROLE &&
-        response->set_role->disabled)
-        warning("roles are not enforced until you run \"raftkvctl auth enable\".");
+        response->set_role->disabled) {
+        _cleanup_free_ char *enable = suggestion("auth enable", "");
+
+        warning("roles are not enforced until you run \"%s\".", enable);
+    }
     return status;
 }
 

@@ -2,6 +2,7 @@
 #include <sys/param.h>
 #include <time.h>
 
+#include "base/check.h"
 #include "base/memory.h"
 #include "base/moment.h"
 #include "base/starts_with.h"
@@ -33,8 +34,7 @@ static void compare_clocks(const Raftkv__V1__MemberStatus *node) {
                 moment_format_utc(own).text, name, moment_format_utc(other).text);
 }
 
-/* Requests the cluster's health. Returns NULL if there is no answer in time, which is no error:
- * a silent member can delay that answer while the others serve. */
+/* Requests the cluster's health. Returns NULL if there is no answer in time. */
 static Raftkv__V1__Health *ask(struct transport *transport) {
     _cleanup_(response_free) Response *response = NULL;
     struct failure failure;
@@ -45,17 +45,32 @@ static Raftkv__V1__Health *ask(struct transport *transport) {
     return response ? health_of_status(response->status) : NULL;
 }
 
-/* Like ask(), but with a short timeout unless the output is a terminal. To allow for a slow
- * network, the timeout is extended by the time that it took to confirm the leader, which is the
- * time since `start`. */
-static Raftkv__V1__Health *ask_once(const struct invocation *invocation, uint64_t start,
-                                    uint64_t deadline) {
+/* Gets a verdict, or fails with ERROR_TIMEOUT. Unless the output is a terminal, the first request
+ * has a short timeout, which is extended by the time that it took to confirm the leader, the time
+ * since `start`. Only a success counts then, because a late member may be the one that has disk
+ * space. Over D-Bus the node does not know that timeout, and waits longer for a silent member. */
+static int ask_briefly(const struct invocation *invocation, uint64_t start, uint64_t deadline,
+                       Raftkv__V1__Health **ret, struct failure *failure) {
+    _cleanup_(health_free) Raftkv__V1__Health *health = NULL;
     uint64_t now = transport_now();
 
-    if (!invocation->output.terminal)
+    if (!invocation->output.terminal) {
         transport_set_deadline(invocation->transport,
                                MIN(deadline, now + BRIEF_MS + (now - start)));
-    return ask(invocation->transport);
+        health = ask(invocation->transport);
+    }
+    if (!health || health->state == UNKNOWN || health->state == UNAVAILABLE) {
+        health_free(&health);
+        transport_set_deadline(invocation->transport, deadline);
+        health = ask(invocation->transport);
+    }
+    if (!health || health->state == UNKNOWN)
+        return failure_set(failure, ERROR_TIMEOUT,
+                           "There is a leader, but it is unknown whether writes succeed: %s.",
+                           health && health->n_problems > 0 ? health->problems[0]
+                                                            : "the status has not arrived in time");
+    *ret = TAKE(health);
+    return 0;
 }
 
 static uint64_t highest_commit_index(const Raftkv__V1__StatusResponse *status) {
@@ -124,8 +139,8 @@ void report_health(const struct invocation *invocation, const Raftkv__V1__Health
     }
 }
 
-/* Prints the result for a cluster that has a leader. `health` may be NULL. Output for scripts says
- * "healthy" whenever the cluster serves, because they rely on that word. */
+/* Prints the result for a cluster that has a leader. Output for scripts says "healthy" whenever
+ * the cluster serves, because they rely on that word. */
 static void output_led(const struct output *output,
                        const Raftkv__V1__VerifyLeaderResponse *response,
                        const Raftkv__V1__Health *health) {
@@ -142,8 +157,8 @@ static void output_led(const struct output *output,
         return;
     }
     fprintf(output->file, "%s: a majority follows %s\n",
-            health && output->terminal ? health_state_name(health->state) : "healthy", leader);
-    if (health && output->terminal)
+            output->terminal ? health_state_name(health->state) : "healthy", leader);
+    if (output->terminal)
         output_health(output, health);
 }
 
@@ -223,7 +238,7 @@ int run_health(struct invocation *invocation, const struct arguments *arguments)
     _cleanup_(response_free) Response *response = NULL;
     _cleanup_(health_free) Raftkv__V1__Health *health = NULL;
     uint32_t timeout_ms = arguments->timeout_given ? arguments->timeout_ms : HEALTH_TIMEOUT_MS;
-    uint64_t start = transport_now();
+    uint64_t start = transport_now(), deadline;
     struct failure failure = {0};
     int r;
 
@@ -233,21 +248,21 @@ int run_health(struct invocation *invocation, const struct arguments *arguments)
     r = transport_call_checked(invocation->transport,
                                REQUEST_OF(VERIFY_LEADER, verify_leader, &body), &response,
                                &failure);
+    /* On a slow line, the connection may have used up the default timeout. */
+    deadline = (arguments->timeout_given ? start : transport_now()) + timeout_ms;
     if (r == 0 && arguments->strict)
         r = ask_strictly(invocation->transport, start + timeout_ms / 2, &health, &failure);
     else if (r == 0)
-        health = ask_once(invocation, start, start + timeout_ms);
+        r = ask_briefly(invocation, start, deadline, &health, &failure);
     progress_end();
     if (r != 0)
         return report_unanswered(invocation, r, response != NULL, &failure);
-    if (arguments->strict && health &&
-        (health->state != HEALTHY || health->tolerated_failures == 0))
-        return report_unsafe(invocation, health);
-    if (health && health->state == UNAVAILABLE)
+    check(health);
+    if (health->state == UNAVAILABLE ||
+        (arguments->strict && (health->state != HEALTHY || health->tolerated_failures == 0)))
         return report_unsafe(invocation, health);
     output_led(&invocation->output, response->verify_leader, health);
     fflush(invocation->output.file);
-    if (health)
-        report_health(invocation, health);
+    report_health(invocation, health);
     return 0;
 }

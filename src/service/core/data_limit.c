@@ -34,11 +34,14 @@ void data_limit_take_leased_bytes(struct service *service, uint64_t bytes) {
     service->reserve_start = MAX(service->reserve_start, size - MIN(bytes, size));
 }
 
-static uint64_t reserve_size(const struct service *service) {
-    uint64_t quota = service->data_quota;
+static uint64_t reserve_size(uint64_t quota, bool includes_reserve) {
     uint64_t size = MIN(MAX(quota / LOCK_RESERVE_DIVISOR, LOCK_RESERVE_MIN), LOCK_RESERVE_MAX);
 
-    return service->data_quota_includes_reserve ? MIN(size, quota / INNER_RESERVE_DIVISOR) : size;
+    return includes_reserve ? MIN(size, quota / INNER_RESERVE_DIVISOR) : size;
+}
+
+uint64_t service_ordinary_limit(uint64_t quota, bool includes_reserve) {
+    return quota - (includes_reserve ? reserve_size(quota, true) : 0);
 }
 
 static uint64_t reserve_end(struct service *service, uint64_t reserve) {
@@ -55,9 +58,9 @@ uint64_t data_limit_of(const struct call *call) {
     struct service *service = call->service;
     enum lock_write kind =
         call->handler->lock_write ? call->handler->lock_write(call->request) : LOCK_WRITE_NO;
-    uint64_t reserve = reserve_size(service);
+    uint64_t reserve = reserve_size(service->data_quota, service->data_quota_includes_reserve);
 
     if (kind == LOCK_WRITE_NO)
-        return service->data_quota - (service->data_quota_includes_reserve ? reserve : 0);
+        return service_ordinary_limit(service->data_quota, service->data_quota_includes_reserve);
     return reserve_end(service, reserve) - (kind == LOCK_WRITE_MAYBE ? reserve / 2 : 0);
 }

@@ -6,13 +6,16 @@ import subprocess
 
 import pytest
 
-from lib.cluster import RAFTKVCTL, environment, run
-from lib.ctl import over_tcp
+from lib.cluster import RAFTKVCTL, RAFTKVD, environment, run
+from lib.ctl import Ctl, over_tcp
 from lib.processes import start_child
 from lib.pulling import Site
-from lib.waiting import LIMIT, wait_until
+from lib.relay import PASS, Relay
+from lib.small_disks import needs_mounts, own_disk
+from lib.values import MIB
+from lib.waiting import LIMIT, PATIENT, wait_until
 
-USAGE, INCOMPLETE, INVALID, NO_SPACE, UNAVAILABLE = 2, 7, 11, 20, 22
+USAGE, INCOMPLETE, INVALID, TIMEOUT, NO_SPACE, UNAVAILABLE = 2, 7, 11, 17, 20, 22
 
 
 def export_of(items, **fields):
@@ -40,12 +43,44 @@ def test_a_list_has_one_revision_even_if_its_reader_outlasts_the_history(make_cl
 
 
 def test_health_fails_at_the_quota_but_the_check_for_containers_does_not(make_cluster):
-    ctl = over_tcp(make_cluster(1, ("[Raft]", "QuotaBytes=16M")).leader())
+    cluster = make_cluster(3, (*PATIENT, "QuotaBytes=16M"))
+    leader, silent = cluster.leader(), cluster.followers()[0]
+    ctl = over_tcp(leader)
     puts = (run(RAFTKVCTL, *ctl.where, "put", f"k{i}", "-", input="x" * 2**21) for i in range(20))
     assert any(put.returncode == NO_SPACE for put in puts)
     wait_until("health fails", lambda: run(RAFTKVCTL, *ctl.where, "health").returncode == UNAVAILABLE)
-    assert not ctl.json("health", status=UNAVAILABLE)["healthy"]
-    ctl("verify-leader")
+    silent.pause()  # which delays the node's verdict
+    try:
+        for way in ctl, Ctl(f"--bus={leader.bus.address}", f"--node={leader.name}"):
+            assert not way.json("health", status=UNAVAILABLE)["healthy"]
+            way("verify-leader")
+            hurried = run(RAFTKVCTL, *way.where, "health", "--timeout=1")
+            assert hurried.returncode in (UNAVAILABLE, TIMEOUT), hurried.stdout
+    finally:
+        silent.resume()
+
+
+@needs_mounts
+def test_health_waits_for_a_late_member_before_it_says_that_writes_are_refused(make_cluster):
+    cluster = make_cluster(2, PATIENT)
+    leader, [late], full = cluster.leader(), cluster.followers(), cluster.make_node()
+    steps = [late.resume, late.pause]
+
+    def misses_the_first_status(request):
+        if request.status.cluster and steps:
+            steps.pop()()
+
+    with own_disk(full) as disk, Relay(leader.client_port, PASS, disturbs=misses_the_first_status) as relay:
+        full.start()
+        cluster.add(full)
+        cluster.wait_until_all_have_met()
+        disk.fill(leave=50 * MIB)
+        cluster.put(leader, b"small", b"")
+        wait_until("it lacks space", lambda: full.status().alarm == "no-space")
+        try:
+            assert "healthy" in Ctl(f"--endpoints={relay.address}")("health").stdout and not steps
+        finally:
+            late.resume()
 
 
 @pytest.mark.parametrize(
@@ -75,6 +110,30 @@ def test_revert_neither_breaks_nor_revives_a_lock(cluster, name):
         client.call("put", key=new.encode(), lease=held)
     assert "left alone: 2" in ctl("revert", "--match=*", f"--to={point}", "--yes").stderr
     assert [item["key"] for item in ctl.json("list", name.split("/")[0])["items"]] == [new]
+
+
+def test_the_turn_to_reboot_is_a_lock_although_it_has_no_lease(cluster):
+    ctl = over_tcp(cluster.leader())
+    free = ctl.json("put", "other", "1")["revision"]
+    taken = ctl.json("put", "reboot/turn", "db-1 machine boot")["revision"]
+    export = ctl("list", "reboot/", "--output=json").stdout
+    ctl("revert", "--match=*", f"--to={free}", "--yes")
+    assert ctl("get", "reboot/turn").stdout == "db-1 machine boot\n"
+    ctl("delete", "reboot/turn")
+    ctl("revert", "--match=*", f"--to={taken}", "--yes")
+    ctl("import", "-", input=export, status=INCOMPLETE)
+    assert ctl.json("list", "reboot/")["items"] == []
+
+
+def test_raftkvd_fails_if_its_report_cannot_be_written(make_node):
+    node = make_node()
+    node.start()
+    node.stop()
+    for work in "--version", "--check-config", "--verify":
+        command = RAFTKVD, f"--config={node.configuration}", node.name, work
+        run(*command, check=True)
+        result = run("sh", "-c", '"$@" > /dev/full', "sh", *command)
+        assert result.returncode == 1 and "standard output" in result.stderr
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to drop a capability")
@@ -155,3 +214,9 @@ def test_a_duration_with_two_readings_is_refused_with_both(make_node, span, read
         result = run(RAFTKVCTL, *words)
         assert result.returncode == USAGE and readings.split(" or ")[0] in result.stderr, result.stderr
     assert readings in make_node(settings=("[Raft]", f"HistorySec={span}")).fails_to_start()[1]
+
+
+@pytest.mark.parametrize("span", ["1,5h", "1:30"])
+def test_a_duration_that_has_no_reading_is_not_given_two(span):
+    result = run(RAFTKVCTL, "put", "k", "v", f"--ttl={span}")
+    assert result.returncode == USAGE and "a duration such as" in result.stderr

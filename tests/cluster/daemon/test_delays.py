@@ -2,7 +2,7 @@
 
 import re
 
-from lib.cluster import with_wrong_clock
+from lib.cluster import RAFTKVCTL, run, with_wrong_clock
 from lib.ctl import over_tcp
 from lib.faults import needs_preload, restart_with_fault
 from lib.waiting import PATIENT, wait_until
@@ -32,10 +32,11 @@ def test_the_status_names_the_disks_that_make_writes_slow(make_cluster):
 
 @needs_preload
 def test_a_turn_that_lasts_an_hour_is_a_warning_until_it_ends(make_cluster, directory):
-    node, later = make_cluster(1).nodes[0], directory / "later"
-    node.stop()
-    node.launch([*with_wrong_clock(directory / "none"), f"LATER={later}"])
-    node.wait_until_it_answers()
+    nodes, later = make_cluster(3).nodes, directory / "later"
+    for node in nodes:
+        node.stop()
+        node.start(wrapper=with_wrong_clock(directory / "none"), LATER=later)
+    node = nodes[0]
     ctl, passed = over_tcp(node), [0]
 
     def warnings_after(seconds):
@@ -50,7 +51,7 @@ def test_a_turn_that_lasts_an_hour_is_a_warning_until_it_ends(make_cluster, dire
     warning = wait_until("it warns", lambda: warnings_after(600))
     assert "db-7 has had it for over an hour" in warning and "raftkvctl delete reboot/turn" in warning
     assert "secret" not in warning and warning in ctl("status").stderr
-    assert ctl.json("health")["state"] == "healthy"
+    wait_until("it is healthy", lambda: run(RAFTKVCTL, *ctl.where, "health", "--strict").returncode == 0)
     assert 'raftkv_turn_stuck{holder="db-7"} 1\n' in ctl("metrics").stdout
     ctl("delete", "reboot/turn")
     ctl("put", "reboot/turn", "db-8 restart")

@@ -21,9 +21,9 @@ def fill(client, first, end):
         client.put(b"%02d" % number, VALUE)
 
 
-def assert_is_full(client):
+def assert_is_full(client, value=b""):
     with pytest.raises(Refused, match="NO_SPACE.*quota"):
-        client.put(b"one more", b"")
+        client.put(b"one more", value)
 
 
 def take_all(client, pattern):
@@ -75,18 +75,28 @@ def test_the_alarm_ends_if_only_one_write_was_too_large(make_cluster):
     wait_for_alarm(cluster, "quota-near")
 
 
+def test_health_fails_at_the_quota_without_a_recent_refusal(make_cluster):
+    cluster = make_cluster(1, ["[Raft]", "QuotaBytes=100000"])
+    health = [RAFTKVCTL, f"--endpoints={cluster.leader().client_address}", "health"]
+    with cluster.leader().client() as client:
+        fill(client, 0, 10)
+        wait_until("health fails", lambda: run(*health).returncode == 22)
+        client.put(b"00", VALUE[1000:])
+    wait_until("health succeeds", lambda: run(*health).returncode == 0)
+
+
 def test_a_new_member_raises_no_alarm_for_an_earlier_refusal(make_cluster):
     cluster = make_cluster(1, ["[Raft]", "QuotaBytes=100000", *PATIENT])
     with cluster.leader().client() as client:
-        fill(client, 0, 10)
-        assert_is_full(client)
+        fill(client, 0, 9)
+        assert_is_full(client, 2 * VALUE)
         new = cluster.make_node()
         new.start()
         cluster.add(new)
         cluster.wait_until_all_are_equal()
         wait_until("it has an alarm", lambda: new.status().alarm)
         assert new.status().alarm == "quota-near" and "are refused. Delete" not in new.said()
-        assert_is_full(client)
+        assert_is_full(client, 2 * VALUE)
     wait_for_alarm(cluster, "quota-reached")
 
 

@@ -651,6 +651,27 @@ static void a_cell_is_shortened_between_characters(void **state) {
     assert_printed(&output, "A  B\n1  01234567890123456789üüüü\n2  01234567890123456789ü...\n");
 }
 
+static void the_times_of_a_lease_are_rounded_as_by_printf(void **state) {
+    static const uint64_t bases[] = {0, 9000, 999999000, 1000000000, 9000000000000};
+    Raftkv__V1__Lease lease = RAFTKV__V1__LEASE__INIT;
+
+    (void)state;
+    lease.id = UINT64_MAX;
+    for (size_t i = 0; i < sizeof bases / sizeof *bases; i++)
+        for (uint64_t ms = bases[i]; ms < bases[i] + 1000; ms++) {
+            struct output output = output_to_memory(false);
+            _cleanup_free_ char *ttl = xasprintf("%-7g", (double)ms / 1000);
+            _cleanup_free_ char *left = xasprintf("%-9.1f", (double)ms / 1000);
+            _cleanup_free_ char *expected =
+                xasprintf("%-20s  %-*s  %-*s  KEYS\n18446744073709551615  %s  %s  0\n", "LEASE",
+                          (int)strlen(ttl), "SECONDS", (int)strlen(left), "REMAINING", ttl, left);
+
+            lease.ttl_ms = lease.remaining_ms = ms;
+            output_lease(&output, &lease);
+            assert_printed(&output, expected);
+        }
+}
+
 static void a_count_is_a_number_alone(void **state) {
     struct output output = output_to_memory(false);
 
@@ -721,6 +742,7 @@ int main(void) {
         cmocka_unit_test(a_list_of_several_pages_is_one_output),
         cmocka_unit_test(keys_alone_are_lines_in_a_pipe_and_a_table_on_a_terminal),
         cmocka_unit_test(a_cell_is_shortened_between_characters),
+        cmocka_unit_test(the_times_of_a_lease_are_rounded_as_by_printf),
         cmocka_unit_test(a_count_is_a_number_alone),
         cmocka_unit_test(an_error_of_a_node_has_its_own_exit_status),
     };
