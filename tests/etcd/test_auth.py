@@ -41,6 +41,7 @@ def test_the_etcdctl_commands_of_the_guide_enable_access_control(make_cluster):
 
 CALLS = [
     ("Authenticate", dict(name="u", password="p")),
+    ("Authenticate", {}),
     ("AuthEnable", {}),
     ("AuthDisable", {}),
     *[("RoleAdd", dict(name=name)) for name in ("r", "r", "q", "")],
@@ -68,6 +69,7 @@ CALLS = [
     ("RoleAdd", dict(name="root")),
     ("AuthEnable", {}),
     ("Authenticate", dict(name="root", password="wrong")),
+    ("Authenticate", {}),
     ("UserList", {}),
 ]
 

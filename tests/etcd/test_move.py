@@ -153,6 +153,16 @@ def test_many_leases_are_copied_without_a_round_trip_for_each(old, connect, make
     assert all(after.call("LeaseTimeToLive", ID=number).grantedTTL == 9000 + number for number in numbers)
 
 
+def test_the_etcd_port_of_raftkv_is_copied_like_an_etcd(make_cluster, connect, make_node, file):
+    [node] = make_cluster(1).nodes
+    before = connect(node)
+    before.call("Put", key=b"leased", value=b"1", lease=before.call("LeaseGrant", TTL=9000).ID)
+    with node.client() as client:
+        client.call("put", key=b"with a TTL", value=b"2", ttl_ms=9000000)
+    assert save(node.etcd_address, file)[0]["keys"] == 2
+    assert items(connect(restore(make_node(), file))) == items(before)
+
+
 def test_writes_and_ended_leases_are_reported(old, connect, make_node, file):
     client = connect(old)
     client.call("Put", key=b"z", lease=client.call("LeaseGrant", ID=9, TTL=9000).ID)
