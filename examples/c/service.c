@@ -1,7 +1,7 @@
 /*
  * A service on sd-event that may start before its cluster does, as after a power failure. It reads
- * its settings from the first node that answers. Once the cluster has a leader, it registers
- * itself, and one of its instances leads.
+ * its settings from the first node that serves stale reads. Once the cluster has a leader, it
+ * registers itself, and one of its instances leads.
  *
  *     cc service.c -o service $(pkg-config --cflags --libs libraftkv libsystemd)
  *     ./service web-1 192.0.2.21:8080

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <pthread.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "library/keeper.h"
@@ -130,12 +131,20 @@ static void on_turned(struct loop *loop) {
         loop_wake(&client->loop, 0);
 }
 
+static int turn(struct raftkv_client *client, int milliseconds) {
+    int r = loop_turn(&client->loop, milliseconds);
+
+    if (!client->freed)
+        return r;
+    raftkv_client_free(client);
+    return -ECANCELED;
+}
+
 /* ---- lifetime ---- */
 
 int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) {
     static const struct inner_clients inner = {client_new_for_renewals, raftkv_client_descriptor,
-                                               raftkv_client_process, raftkv_client_wait,
-                                               raftkv_client_free};
+                                               turn, raftkv_client_free};
     struct raftkv_client *client = xcalloc(1, sizeof *client);
     int r = endpoints_init(client, endpoints);
 
@@ -298,15 +307,21 @@ int raftkv_client_descriptor(const struct raftkv_client *client) {
 }
 
 int raftkv_client_wait(struct raftkv_client *client, int milliseconds) {
+    uint64_t until, now;
     int r;
 
     if (client->loop.turning)
         return -EDEADLK;
-    r = loop_turn(&client->loop, milliseconds);
-    if (!client->freed)
-        return r;
-    raftkv_client_free(client);
-    return -ECANCELED;
+    if (LIST_EMPTY(&client->sessions))
+        return turn(client, milliseconds);
+    /* A timer that is overdue shows for how long the program has been busy. */
+    until = catch_up_until(client->loop.due);
+    if (milliseconds > 0)
+        until = MIN(until, loop_now() + (uint64_t)milliseconds);
+    r = turn(client, milliseconds);
+    while (r == 0 && (now = loop_now()) < until && sessions_await_renewal(client, now))
+        r = turn(client, (int)(until - now));
+    return r;
 }
 
 int raftkv_client_process(struct raftkv_client *client) {

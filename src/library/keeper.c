@@ -202,7 +202,7 @@ static void *run(void *data) {
 
         poll(entries, 2, -1);
         eventfd_read(keeper->wakes_thread, &(eventfd_t){0});
-        keeper->client->inner->process(keeper->client);
+        keeper->client->inner->turn(keeper->client, 0);
     }
     return NULL;
 }

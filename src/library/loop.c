@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <sys/epoll.h>
+#include <sys/param.h>
 #include <sys/timerfd.h>
 #include <time.h>
 #include <unistd.h>
@@ -28,7 +29,7 @@ int loop_init(struct loop *loop) {
     struct epoll_event event = {.events = EPOLLIN}; /* data.ptr is NULL for the timer */
     int error;
 
-    loop->wake = loop->armed = LOOP_NEVER;
+    loop->wake = loop->armed = loop->due = LOOP_NEVER;
     loop->turning = false;
     loop->next_turn = TURN_WAITS;
     loop->expected = 0;
@@ -96,12 +97,20 @@ static void arm(struct loop *loop) {
     loop->armed = loop->wake;
 }
 
+static void note_due(struct loop *loop) {
+    const uint64_t now = loop_now();
+
+    loop->due = MIN(loop->due, MAX(loop->wake, now));
+}
+
 void loop_wake(struct loop *loop, uint64_t when) {
     if (when >= loop->wake)
         return;
     loop->wake = when;
-    if (!loop->turning)
-        arm(loop);
+    if (loop->turning)
+        return;
+    note_due(loop);
+    arm(loop);
 }
 
 bool loop_is_due(struct loop *loop, uint64_t when, uint64_t now) {
@@ -167,6 +176,8 @@ int loop_turn(struct loop *loop, int milliseconds) {
     }
     loop->turned(loop);
     loop->turning = false;
+    loop->due = LOOP_NEVER;
+    note_due(loop);
     /* A timer that has fired stays readable until it is set again. */
     if (loop->wake != loop->armed || timer)
         arm(loop);

@@ -28,6 +28,7 @@ struct loop {
     int timer;
     uint64_t wake;     /* when to call woken(), on the clock of loop_now() */
     uint64_t armed;    /* the time to which the timer is set */
+    uint64_t due;      /* when the timer expires, or expired, for the next turn */
     bool turning;      /* loop_turn() is running, and will set the timer when it ends */
     unsigned expected; /* how many iterations in a row have used expect(), not epoll_wait() */
     enum loop_turn_start next_turn;

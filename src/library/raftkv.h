@@ -176,12 +176,13 @@ void raftkv_client_set_follow_members(struct raftkv_client *client, int follow);
 /*
  * Returns a file descriptor for the caller's event loop. The descriptor stays the same for the life
  * of the client. It becomes readable (POLLIN) on input and on timeouts. Then call
- * raftkv_client_process(), which does pending work without blocking and runs callbacks. Do not read
- * from the descriptor or close it.
+ * raftkv_client_process(), which does pending work and runs callbacks. Do not read from the
+ * descriptor or close it.
  */
 int raftkv_client_descriptor(const struct raftkv_client *client);
-/* Does the client's pending work without blocking, and runs callbacks. Returns 0 or a negative
- * errno, which is -EDEADLK if it is called from a callback of this client. */
+/* Does the client's pending work, and runs callbacks. It blocks only if the program has been too
+ * busy to renew a session in time, and then for at most 250 ms. Returns 0 or a negative errno,
+ * which is -EDEADLK if it is called from a callback of this client. */
 int raftkv_client_process(struct raftkv_client *client);
 /* For programs without an event loop: waits for pending work, at most `milliseconds` (-1: no
  * limit), and does it. Returns as raftkv_client_process() does. */

@@ -223,7 +223,15 @@ static uint64_t patience(const struct raftkv_session *session) {
     return session->ttl_ms / 6;
 }
 
+static uint64_t due_at(const struct raftkv_session *session) {
+    return session->confirmed_at + renewal_interval(session);
+}
+
+/* The spare client stays while the client's own connection is late. None is opened for a lease that
+ * the keeper has renewed while the program was busy. */
 static uint64_t late_at(const struct raftkv_session *session) {
+    if (!session->client->spare.client)
+        return due_at(session) + patience(session);
     return session->own_confirmed_at + renewal_interval(session) + patience(session);
 }
 
@@ -444,8 +452,7 @@ static void renew_through_spare(struct raftkv_session *session, uint64_t now) {
         spare_need(client, session->ttl_ms);
         check_at(session, now + RENEW_AGAIN_MS);
     }
-    if (!client->spare.client ||
-        !is_due(session, session->confirmed_at + renewal_interval(session), now))
+    if (!client->spare.client || !is_due(session, due_at(session), now))
         return;
     session->spare_started = session->spare_started ?: now;
     if (!session->spare_call && is_due(session, session->spare_at, now))
@@ -524,6 +531,18 @@ bool sessions_any_late(const struct raftkv_client *client, uint64_t now) {
             return true;
     }
     return false;
+}
+
+bool sessions_await_renewal(const struct raftkv_client *client, uint64_t now) {
+    const struct raftkv_session *session;
+    bool is_any_due = false;
+
+    LIST_FOREACH (session, &client->sessions, entry) {
+        if (session->state == RAFTKV_SESSION_UNSURE)
+            return false;
+        is_any_due |= has_lease(session) && now >= due_at(session);
+    }
+    return is_any_due;
 }
 
 void sessions_leave_spare(struct raftkv_client *client) {

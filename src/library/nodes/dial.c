@@ -46,6 +46,8 @@ static int start_connecting(struct dial *dial, const union socket_address *addre
     if (fd < 0)
         return -errno;
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    if (dial->segment_size > 0)
+        setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &dial->segment_size, sizeof(int));
     if (connect(fd, &address->any, sizeof *address) < 0 && errno != EINPROGRESS)
         return -errno;
     return loop_add(dial->loop, &dial->source, EPOLLOUT);

@@ -21,8 +21,9 @@ struct dial {
     /* Set by the owner: after its timeout, the dial goes on for a while, in case the line is slow.
      * done() gets -ETIMEDOUT then, and is called again with the final result. */
     bool is_patient;
-    bool is_overdue; /* it is going on after its timeout */
-    int error;       /* a negative errno that is still to be reported, or 0 */
+    int segment_size; /* set by the owner: the limit for both directions (TCP_MAXSEG); 0: none */
+    bool is_overdue;  /* it is going on after its timeout */
+    int error;        /* a negative errno that is still to be reported, or 0 */
 };
 
 /* Starts to connect. done() is called later, never from within this function. */

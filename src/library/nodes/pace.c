@@ -38,8 +38,8 @@ enum { FIRST_DIAL_MS = 250, FURTHER_DIAL_MS = 100 };
  * silent again, and so will the others. */
 enum { AFTER_RECOVERY_MS = 8000 };
 
-/* The head start of the other members over one that has fallen silent. A new connection to that one
- * could pass its test first and then fail again, as on a path that drops large packets. */
+/* The head start of the other members over one that has fallen silent. Its old connection is being
+ * tested again, and a new one would mostly add to the load of a slow node or line. */
 enum { HEAD_START_MS = 1000 };
 
 struct unanswered {

@@ -18,6 +18,10 @@ enum {
     REFRESH_MS = 1000,
     OLDEST_KEPT = ATTEMPTS_MAX - 1,
     NEWEST_KEPT = 4,
+    /* A node also falls silent if the path to it drops large packets. A trial has only small ones,
+     * so it would choose such paths again and again. Segments of this size fit through tunnels, and
+     * within the smallest MTU that IPv6 allows. */
+    SAFE_SEGMENT_SIZE = 1024,
 };
 
 /* ---- who needs a node ---- */
@@ -120,12 +124,15 @@ static struct connection *find_kept(const struct candidate *candidate, uint64_t 
 }
 
 static void start_dial(struct candidate *candidate) {
+    struct raftkv_client *client = candidate->endpoint->client;
+
     for (struct dial *dial = candidate->dials; dial < candidate->dials + DIALS_MAX; dial++) {
         if (dial->done)
             continue;
         dial->data = candidate;
         dial->is_patient = dial == candidate->dials;
-        dial_address(dial, &candidate->endpoint->client->loop, &candidate->address, on_dialled);
+        dial->segment_size = client->seeks_leader ? SAFE_SEGMENT_SIZE : 0;
+        dial_address(dial, &client->loop, &candidate->address, on_dialled);
         return;
     }
 }

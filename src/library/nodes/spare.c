@@ -22,7 +22,7 @@ static void on_ready(struct source *source, uint32_t events) {
     (void)events;
     struct raftkv_client *spare = container_of(source, struct spare, source)->client;
 
-    spare->inner->process(spare);
+    spare->inner->turn(spare, 0);
 }
 
 /* Does nothing if no file descriptor is available. */
@@ -80,15 +80,18 @@ bool spare_is_due(struct raftkv_client *client) {
     return client->spare.client || sessions_any_late(client, now);
 }
 
+uint64_t catch_up_until(uint64_t busy_since) {
+    const uint64_t now = loop_now();
+
+    return now + MIN((now - MIN(busy_since, now)) / 4, WAIT_MAX_MS);
+}
+
 void spare_run(struct raftkv_client *client, uint64_t callback_started) {
     struct raftkv_client *spare = client->spare.client;
-    uint64_t now = loop_now(), until = now + MIN((now - callback_started) / 4, WAIT_MAX_MS);
+    const uint64_t until = catch_up_until(callback_started);
 
-    /* Connecting and logging in take several round trips. If the spare client made only one of them
-     * after each slow callback, the lease would expire first. So run it for a fraction of the time
-     * that the callback took. */
-    while (spare && spare->calls > 0 && spare->inner->wait(spare, (int)(until - now)) == 0 &&
-           (now = loop_now()) < until)
+    while (spare && spare->calls > 0 && spare->inner->turn(spare, loop_timeout(until)) == 0 &&
+           loop_now() < until)
         continue;
 }
 

@@ -5,26 +5,33 @@
 #include <netinet/in.h>
 #include <linux/tcp.h>
 #include <poll.h>
+#include <pthread.h>
+#include <stdio.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/timerfd.h>
+#include <sysexits.h>
 
 #include "base/check.h"
 #include "network.h"
+#include "thread.h"
 
 enum { FIRST_FD = 100000, FILES_MAX = 256, SEND_BUFFER_SIZE = 64 * 1024, WAITS_AT_ONCE_MAX = 5000 };
 
 struct file {
-    enum { FILE_FREE, FILE_EPOLL, FILE_TIMER, FILE_SOCKET } kind;
+    enum { FILE_FREE, FILE_EPOLL, FILE_TIMER, FILE_EVENT, FILE_SOCKET } kind;
     struct tcp *tcp;
-    uint64_t expires_at;
-    struct file *set; /* the epoll set that it is in, or NULL */
+    size_t segment_size; /* TCP_MAXSEG, or 0 */
+    uint64_t expires_at; /* of a timer; an eventfd "expires" when it is written */
+    struct file *set;    /* the epoll set that it is in, or NULL */
     struct epoll_event event;
 };
 
 static struct file files[FILES_MAX], *files_end = files;
+static void (*check_exit)(void);
 
 int fake_clock_gettime(clockid_t clock, struct timespec *ret) __asm__("__wrap_clock_gettime");
 ssize_t fake_getrandom(uint8_t *ret, size_t size, unsigned flags) __asm__("__wrap_getrandom");
@@ -33,6 +40,13 @@ int real_close(int fd) __asm__("__real_close");
 int fake_timerfd_create(int clock, int flags) __asm__("__wrap_timerfd_create");
 int fake_timerfd_settime(int fd, int flags, const struct itimerspec *time,
                          struct itimerspec *ret) __asm__("__wrap_timerfd_settime");
+int fake_eventfd(unsigned count, int flags) __asm__("__wrap_eventfd");
+int fake_eventfd_read(int fd, const eventfd_t *ret) __asm__("__wrap_eventfd_read");
+int fake_eventfd_write(int fd, eventfd_t count) __asm__("__wrap_eventfd_write");
+int fake_pthread_join(pthread_t thread, void **ret) __asm__("__wrap_pthread_join");
+int real_pthread_join(pthread_t thread, void **ret) __asm__("__real_pthread_join");
+_Noreturn void fake_exit(int status) __asm__("__wrap__exit");
+_Noreturn void real_exit(int status) __asm__("__real__exit");
 int fake_epoll_create1(int flags) __asm__("__wrap_epoll_create1");
 int fake_epoll_ctl(int set, int operation, int fd,
                    const struct epoll_event *event) __asm__("__wrap_epoll_ctl");
@@ -140,6 +154,23 @@ int fake_timerfd_settime(int fd, int flags, const struct itimerspec *time, struc
     return 0;
 }
 
+int fake_eventfd(unsigned count, int flags) {
+    check(count == 0 && (flags & EFD_NONBLOCK));
+    return open_file((struct file){.kind = FILE_EVENT, .expires_at = NEVER});
+}
+
+int fake_eventfd_read(int fd, const eventfd_t *ret) {
+    (void)ret;
+    file_of(fd)->expires_at = NEVER;
+    return 0;
+}
+
+int fake_eventfd_write(int fd, eventfd_t count) {
+    check(count > 0);
+    file_of(fd)->expires_at = world.now;
+    return 0;
+}
+
 int fake_epoll_create1(int flags) {
     (void)flags;
     return open_file((struct file){.kind = FILE_EPOLL});
@@ -173,7 +204,7 @@ static uint32_t socket_events(const struct tcp *tcp) {
 static uint32_t ready_events(const struct file *file, uint32_t wanted) {
     if (file->kind == FILE_SOCKET)
         return socket_events(file->tcp) & (wanted | EPOLLERR);
-    if (file->kind == FILE_TIMER)
+    if (file->kind == FILE_TIMER || file->kind == FILE_EVENT)
         return file->expires_at <= world.now ? EPOLLIN : 0;
     for (const struct file *member = files; member < files_end; member++)
         if (member->set == file && ready_events(member, member->event.events))
@@ -188,6 +219,21 @@ static uint64_t next_timer(uint64_t until) {
     return until;
 }
 
+static bool is_ready(struct pollfd *entry) {
+    entry->revents = (short)ready_events(file_of(entry->fd), (uint32_t)entry->events);
+    return entry->revents != 0;
+}
+
+/* Runs the thread or the next event. Returns false once nothing is left to do up to `until`. */
+static bool step(uint64_t until) {
+    return thread_run(is_ready) || world_step(next_timer(until)) || world.now < until;
+}
+
+void kernel_run_until(uint64_t until) {
+    while (step(until))
+        continue;
+}
+
 bool kernel_wait(int fd, uint64_t until) {
     static uint64_t last_time;
     static unsigned waits;
@@ -195,10 +241,9 @@ bool kernel_wait(int fd, uint64_t until) {
     waits = last_time == world.now ? waits + 1 : 0;
     last_time = world.now;
     must(waits < WAITS_AT_ONCE_MAX, "the library spins");
-    while (!ready_events(file_of(fd), EPOLLIN))
-        if (!world_step(next_timer(until)) && world.now >= until)
-            return ready_events(file_of(fd), EPOLLIN);
-    return true;
+    while (!ready_events(file_of(fd), EPOLLIN) && step(until))
+        continue;
+    return ready_events(file_of(fd), EPOLLIN);
 }
 
 /* Of several ready descriptors, reports a random one. */
@@ -218,14 +263,38 @@ int fake_epoll_wait(int set, struct epoll_event *ret, int count, int timeout) {
 }
 
 int fake_poll(struct pollfd *entry, nfds_t count, int timeout) {
+    if (timeout < 0) {
+        thread_wait(entry, count);
+        return 1;
+    }
     check(count == 1 && timeout == 0);
-    entry->revents = (short)ready_events(file_of(entry->fd), (uint32_t)entry->events);
-    return entry->revents != 0;
+    return entry->fd >= FIRST_FD && is_ready(entry); /* this keeps messages off stderr */
 }
 
 int fake_checked_poll(struct pollfd *entry, nfds_t count, int timeout, size_t space) {
     (void)space;
     return fake_poll(entry, count, timeout);
+}
+
+/* ---- the end of the thread, and of the process ---- */
+
+int fake_pthread_join(pthread_t thread, void **ret) {
+    while (!thread_has_ended())
+        must(thread_run(is_ready), "the library's thread does not end");
+    return real_pthread_join(thread, ret);
+}
+
+void kernel_on_failed_exit(void (*check)(void)) {
+    check_exit = check;
+}
+
+void fake_exit(int status) {
+    if (status != EX_TEMPFAIL)
+        real_exit(status);
+    must(check_exit, "the library ends a program that has a callback");
+    check_exit();
+    fflush(stdout);
+    real_exit(EXIT_SUCCESS);
 }
 
 /* ---- sockets ---- */
@@ -240,7 +309,7 @@ int fake_connect(int fd, const struct sockaddr_in *address, socklen_t size) {
     unsigned member = ntohs(address->sin_port) - FIRST_PORT;
 
     check(size >= sizeof *address && member < MEMBERS);
-    file_of(fd)->tcp = tcp_connect(member);
+    file_of(fd)->tcp = tcp_connect(member, file_of(fd)->segment_size);
     return fail_with(EINPROGRESS);
 }
 
@@ -248,6 +317,8 @@ int fake_setsockopt(int fd, int level, int name, const int *value, socklen_t siz
     (void)size;
     if (level == IPPROTO_TCP && name == TCP_USER_TIMEOUT)
         tcp_set_timeout(file_of(fd)->tcp, (uint32_t)*value);
+    if (level == IPPROTO_TCP && name == TCP_MAXSEG)
+        file_of(fd)->segment_size = (size_t)*value;
     return 0;
 }
 

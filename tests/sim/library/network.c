@@ -96,7 +96,7 @@ static bool is_window_full(const struct flow *flow) {
 }
 
 static size_t next_size(const struct flow *flow) {
-    return MIN(flow->bytes.size - flow->sent, (size_t)PACKET_SIZE);
+    return MIN(flow->bytes.size - flow->sent, flow->tcp->segment_size);
 }
 
 /* A lost packet holds up those after it, so the flow just waits for its retransmission. */
@@ -172,12 +172,13 @@ static void send_syn(void *data) {
     world_at(world.now + flow->backoff, send_syn, tcp);
 }
 
-struct tcp *tcp_connect(unsigned member) {
+struct tcp *tcp_connect(unsigned member, size_t segment_size) {
     static unsigned count;
     struct tcp *tcp = xcalloc(1, sizeof *tcp);
 
     tcp->number = ++count;
     tcp->member = member;
+    tcp->segment_size = segment_size ?: PACKET_SIZE;
     tcp->flows[TO_NODE] = (struct flow){.tcp = tcp, .direction = TO_NODE};
     tcp->flows[TO_CLIENT] = (struct flow){.tcp = tcp, .direction = TO_CLIENT};
     trace("connection %u dials member %u", tcp->number, member);

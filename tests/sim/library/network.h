@@ -39,6 +39,7 @@ struct flow {
 
 struct tcp {
     unsigned number, member;
+    size_t segment_size;
     struct flow flows[2];
     bool is_established;
     bool is_closed;       /* by the client */
@@ -58,7 +59,8 @@ struct network {
 
 extern struct network network;
 
-struct tcp *tcp_connect(unsigned member);
+/* `segment_size` is 0 for the path's usual one. */
+struct tcp *tcp_connect(unsigned member, size_t segment_size);
 void tcp_write(struct flow *flow, const void *data, size_t size);
 /* Closes the connection on the node's side. Data that it has not sent is lost. */
 void tcp_hang_up(struct tcp *tcp);

@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/list.h"
-#include "base/starts_with.h"
 #include "handshake.h"
 #include "proto/bytes.h"
 #include "proto/receipts.h"
@@ -85,7 +84,13 @@ static bool matches(const Raftkv__V1__WatchRequest *watch, const struct change *
         if (bytes_compare((struct bytes){watch->keys[i].data, watch->keys[i].len},
                           text_bytes(change->key)) == 0)
             return true;
-    return watch->n_ranges > 0 && starts_with(change->key, WATCHED_PREFIX);
+    for (size_t i = 0; i < watch->n_ranges; i++) {
+        const ProtobufCBinaryData prefix = watch->ranges[i]->prefix;
+
+        if (strncmp(change->key, (const char *)prefix.data, prefix.len) == 0)
+            return true;
+    }
+    return false;
 }
 
 /* Sends one change in each response, so that a failure can split a revision. */

@@ -7,7 +7,9 @@
 
 enum {
     MBIT = 125000,
-    PROMPT_MAX = 300, /* the round trip up to which libraftkv(3) states the time of a failover */
+    PROMPT_MAX = 300,  /* the round trip up to which libraftkv(3) states the time of a failover */
+    NEAR_MAX = 20,     /* the longest round trip within one site */
+    USABLE_MAX = 1700, /* that of the worst line in guide/planning.md#two-sites */
     DEFAULT_TTL = 10 * SECOND,
     /* A lock outlasts one fault at a time. The next may come when the client has got over it. */
     CALM_MIN = 12 * SECOND,
@@ -111,6 +113,15 @@ static void change_one_member(void *data) {
     world_at(world.now + between(CALM_MIN, 2 * CALM_MIN), change_one_member, data);
 }
 
+/* Makes the first member slow at once, or prompt again. */
+static void change_first_member(void *data) {
+    if (world.now >= FAULTS_END)
+        return;
+    set_fault(0, members[0].fault == HEALTHY ? JUMPS_TO_SLOW : HEALTHY);
+    members[0].path.quality.round_trip = MIN(members[0].path.quality.round_trip, USABLE_MAX);
+    world_at(world.now + between(CALM_MIN, 4 * CALM_MIN), change_first_member, data);
+}
+
 static void end_election(void *data) {
     (void)data;
     cluster.elects = false;
@@ -186,6 +197,35 @@ static void fill_line(void *data) {
     excuse_all_members();
 }
 
+static void toggle_gap(void *data) {
+    (void)data;
+    shared.quality.is_cut = !shared.quality.is_cut;
+    trace("FAULT: a gap %s", shared.quality.is_cut ? "starts" : "ends");
+}
+
+static void freeze_member_in_use(void *data) {
+    (void)data;
+    set_fault(member_in_use(), FREEZE);
+}
+
+/* After the gaps, the client may have several connections that it has tested. */
+static void start_gaps(void *data) {
+    const uint32_t gap = between(2 * SECOND, 4 * SECOND);
+    const uint64_t second_gap = world.now + gap + between(2 * SECOND, 4 * SECOND);
+
+    for (unsigned i = 0; i < cluster.size; i++)
+        set_fault(i, HEALTHY);
+    excuse_all_members();
+    plan.gaps_end = second_gap + gap + between(3 * SECOND, 5 * SECOND);
+    toggle_gap(NULL);
+    world_at(world.now + gap, toggle_gap, NULL);
+    world_at(second_gap, toggle_gap, NULL);
+    world_at(second_gap + gap, toggle_gap, NULL);
+    world_at(plan.gaps_end, freeze_member_in_use, NULL);
+    if (world.now + MINUTE <= FAULTS_END)
+        world_at(world.now + MINUTE / 2, start_gaps, data);
+}
+
 static void heal(void *data) {
     (void)data;
     shared.quality = (struct quality){.round_trip = members[0].round_trip};
@@ -196,7 +236,7 @@ static void heal(void *data) {
 /* ---- the plan ---- */
 
 static void choose_cluster(void) {
-    uint32_t farthest = chance(50) ? PROMPT_MAX : 20;
+    uint32_t farthest = chance(50) ? PROMPT_MAX : NEAR_MAX;
 
     cluster.size = chance(60) ? 3 : MEMBERS;
     uses_tls = chance(50);
@@ -209,10 +249,19 @@ static void choose_cluster(void) {
 static void choose_program(void) {
     plan.ttl = DEFAULT_TTL;
     plan.only_locks = plan.story != STORY_TRANSFERS && plan.story != STORY_BACKLOG && chance(40);
+    plan.blocks = plan.story != STORY_TRANSFERS && plan.story != STORY_BACKLOG && chance(30);
     plan.logs_in = chance(25);
     plan.has_own_loop = chance(50);
     plan.interval = chance(50) ? SECOND : 5 * SECOND;
     plan.large_size = 8000;
+}
+
+/* Each round trip of a failover could take such a program one pause. */
+static void choose_polling(void) {
+    plan.polls_every = between(plan.ttl / 20, plan.ttl / 8);
+    plan.only_locks = plan.pauses = false;
+    for (unsigned i = 0; i < cluster.size; i++)
+        members[i].round_trip = members[i].path.quality.round_trip = between(1, NEAR_MAX);
 }
 
 void plan_start(unsigned (*in_use)(void)) {
@@ -224,7 +273,9 @@ void plan_start(unsigned (*in_use)(void)) {
     plan.handshakes_per_minute = 8 * cluster.size;
     switch (plan.story) {
     case STORY_FAILURES:
-        plan.pauses = !plan.only_locks && chance(50);
+        plan.pauses = !plan.only_locks && !plan.blocks && chance(50);
+        if (!plan.blocks && chance(30))
+            choose_polling();
         plan.ttl = plan.pauses ? 30 * SECOND : DEFAULT_TTL;
         /* A pause can make the library repeat its leader check. */
         plan.read_time = (plan.logs_in ? 4 : 3) * SECOND + (plan.pauses ? 2 * SECOND : 0);
@@ -253,12 +304,34 @@ void plan_start(unsigned (*in_use)(void)) {
         for (unsigned i = 1; i < cluster.size; i++)
             cluster.nodes[i].refuses_passwords = !uses_tls;
         break;
+    case STORY_ONE_PATH:
+        for (unsigned i = 1; i < cluster.size; i++)
+            set_fault(i, DROPS_LARGE_PACKETS);
+        plan.read_time = 10 * SECOND;
+        world_at(FAULTS_START, change_first_member, NULL);
+        break;
+    case STORY_GAPS:
+        share_line((struct quality){.round_trip = between(1, NEAR_MAX)});
+        plan.keeps_lock = plan.only_locks = plan.blocks = false;
+        plan.interval = SECOND;
+        plan.read_time = 3 * SECOND;
+        plan.handshakes_per_minute = 20 * cluster.size;
+        world_at(FAULTS_START, start_gaps, NULL);
+        break;
     default:
         plan.keeps_lock = false;
         plan.handshakes_per_minute = 20 * cluster.size;
+        if (!plan.blocks && chance(20))
+            choose_polling();
         world_at(FAULTS_START, storm, NULL);
     }
+    if (plan.blocks) /* the thread has its own client, and the program's may reconnect after a job
+                      */
+        plan.handshakes_per_minute = 3 * MAX(plan.handshakes_per_minute, cluster.size);
     world_at(FAULTS_END, heal, NULL);
-    trace("story %d: %u members, TTL %u, TLS %d, password %d, only a lock %d, pauses %d",
-          plan.story, cluster.size, plan.ttl, uses_tls, plan.logs_in, plan.only_locks, plan.pauses);
+    trace(
+        "story %d: %u members, TTL %u, TLS %d, password %d, only a lock %d, pauses %d, blocks %d, "
+        "polls every %u ms",
+        plan.story, cluster.size, plan.ttl, uses_tls, plan.logs_in, plan.only_locks, plan.pauses,
+        plan.blocks, plan.polls_every);
 }

@@ -5,8 +5,15 @@
 
 #include "world.h"
 
-/* The faults start after the program has settled, and all end at FAULTS_END. */
-enum { FAULTS_START = WORLD_START + 20 * SECOND, FAULTS_END = FAULTS_START + 2 * MINUTE };
+enum {
+    /* The faults start after the program has settled, and all end at FAULTS_END. */
+    FAULTS_START = WORLD_START + 20 * SECOND,
+    FAULTS_END = FAULTS_START + 2 * MINUTE,
+    /* From then on everything must work, except that a lost lock takes another TTL. */
+    RECOVERED_AT = FAULTS_END + 20 * SECOND,
+    /* By then, the client must have closed all connections but one. */
+    RUN_END = FAULTS_END + 2 * MINUTE,
+};
 
 enum story {
     STORY_FAILURES,    /* members fail abruptly, but one always works */
@@ -16,6 +23,8 @@ enum story {
     STORY_FULL_LINE, /* the client's line grows too slow for its renewals to be in time */
     STORY_TRANSFERS, /* large values hold up the connection for longer than the TTL */
     STORY_BACKLOG,   /* so do events that the program handles slowly */
+    STORY_ONE_PATH,  /* only one member's path carries large packets, and it is slow at times */
+    STORY_GAPS,      /* the client's line has two gaps, and then its member freezes */
     STORY_STORM,     /* any faults, at any time */
     STORIES,
 };
@@ -24,13 +33,18 @@ struct plan {
     enum story story;
     uint32_t ttl;
     bool only_locks; /* the program does what "raftkvctl lock" does */
+    bool blocks;     /* its lock has no callback; see worker.h */
     bool logs_in;
+    /* It only holds the lock, and calls raftkv_client_process() once after each pause of this
+     * length. 0: it waits for the library's events. */
+    uint32_t polls_every;
     bool pauses;        /* the program is busy for seconds, outside the library */
     bool has_own_loop;  /* it polls the client's descriptor */
     uint32_t interval;  /* the longest time between its requests */
     size_t large_size;  /* the size of its large values */
     bool keeps_lock;    /* the lock must stay held */
     uint32_t read_time; /* the longest time that a read may take; 0: the request's timeout */
+    uint64_t gaps_end;  /* reads that start earlier may take longer */
     unsigned handshakes_per_minute;
 };
 

@@ -9,14 +9,12 @@
 #include "nodes.h"
 #include "plan.h"
 #include "store.h"
+#include "worker.h"
 
 enum {
     TIMEOUT = MINUTE,
-    /* After the faults, everything must work within this time, and the TTL of a lost lock. */
-    RECOVERY = 20 * SECOND,
-    /* By then, the client must have closed all connections but one. */
-    RUN_END = FAULTS_END + 2 * MINUTE,
     HANDSHAKES_MAX = 1024,
+    UPLOAD_TIME = 2 * SECOND, /* for how long a node's receipt for a large write excuses it */
     BACKLOG_EVENTS = 150,
     BACKLOG_CALLBACK = 100,
 };
@@ -35,10 +33,12 @@ static struct program {
     struct raftkv_lock *lock;
     int told; /* the state that the lock's callback has last reported */
     bool has_held;
+    uint64_t doubted_at; /* when it reported a doubt that still lasts, or NEVER */
 
     struct request requests[WRITES_MAX];
     uint32_t requests_count;
     bool has_large_request;
+    uint64_t large_write_at; /* when the last one started */
     uint64_t request_at, pause_at;
     uint64_t busy; /* the total time that the program has spent on its own work */
 
@@ -54,13 +54,9 @@ static struct program {
     unsigned handshakes_count;
 } program;
 
-static uint64_t recovered_at(void) {
-    return FAULTS_END + RECOVERY;
-}
-
 static void work_for(uint32_t duration) {
     program.busy += duration;
-    world_run_until(world.now + duration);
+    kernel_run_until(world.now + duration);
 }
 
 /* ---- the member in use ---- */
@@ -79,7 +75,8 @@ static void follow_home(void) {
         program.home_failed_at = world.now;
     if (member == program.home)
         return;
-    if (plan_has_failed(program.home) || !program.has_held) {
+    /* If the confirmation of a leader times out during a pause, the search for a node goes on. */
+    if (plan_has_failed(program.home) || !program.has_held || plan.polls_every) {
         trace("the client moves to member %u", member);
         program.home = member;
     } else if (program.left_home_at == 0) {
@@ -106,6 +103,7 @@ static void on_lock(void *data, struct raftkv_lock *lock, int state) {
     (void)lock;
     trace("the lock has the state %d", state);
     program.told = state;
+    program.doubted_at = state == RAFTKV_LOCK_UNSURE ? world.now : NEVER;
     program.has_held |= state == RAFTKV_LOCK_HELD;
 }
 
@@ -117,6 +115,7 @@ static void take_lock(void) {
         session_set_eager(program.session);
     program.lock = raftkv_lock_new(program.session, LOCK_NAME, raftkv_text(""), on_lock, NULL);
     program.told = RAFTKV_LOCK_WAITS;
+    program.doubted_at = NEVER;
 }
 
 static void on_expiry(uint64_t lease) {
@@ -137,7 +136,7 @@ static bool may_work(void) {
 static void check_lock(void *data) {
     if (plan.keeps_lock && world.now >= FAULTS_START)
         must(may_work(), "the lock is lost although the cluster could have renewed it");
-    if (world.now >= recovered_at() + plan.ttl)
+    if (world.now >= RECOVERED_AT + plan.ttl)
         must(may_work(), "the lock is not held long after the faults");
     world_at(world.now + 50, check_lock, data);
 }
@@ -152,19 +151,21 @@ static void check_failure(const struct request *request, const struct raftkv_fai
     must(request->started <= program.home_failed_at || has_lost_session,
          "a request fails although member %u would have served it: %s", program.home,
          failure->message);
-    must(request->started < recovered_at(), "a request fails long after the faults: %s",
+    must(request->started < RECOVERED_AT, "a request fails long after the faults: %s",
          failure->message);
-    must(!plan.read_time || (request->writes && !request->in_session),
+    must(!plan.read_time || has_lost_session || (request->writes && !request->in_session),
          "a request that may be repeated fails: %s", failure->message);
 }
 
 static void check_duration(const struct request *request) {
     uint64_t busy = program.busy - request->busy_before;
     uint64_t taken = world.now - request->started - busy;
+    bool has_met_upload = program.large_write_at + UPLOAD_TIME > request->started;
 
-    if (plan.read_time && !request->writes)
-        must(taken <= plan.read_time, "a read takes %" PRIu64 " ms, which is too long", taken);
-    must(world.now <= MAX(request->started + 3 * SECOND, recovered_at()) + busy,
+    if (plan.read_time && !request->writes && request->started >= plan.gaps_end)
+        must(taken <= plan.read_time + (has_met_upload ? UPLOAD_TIME : 0),
+             "a read takes %" PRIu64 " ms, which is too long", taken);
+    must(world.now <= MAX(request->started + 3 * SECOND, RECOVERED_AT) + busy,
          "a request takes %" PRIu64 " ms after the faults", taken);
 }
 
@@ -202,6 +203,8 @@ static void start_request(void) {
                         !program.has_large_request && chance(15);
     request->in_session = request->writes && chance(50);
     program.has_large_request |= request->is_large;
+    if (request->is_large && request->writes)
+        program.large_write_at = world.now;
     if (request->writes)
         message = make_put(number, request->is_large ? plan.large_size : sizeof number);
     else
@@ -273,7 +276,7 @@ static void write_watched(void *data) {
         program.backlog_end = store.changes_count;
     if (world.now < FAULTS_END)
         last_during_faults = store.revision;
-    else if (world.now >= recovered_at())
+    else if (world.now >= RECOVERED_AT)
         check_watch(&last_during_faults);
     if (world.now < RUN_END - 20 * SECOND)
         world_at(world.now + between(1, plan.interval), write_watched, data);
@@ -294,13 +297,37 @@ static void create_client(void) {
         raftkv_client_set_user(program.client, "user", "password");
 }
 
+/* Only a program that has been busy may be held up. */
+static int process(void) {
+    const uint64_t started = world.now;
+    int r = raftkv_client_process(program.client);
+
+    must(world.now == started || program.busy > 0, "the library holds up a prompt program");
+    must(world.now <= MAX(started, program.doubted_at) || plan.story == STORY_BACKLOG,
+         "the library holds up a program whose lock is in doubt");
+    return r;
+}
+
+static int wait_until(uint64_t until) {
+    const uint64_t started = world.now;
+    int r = raftkv_client_wait(program.client, loop_timeout(until));
+
+    must(world.now <= until || until <= started || plan.story == STORY_BACKLOG,
+         "the library waits beyond the program's limit");
+    return r;
+}
+
 static void run_library(uint64_t until) {
     int r = 0;
 
-    if (!plan.has_own_loop)
-        r = raftkv_client_wait(program.client, loop_timeout(until));
-    else if (kernel_wait(raftkv_client_descriptor(program.client), until))
-        r = raftkv_client_process(program.client);
+    if (plan.polls_every && program.has_held) {
+        work_for(plan.polls_every);
+        r = process();
+    } else if (!plan.has_own_loop) {
+        r = wait_until(until);
+    } else if (kernel_wait(raftkv_client_descriptor(program.client), until)) {
+        r = process();
+    }
     must(r == 0, "the client's loop fails");
 }
 
@@ -322,18 +349,17 @@ static void turn(void) {
     start_request();
 }
 
-void program_run(void) {
-    nodes_init();
-    plan_start(member_in_use);
-    cluster.handshake = on_handshake;
+static void run_with_callbacks(void) {
+    const bool has_requests = !plan.only_locks && !plan.polls_every;
+
     store.expires = on_expiry;
-    store.large_size = plan.large_size;
-    program.request_at = plan.only_locks ? NEVER : world.now;
+    program.request_at = has_requests ? world.now : NEVER;
     program.pause_at = plan.pauses ? FAULTS_START : NEVER;
-    create_client();
+    if (plan.polls_every) /* as for a registration; the client frees it */
+        raftkv_session_new(program.client, (uint64_t)2 * plan.ttl, NULL, NULL);
     take_lock();
     check_lock(NULL);
-    if (!plan.only_locks) {
+    if (has_requests) {
         start_watch();
         write_watched(NULL);
     }
@@ -347,6 +373,18 @@ void program_run(void) {
     /* A watch stays at a member that has refused another request. */
     must(kernel_count_sockets() <= (plan.story == STORY_STORM ? cluster.size : 1),
          "the client keeps %u connections", kernel_count_sockets());
+}
+
+void program_run(void) {
+    nodes_init();
+    plan_start(member_in_use);
+    cluster.handshake = on_handshake;
+    store.large_size = plan.large_size;
+    create_client();
+    if (plan.blocks)
+        worker_run(program.client);
+    else
+        run_with_callbacks();
     raftkv_client_free(program.client);
     must(kernel_count_descriptors() == 0, "the freed client leaves descriptors open");
 }

@@ -6,7 +6,7 @@
 #include "proto/bytes.h"
 #include "proto/unpack.h"
 
-enum { LEASES_MAX = 128 };
+enum { LEASES_MAX = 256 };
 
 struct lease {
     uint64_t ttl, expires_at;
@@ -68,6 +68,10 @@ static void unlock(struct lease *lease) {
         record(lease->lock_key, true);
     lease->locked_at = 0;
     store.changed();
+}
+
+void store_break_lock(uint64_t lease) {
+    unlock(&leases[lease]);
 }
 
 static void check_expiry(void *data) {
@@ -150,9 +154,11 @@ static void put(const Raftkv__V1__Request *request, struct buffer *ret) {
 
 static void delete_lock(const Raftkv__V1__Request *request, struct buffer *ret) {
     Raftkv__V1__DeleteResponse body = RAFTKV__V1__DELETE_RESPONSE__INIT;
+    uint64_t *earlier = &leases[request->session].revisions[request->number];
 
-    unlock(&leases[request->session]);
-    body.revision = store.revision;
+    if (!*earlier)
+        unlock(&leases[request->session]);
+    body.revision = *earlier = *earlier ?: store.revision;
     frame_response(ret, request->id, RESPONSE_OF(DELETE, delete_, &body));
 }
 

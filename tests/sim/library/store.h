@@ -33,6 +33,8 @@ extern struct store store;
 void store_execute(const Raftkv__V1__Request *request, struct buffer *ret);
 /* Writes this many keys with WATCHED_PREFIX in one revision, as another client would. */
 void store_write_watched(unsigned count);
+/* Deletes the key of this lease's lock, as an administrator would. */
+void store_break_lock(uint64_t lease);
 
 /* Appends the frame of a response to *ret. */
 void frame_response(struct buffer *ret, uint64_t id, Raftkv__V1__Response *response);

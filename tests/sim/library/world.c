@@ -55,11 +55,6 @@ bool world_step(uint64_t until) {
     return true;
 }
 
-void world_run_until(uint64_t until) {
-    while (world_step(until))
-        continue;
-}
-
 /* SplitMix64. */
 static uint64_t random_bits(void) {
     uint64_t bits = random_state += 0x9e3779b97f4a7c15;

@@ -26,7 +26,6 @@ void world_init(uint64_t seed, bool traces);
 void world_at(uint64_t when, void (*run)(void *data), void *data);
 /* Runs the next event. If there is none up to `until`, advances the clock and returns false. */
 bool world_step(uint64_t until);
-void world_run_until(uint64_t until);
 
 /* Returns a random number from `low` to `high`, inclusive. */
 uint32_t between(uint32_t low, uint32_t high);
