@@ -267,7 +267,7 @@ static void judge(struct request *request, const Raftkv__V1__Response *response)
         record("#%" PRIu64 " = %d%s", request->number, (int)response->error->code,
                response->error->outcome_unknown ? "?" : "");
         remark("%s", response->error->message);
-        rights_check_refusal(&request->asker, response->error,
+        rights_check_refusal(&request->asker, request->writes, response->error,
                              is_stale(request->message) ? 0 : request->floor);
         judge_error(request, response->error);
         if (request->message->session > 0)
@@ -278,7 +278,7 @@ static void judge(struct request *request, const Raftkv__V1__Response *response)
     answer = answers_check(request->message, request->writes, request->page, response, &rest);
     judge_time(request, &answer);
     if (!is_empty_transaction(request->message))
-        rights_check_answer(&request->asker, answer.revision, request->roles);
+        rights_check_answer(&request->asker, request->writes, answer.revision, request->roles);
     if (response->body_case == RAFTKV__V1__RESPONSE__BODY_LIST)
         keep_next_page(request, response->list, rest);
     if (request->message->session > 0)

@@ -19,28 +19,29 @@ static struct {
     /* According to the log: a role exists (closed), and the user's role has its permission
      * (given). */
     bool closed, given;
+    bool inspects; /* according to the log, the user's role has the permission inspect */
     bool has_role; /* according to the log, the user's role exists */
     bool disabled; /* according to the log, roles are not enforced */
     enum step step;
     struct happening happening;
     struct {
         uint64_t revision;
-        bool allowed;
+        bool may_read, may_write;
     } * changes;
     size_t count, capacity;
 } all;
 
 /* ---- what the log says ---- */
 
-static bool allowed_at(uint64_t revision) {
+static bool allowed_at(uint64_t revision, bool writes) {
     size_t i = all.count;
 
     while (i > 0 && all.changes[i - 1].revision > revision)
         i--;
-    return i == 0 || all.changes[i - 1].allowed;
+    return i == 0 || (writes ? all.changes[i - 1].may_write : all.changes[i - 1].may_read);
 }
 
-/* Applies a change of users or roles, and returns whether the user has access afterwards. A step
+/* Applies a change of users or roles, and returns whether the user may write afterwards. A step
  * whose request has timed out may take effect again after later steps. */
 static bool take_change(const Raftkv__V1__Command *command) {
     if (command->body_case == RAFTKV__V1__COMMAND__BODY_SET_ROLE) {
@@ -48,6 +49,7 @@ static bool take_change(const Raftkv__V1__Command *command) {
         if (strcmp(command->set_role->name, "user") == 0) {
             all.has_role = true;
             all.given = command->set_role->n_permissions > 0;
+            all.inspects = command->set_role->inspect;
         }
     } else if (command->body_case == RAFTKV__V1__COMMAND__BODY_EDIT_ACCESS) {
         if (command->edit_access->permission)
@@ -73,7 +75,8 @@ bool rights_apply(uint64_t index, const Raftkv__V1__Command *command) {
         all.capacity = all.capacity ? 2 * all.capacity : 64;
         all.changes = xrealloc(all.changes, all.capacity * sizeof *all.changes);
     }
-    all.changes[all.count].allowed = take_change(command);
+    all.changes[all.count].may_write = take_change(command);
+    all.changes[all.count].may_read = all.changes[all.count].may_write || all.inspects;
     all.changes[all.count++].revision = index;
     return false;
 }
@@ -95,24 +98,26 @@ uint64_t rights_minimum_revision(const struct machine *machine) {
     return view.access_revision;
 }
 
-void rights_check_answer(const struct asker *asker, uint64_t revision, uint64_t minimum) {
+void rights_check_answer(const struct asker *asker, bool writes, uint64_t revision,
+                         uint64_t minimum) {
     must(asker->machine || revision >= minimum,
          "the user was answered from revision %" PRIu64
          " by a node that knew of new roles at %" PRIu64,
          revision, minimum);
-    must(asker->machine || allowed_at(revision),
-         "the user was answered from revision %" PRIu64 ", when he had no right to it", revision);
+    must(asker->machine || allowed_at(revision, writes),
+         "the user was answered from revision %" PRIu64 ", without the permission for it",
+         revision);
 }
 
-void rights_check_refusal(const struct asker *asker, const Raftkv__V1__Error *error,
+void rights_check_refusal(const struct asker *asker, bool writes, const Raftkv__V1__Error *error,
                           uint64_t revision) {
     if (error->code != RAFTKV__V1__ERROR_CODE__ERROR_CODE_PERMISSION_DENIED &&
         error->code != RAFTKV__V1__ERROR_CODE__ERROR_CODE_UNAUTHENTICATED)
         return;
-    while (revision < model_last() && allowed_at(revision))
+    while (revision < model_last() && allowed_at(revision, writes))
         revision++;
-    must(!asker->machine && !allowed_at(revision), "a request was refused that is allowed: %s",
-         error->message);
+    must(!asker->machine && !allowed_at(revision, writes),
+         "a request was refused that is allowed: %s", error->message);
 }
 
 /* ---- the administrator ---- */
@@ -142,7 +147,8 @@ static Raftkv__V1__Request *set_user(char *name, uint32_t account, char *role) {
     return requests_copy(&request);
 }
 
-/* Builds a request that sets a role. With `allowed`, the role may read and write all keys. */
+/* Builds a request that sets a role. With `allowed`, the role may read and write all keys.
+ * Otherwise it sometimes has the permission inspect, and so may only read. */
 static Raftkv__V1__Request *set_role(char *name, bool administer, bool allowed) {
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     Raftkv__V1__SetRoleRequest set = RAFTKV__V1__SET_ROLE_REQUEST__INIT;
@@ -152,6 +158,7 @@ static Raftkv__V1__Request *set_role(char *name, bool administer, bool allowed) 
     raftkv__v1__access_role__init(&role);
     role.name = name;
     role.administer = administer;
+    role.inspect = !administer && !allowed && chance_one_in(3);
     permission.read = permission.write = true;
     role.permissions = &permissions;
     role.n_permissions = allowed;

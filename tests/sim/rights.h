@@ -1,7 +1,7 @@
 /*
  * rights: in a quarter of the seeds, an administrator repeatedly grants a user access to all keys,
- * and revokes it. Some of the clients act as that user. Each response to them is checked against
- * the user's permissions according to the log.
+ * and revokes it or leaves only the permission inspect. Some of the clients act as that user. Each
+ * response to them is checked against the user's permissions according to the log.
  */
 #pragma once
 
@@ -24,6 +24,7 @@ bool rights_changed_at(uint64_t index);
 uint64_t rights_minimum_revision(const struct machine *machine);
 /* rights_check_answer() checks that the user had access at `revision`, which must be at least
  * `minimum`. rights_check_refusal() checks that the user lacked access at `revision` or later. */
-void rights_check_answer(const struct asker *asker, uint64_t revision, uint64_t minimum);
-void rights_check_refusal(const struct asker *asker, const Raftkv__V1__Error *error,
+void rights_check_answer(const struct asker *asker, bool writes, uint64_t revision,
+                         uint64_t minimum);
+void rights_check_refusal(const struct asker *asker, bool writes, const Raftkv__V1__Error *error,
                           uint64_t revision);
