@@ -68,7 +68,8 @@ foreach name : ['raftkv-reboot.service', 'raftkv-release-turn@.service']
     install_dir: unit_directory,
   )
 endforeach
-install_data('raftkv-reboot.path', install_dir: unit_directory)
+install_data('raftkv-reboot.path', 'raftkv-reboot-required.service', install_dir: unit_directory)
+install_data('release-turn.conf', install_dir: unit_directory / 'raftkv@.service.d')
 install_data('needrestart.conf', 'needrestart-nodes.conf',
   rename: ['raftkv.conf', 'raftkv-turns.conf'],
   install_dir: get_option('sysconfdir') / 'needrestart/conf.d')

@@ -1,7 +1,7 @@
 /*
  * raftkv-turn restart UNIT SCRIPT  restarts a node in its turn, with SCRIPT --check and --now
  * raftkv-turn reboot               reboots this machine in its node's turn
- * raftkv-turn release UNIT         after a boot, gives the turn back once the node is well
+ * raftkv-turn release UNIT         after a boot, gives the turn back once the node has a leader
  *
  * Each is the main process of a unit, which shows the reason for a wait as its status.
  */
@@ -33,6 +33,7 @@ struct job {
     struct unit_facts unit;
     uint32_t pid;           /* of a restart: the process to replace */
     uint64_t running_since; /* transport_now() */
+    uint64_t held_up_since; /* for facts.held_up_ms */
     uint64_t report_at;     /* when a wait goes to the journal */
 };
 
@@ -53,12 +54,16 @@ __attribute__((format(printf, 1, 2))) static int fail(const char *format, ...) {
     return EXIT_FAILURE;
 }
 
+/* Every step that changes the machine is a program, and none starts once the job is cancelled. */
 static bool run(const char *program, const char *first, const char *second) {
     const char *const words[] = {program, first, second, NULL};
     int status = -1;
     pid_t child;
-    int error = posix_spawnp(&child, program, NULL, NULL, without_const(words), environ);
+    int error;
 
+    if (is_cancelled)
+        return false;
+    error = posix_spawnp(&child, program, NULL, NULL, without_const(words), environ);
     if (error != 0)
         fail("Cannot run %s: %s.", program, strerror(error));
     while (error == 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
@@ -93,7 +98,6 @@ static bool look_at_unit(struct job *job) {
 static enum turn_verdict judge(struct job *job) {
     struct turn_facts *facts = &job->facts;
 
-    facts->is_inhibited = job->facts.reboots && system_inhibits_reboot();
     facts->is_starting = !unit_is_running(&job->unit);
     /* A machine never reboots without a turn for lack of a bus. */
     facts->has_no_bus = !job->facts.reboots && process_has_no_bus(job->unit.pid);
@@ -101,9 +105,14 @@ static enum turn_verdict judge(struct job *job) {
     facts->had_leader |= facts->cluster.has_leader;
     facts->had_enough_voters |= facts->cluster.meant_voters >= TURN_VOTERS_MIN;
     facts->has_turn = facts->cluster.is_spare && turn_keep(&job->turn);
+    /* After the node's answers, which may take seconds. */
+    facts->is_inhibited = job->facts.reboots && system_inhibits_reboot();
     if (facts->is_starting)
         job->running_since = transport_now();
     facts->running_ms = transport_now() - job->running_since;
+    if (!job->turn.is_with_script || !facts->cluster.is_spare || facts->cluster.is_well)
+        job->held_up_since = transport_now();
+    facts->held_up_ms = transport_now() - job->held_up_since;
     facts->turn_ms = facts->has_turn ? transport_now() - job->turn.taken_at : 0;
     return turn_decide(facts);
 }
@@ -156,6 +165,9 @@ static const char *examine_return(struct job *job, const char **ret_detail) {
     if (process_has_no_bus(job->unit.pid))
         return NULL;
     cluster = turn_look(&job->turn);
+    /* A node that was silent before its restart may be unable to use the bus. */
+    if (!cluster.answers && !job->facts.cluster.answers)
+        return NULL;
     if (!job->facts.had_enough_voters && (cluster.has_leader || cluster.is_outsider))
         return NULL;
     if (!cluster.has_leader)
@@ -165,7 +177,7 @@ static const char *examine_return(struct job *job, const char **ret_detail) {
 }
 
 /* Returns an exit status. The other members judge the rest of the cluster themselves. */
-static int await_return(struct job *job, const char *state) {
+static int await_return(struct job *job) {
     uint64_t well_since = 0;
 
     job->report_at = transport_now() + TURN_PATIENCE_MS;
@@ -182,7 +194,8 @@ static int await_return(struct job *job, const char *state) {
         if (!reason &&
             (!job->facts.had_enough_voters || transport_now() - well_since >= WELL_AFTER_MS))
             break;
-        pause_for(job, state, reason ?: "it has to stay well for a moment", detail);
+        pause_for(job, "is not back after its restart",
+                  reason ?: "it has to stay well for a moment", detail);
     }
     return EXIT_SUCCESS;
 }
@@ -202,7 +215,7 @@ static int restart(struct job *job, const char *script) {
     } while (!look_at_unit(job) || job->unit.pid != job->pid || judge(job) != TURN_GO);
     if (!run(script, "--now", job->turn.unit) && !is_cancelled)
         return EXIT_FAILURE;
-    return await_return(job, "is not back after its restart");
+    return await_return(job);
 }
 
 /* A restart that systemd has queued goes on without this program, so it keeps the turn until the
@@ -263,25 +276,14 @@ static int run_reboot(struct job *job) {
     return reboot_in_turn(job);
 }
 
+/* It does not wait for the node to be well. The other members do that themselves, and a restart of
+ * the node, which needs the turn, may be the remedy. */
 static int run_release(struct job *job) {
-    enum leftover leftover = LEFTOVER_UNKNOWN;
-
     /* A node may wait for its cluster for any time, and that is not this unit's error. */
     job->report_at = UINT64_MAX;
-    while (look_at_unit(job) && !unit_is_down(&job->unit) && !process_has_no_bus(job->unit.pid)) {
-        if (turn_look(&job->turn).has_leader)
-            leftover = turn_find_leftover(&job->turn);
-        if (leftover != LEFTOVER_UNKNOWN)
-            break;
-        pause_for(job, "cannot tell yet whether it has the turn", "it has no leader", "");
-    }
-    if (leftover != LEFTOVER_FOUND)
-        return EXIT_SUCCESS;
-    job->facts.had_enough_voters = true;
-    do {
-        if (await_return(job, "keeps the turn of its reboot") != EXIT_SUCCESS)
-            return EXIT_FAILURE;
-    } while (!is_cancelled && !turn_release(&job->turn));
+    while (look_at_unit(job) && !unit_is_down(&job->unit) && !process_has_no_bus(job->unit.pid) &&
+           !(turn_look(&job->turn).has_leader && turn_release_leftover(&job->turn)))
+        pause_for(job, "may still have the turn of a reboot", "it has no leader", "");
     return EXIT_SUCCESS;
 }
 

@@ -97,6 +97,15 @@ static void name_holder(struct turn *turn, ProtobufCBinaryData value) {
              escape_line(escaped, sizeof escaped, holder));
 }
 
+/* Whether the script reboot-in-turn has written this turn; turn.h has the formats. */
+static bool is_of_script(const Raftkv__V1__KeyValue *item) {
+    size_t words = 1;
+
+    for (size_t i = 0; i < item->value.len; i++)
+        words += item->value.data[i] == ' ';
+    return item->lease == 0 && words == 3;
+}
+
 bool turn_take(struct turn *turn, bool reboots) {
     Raftkv__V1__GrantLeaseRequest grant = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
     Raftkv__V1__Compare is_free = RAFTKV__V1__COMPARE__INIT;
@@ -106,6 +115,7 @@ bool turn_take(struct turn *turn, bool reboots) {
 
     /* Reading first keeps a long wait out of the cluster's log. */
     r = get_key(turn, &found);
+    turn->is_with_script = r == 0 && is_of_script(found->get->item);
     if (r == 0)
         name_holder(turn, found->get->item->value);
     if (r != ERROR_NOT_FOUND)
@@ -116,7 +126,8 @@ bool turn_take(struct turn *turn, bool reboots) {
         return false;
     turn->lease = granted->grant_lease->lease;
     free(turn->value);
-    turn->value = reboots ? xasprintf("%s %s %s", turn->node, boot.machine, boot.id)
+    /* Without the last word, reboot-in-turn on this machine would take the turn for its own. */
+    turn->value = reboots ? xasprintf("%s %s %s reboot", turn->node, boot.machine, boot.id)
                           : xasprintf("%s restart", turn->node);
     is_free.target_case = RAFTKV__V1__COMPARE__TARGET_EXISTS;
     if (put_key(turn, turn->lease, &is_free) != 0) {
@@ -188,20 +199,19 @@ static bool is_of_earlier_boot(const struct turn *turn, const char *value) {
            (strcmp(name, turn->node) == 0 || strcmp(name, host.nodename) == 0);
 }
 
-enum leftover turn_find_leftover(struct turn *turn) {
+bool turn_release_leftover(struct turn *turn) {
     _cleanup_(response_free) Response *found = NULL;
     const Raftkv__V1__KeyValue *item;
     const int r = get_key(turn, &found);
 
     if (r != 0)
-        return r == ERROR_NOT_FOUND ? LEFTOVER_NONE : LEFTOVER_UNKNOWN;
+        return r == ERROR_NOT_FOUND;
     item = found->get->item;
     if (item->value.len == 0)
-        return LEFTOVER_NONE;
+        return true;
     free(turn->value);
     turn->value = xasprintf("%.*s", (int)item->value.len, (const char *)item->value.data);
-    turn->may_be_permanent = is_of_earlier_boot(turn, turn->value);
-    return turn->may_be_permanent ? LEFTOVER_FOUND : LEFTOVER_NONE;
+    return !is_of_earlier_boot(turn, turn->value) || delete_permanent(turn);
 }
 
 void turn_deinit(struct turn *turn) {

@@ -4,7 +4,8 @@
  * check and the restart of a unit to raftkv-try-restart. May use client's transports, and proto.
  *
  * The turn is the key TURN_KEY. It has a lease, so that it ends with its holder. Only a reboot that
- * is under way keeps it without one, as "NAME MACHINE-ID BOOT-ID".
+ * is under way keeps it without one, as "NAME MACHINE-ID BOOT-ID reboot". Users' copies of the
+ * script reboot-in-turn write it without the last word, and without a lease.
  */
 #pragma once
 
@@ -19,7 +20,8 @@ struct turn {
     uint64_t lease;              /* 0: none */
     uint64_t taken_at;           /* transport_now(); 0: it is not held */
     bool may_be_permanent;
-    char problems[400]; /* of the cluster, or why the turn was not taken; only for messages */
+    bool is_with_script; /* at the last attempt to take it, reboot-in-turn had it */
+    char problems[400];  /* of the cluster, or why the turn was not taken; only for messages */
 };
 
 struct cluster_facts turn_look(struct turn *turn);
@@ -31,10 +33,8 @@ bool turn_keep(struct turn *turn);
 bool turn_make_permanent(struct turn *turn);
 /* Returns false if the turn may be left behind for good. */
 bool turn_release(struct turn *turn);
-
-enum leftover { LEFTOVER_UNKNOWN, LEFTOVER_NONE, LEFTOVER_FOUND };
-/* Looks for a turn that this machine took before its last boot. turn_release() ends a found one. */
-enum leftover turn_find_leftover(struct turn *turn);
+/* Ends a turn that this machine took before its last boot. Returns false if one may be left. */
+bool turn_release_leftover(struct turn *turn);
 
 /* Frees the memory, but leaves the turn as it is. */
 void turn_deinit(struct turn *turn);

@@ -103,8 +103,7 @@ def test_a_reboot_waits_for_a_stopped_node_and_stays_cancelled_after_an_upgrade(
     try:
         host.write("/run/reboot-required", "")
         waits_for(host, "it is stopped")
-        for unit in "raftkv-reboot.path", "raftkv-reboot.service":
-            host.run("systemctl", "stop", unit)
+        host.run("systemctl", "stop", "raftkv-reboot")
         host.copy_in(packages.files[0], "/root/again.deb")
         host.run("dpkg", "--install", "/root/again.deb")
         assert host.show("raftkv-reboot", "ActiveState") == "inactive"

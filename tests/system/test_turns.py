@@ -176,6 +176,39 @@ def test_the_latest_release_is_upgraded_on_all_machines_at_once(site):
     assert_took_turns(hosts)
 
 
+def await_no_reboot(host):
+    wait_until("the unit has ended", lambda: host.show("raftkv-reboot", "ActiveState") == "inactive", 20)
+    assert "System is rebooting" not in host.journal()
+
+
+def test_a_reboot_that_is_cancelled_while_the_node_is_slow_to_answer_does_not_happen(site):
+    """The only voter answers after the cancellation, and that answer would allow the reboot. With Debian 12's
+    libsystemd, the signal would interrupt this first call."""
+    [host] = site.form(suites()[-1], count=1)
+    host.freeze(unit(host))
+    host.run("sh", "-ec", "systemctl start raftkv-reboot; sleep 1; systemctl stop --no-block raftkv-reboot")
+    wait_until("it is cancelled", lambda: host.show("raftkv-reboot", "ActiveState") != "active")
+    host.freeze(unit(host), False)
+    await_no_reboot(host)
+
+
+def test_a_downgrade_ends_waiting_and_automatic_reboots(site):
+    """The latest release could not give their turns back."""
+    [host] = site.form(count=1)
+    host.run("systemd-run", "systemd-inhibit", "--what=shutdown", "sleep", "infinity")
+    wait_until("reboots are inhibited", lambda: "sleep" in host.run("systemd-inhibit", "--list"))
+    follow_text(section(REBOOTS, "## Set it up"), [], {"all": [host]})
+    host.write("/run/reboot-required", "")
+    wait_until("the reboot waits", lambda: "inhibited" in host.show("raftkv-reboot", "StatusText"))
+    upgrade(host)
+    assert host.show("raftkv-reboot", "ActiveState") == "active"
+    in_directory(build_release(LATEST, "packages")).install(host)
+    assert host.run("systemctl", "list-units", "--no-legend", "raftkv-reboot*") == ""
+    site.packages.install(host)
+    host.run("systemctl", "is-enabled", "raftkv-reboot.path", ok=(1,))
+    await_no_reboot(host)
+
+
 @pytest.mark.long
 @on_each_release
 def test_needrestart_stops_at_a_shared_fault_too(site, suite):
@@ -365,6 +398,17 @@ def test_a_node_that_has_lost_the_bus_for_a_moment_still_waits_for_its_turn(site
 
 
 @pytest.mark.long
+def test_the_restart_of_a_node_that_cannot_use_the_bus_ends(site):
+    [host] = site.form(count=1)
+    host.write(f"{UNITS}/{unit(host)}.d/local.conf", "[Service]\nInaccessiblePaths=/run/dbus\n")
+    host.run("sh", "-ec", f"systemctl daemon-reload; systemctl restart {unit(host)}")
+    before = process(host)
+    request_restart(host)
+    wait_until("it is restarted", lambda: process(host) != before)
+    wait_until("the unit has ended", lambda: host.show(job(host), "ActiveState") == "inactive")
+
+
+@pytest.mark.long
 def test_one_of_two_voters_is_restarted_at_once_and_the_upgrade_says_that_it_has_no_leader(site):
     off, host = site.form(count=2)
     off.shut_down()
@@ -372,19 +416,62 @@ def test_one_of_two_voters_is_restarted_at_once_and_the_upgrade_says_that_it_has
     assert not runs_old_files(host) and "is not back after its restart: it has no leader" in said, said
 
 
+def set_up_the_released_script(host):
+    """Follows the guide of the latest release, whose users copy reboot-in-turn."""
+    released = in_directory(build_release(LATEST, "packages")).files[1]
+    host.copy_in(released, "/root/released.deb")
+    host.run("dpkg", "--extract", "/root/released.deb", "/old")
+    host.run("install", "/old/usr/share/doc/raftkv-client/examples/reboot-in-turn", "/usr/local/sbin")
+    old_guide = host.run("cat", "/old/usr/share/doc/raftkv-client/docs/guide/reboots.md")
+    for text in blocks(old_guide, "ini"):
+        host.write(text.split()[1], text)
+    host.run("systemctl", "enable", "reboot-in-turn.service")
+    host.run("systemctl", "enable", "--now", "reboot-required.path")
+
+
+@pytest.mark.long
+def test_the_released_script_does_not_use_the_turn_of_the_unit_on_its_machine(site):
+    """Its reboot would stop the unit, which would give the turn back while the machine goes down."""
+    host, _, _ = site.form()
+    set_up_the_released_script(host)
+    host.run("systemctl", "start", "raftkv-reboot")
+    wait_until("the unit has the turn", lambda: "it has the turn" in host.show("raftkv-reboot", "StatusText"))
+    host.freeze("raftkv-reboot.service")
+    host.write("/run/reboot-required", "")
+    reason = f"Waiting: {host.name} has the turn"
+    wait_until("it acts", lambda: not host.is_on() or reason in host.journal("--unit=reboot-required"))
+    assert host.is_on()
+    host.freeze("raftkv-reboot.service", False)
+    wait_until("the machine is down", lambda: not host.is_on())
+
+
+@pytest.mark.long
+def test_the_only_ill_voter_is_restarted_while_the_released_script_waits_for_it(site):
+    ill, rebooting, _ = site.form()
+    set_up_the_released_script(rebooting)
+    ill.run("raftkvctl", "put", TURN, "lost-machine 1 1")
+    rebooting.write("/run/reboot-required", "")
+    wait_until("it queues", lambda: "lost-machine has" in rebooting.journal("--unit=reboot-required"))
+    ill.write("/etc/raftkv/conf.d/reserve.conf", "[Node]\nReserveBytes=16G\n")
+    ill.run("systemctl", "restart", unit(ill))
+    wait_until("it is ill", lambda: "no-space" in rebooting.run("raftkvctl", "status"))
+    rebooting.run("raftkvctl", "delete", TURN)
+    wait_until("the script has the turn", lambda: rebooting.name in rebooting.run("raftkvctl", "get", TURN))
+    before = process(ill)
+    request_restart(ill)
+    waits_for(ill, f"{rebooting.name} has the turn")
+    wait_until("it is restarted", lambda: process(ill) not in ("0", before), ROLLOUT)
+    assert rebooting.is_on()
+    ill.run("rm", "/etc/raftkv/conf.d/reserve.conf")
+    ill.run("systemctl", "restart", unit(ill))
+    wait_until("the machine is down", lambda: not rebooting.is_on())
+
+
 @pytest.mark.long
 def test_a_reboot_and_a_restart_wait_for_each_other(site):
     """The rebooting machine has the released copy of reboot-in-turn."""
     restarting, rebooting, third = site.form()
-    released = in_directory(build_release(LATEST, "packages")).files[1]
-    rebooting.copy_in(released, "/root/released.deb")
-    rebooting.run("dpkg", "--extract", "/root/released.deb", "/old")
-    rebooting.run("install", "/old/usr/share/doc/raftkv-client/examples/reboot-in-turn", "/usr/local/sbin")
-    old_guide = rebooting.run("cat", "/old/usr/share/doc/raftkv-client/docs/guide/reboots.md")
-    for text in blocks(old_guide, "ini"):
-        rebooting.write(text.split()[1], text)
-    rebooting.run("systemctl", "enable", "reboot-in-turn.service")
-    rebooting.run("systemctl", "enable", "--now", "reboot-required.path")
+    set_up_the_released_script(rebooting)
     before_each_start([restarting], "sh -c 'until test -e /srv/go; do sleep 1; done'")
     request_restart(restarting)
     wait_until("the node is down", lambda: process(restarting) == "0")
@@ -470,6 +557,27 @@ def test_a_machine_that_reboots_during_its_restart_does_not_keep_the_turn(site):
     before = process(second)
     second.run("systemctl", "start", job(second), limit=ROLLOUT)
     assert process(second) != before
+
+
+@pytest.mark.long
+@on_each_release
+def test_a_machine_gives_the_turn_back_although_it_has_its_own_unit_and_returns_ill(site, suite):
+    """Its restart may be the remedy, and needs the turn. The other members wait for its health."""
+    ill, other, _ = site.form(suite)
+    service = "[Service]\nType=notify\nUser=raftkv\nExecStart=/usr/sbin/raftkvd %i\n"
+    ill.write(f"{UNITS}/raftkv@.service", f"[Unit]\nAfter=network-online.target dbus.service\n{service}")
+    ill.write("/etc/raftkv/conf.d/reserve.conf", "[Node]\nReserveBytes=16G\n")
+    ill.run("systemctl", "start", "raftkv-reboot")
+    wait_until("the machine is down", lambda: not ill.is_on())
+    before = process(other)
+    request_restart(other)
+    ill.boot()
+    wait_until("the turn is free", lambda: other.run("raftkvctl", "get", TURN, ok=(NOT_FOUND,)) == "")
+    waits_for(other, f"{ill.name} has the alarm no-space")
+    assert process(other) == before
+    ill.run("rm", "/etc/raftkv/conf.d/reserve.conf")
+    ill.run("systemctl", "start", job(ill))
+    wait_until("the next node is restarted", lambda: process(other) != before)
 
 
 REPOSITORY = """mkdir /srv/packages; cd /srv/packages; cp /root/raftkv*.deb .
