@@ -1,6 +1,7 @@
 """The dimension "clients" of bench/cost-growth: each job through each client, with each kind of data."""
 
 import json
+import math
 import os
 import random
 import resource
@@ -20,7 +21,7 @@ import measuring
 from cost_growth_rows import CACHE
 from etcd_api import EtcdApi
 from measuring import attempt, cell, print_head, print_row
-from sides import BenchSide, Etcd, Raftkv, require, wait_until
+from sides import BenchSide, Etcd, Raftkv, Result, require, wait_until
 
 SIZE, VALUE_SIZE, BATCH = 2000, 1000, 100
 KINDS, FILES = ("text", "binary", "ttl"), ("public", "private")
@@ -42,6 +43,7 @@ class Job(NamedTuple):
     kinds: tuple[str, ...] = ("text",)
     until: str = ""  # for a command that keeps running: the output after which it is interrupted
     stdin: str = ""  # a file
+    is_pipelined: bool = False  # it has many requests in flight, so their number is not that of round trips
 
 
 class Cost(NamedTuple):
@@ -88,7 +90,8 @@ def of_commands(client: str) -> list[Job]:
         job("backup {directory}/saved", "snapshot save {directory}/saved"),
         job("diff --prefix={kind}/ --source={directory}/saved", "", KINDS),
         job("delete --prefix={kind}/", "del --prefix {kind}/", KINDS),
-        job("revert --prefix={kind}/ --to={old} --ttl=1h --yes", "", KINDS),
+        job("revert --prefix={kind}/ --to={old} --ttl=1h --yes", "", ("text", "binary")),
+        job("revert --prefix={kind}/ --to={old} --ttl=1h --yes", "", ("ttl",), is_pipelined=True),
         job("import {directory}/saved --prefix={kind}/", "", ("text", "binary")),
     ]
     return [each._replace(of_etcd="") for each in jobs] if client == "bus" else jobs
@@ -97,7 +100,7 @@ def of_commands(client: str) -> list[Job]:
 JOBS = [
     *of_library("library", "list watch count mirror", KINDS),
     *of_library("library", "history leases get put transaction session delete lease lock register"),
-    *of_library("library", "gets-at-once puts-at-once watches-at-once"),
+    *of_library("library", "gets-at-once puts-at-once watches-at-once delete-range status times"),
     *of_python("blocking"),
     *of_python("asyncio"),
     Job("raftkvctl", "lock job -- true", "lock job true"),
@@ -112,11 +115,14 @@ JOBS = [
     Job("raftkvctl", "pull {kind}/ {directory}/pulled-{kind}", "", FILES),
     Job("raftkvctl", "push {directory}/{kind} {kind}/ --yes", "", FILES),
     Job("raftkvctl", "rollout {kind}/", "", ("public",)),
+    Job("raftkvctl", "lease revoke 2", "lease revoke 2"),
+    Job("raftkvctl", "compact {old}", "compaction {old}"),
 ]
 
 
 class NodeOnBus(Raftkv):
     def start(self) -> None:
+        self.settings = ["[Raft]", "HistorySec=365d"]  # like etcd, however long the run takes
         self.bus = f"unix:path={self.directory}/bus"
         (file := self.directory / "bus.conf").write_text(BUS.format(self.bus))
         self.spawn("dbus", ["dbus-daemon", "--nofork", f"--config-file={file}"])
@@ -214,7 +220,7 @@ class Site:
     def run(self, job: Job, kind: str) -> float:
         """Returns the client's peak memory in MiB."""
         peak, errors = self.side.directory / "peak", self.side.directory / "errors"
-        command = ["time", "--quiet", "--format=%M", f"--output={peak}", *self.command(job, kind)]
+        command = timed(self.command(job, kind), peak)
         with open(self.expand(job.stdin, kind) or os.devnull) as stdin, errors.open("w") as stderr:
             client = subprocess.Popen(
                 command, stdin=stdin, stdout=subprocess.PIPE if job.until else subprocess.DEVNULL,
@@ -230,8 +236,7 @@ class Site:
         return int(peak.read_text()) / 1024
 
     def requests(self) -> int:
-        counts = self.side.control("stats") if isinstance(self.side, Raftkv) else {}
-        return sum(count for name, count in counts.items() if name.startswith("requests.answered."))
+        return requests_in(self.side.control("stats")) if isinstance(self.side, Raftkv) else 0
 
     def cost(self, job: Job, kind: str) -> Cost:
         requests = self.requests()
@@ -246,34 +251,60 @@ def cpu_seconds_of_children() -> float:
     return children.ru_utime + children.ru_stime
 
 
-def missed_targets(job: Job, size: int, growth: float, requests: int, share: float) -> list[str]:
+def timed(command: list[str], peak: Path) -> list[str]:
+    """Makes the command write its peak memory to a file, in KiB."""
+    return ["time", "--quiet", "--format=%M", f"--output={peak}", *command]
+
+
+def requests_in(statistics: Result) -> int:
+    return sum(count for name, count in statistics.items() if name.startswith("requests.answered."))
+
+
+def sizes_for(options: Namespace) -> tuple[int, int]:
+    size = max(40, int(SIZE * options.scale))
+    return size, 10 * size
+
+
+def print_title(dimension: str, sizes: tuple[int, int]) -> None:
+    costs = f"CPU ms at {sizes[0]:,}", f"at {sizes[1]:,}", "ratio"
+    print_head(dimension, *costs, "peak MiB", "requests", "of etcd's CPU", "")
+
+
+def print_costs(
+    title: str, usual: Cost, tenfold: Cost, of_etcd: float, requests_max: float,
+    growth_max: float = GROWTH_MAX,
+) -> None:  # fmt: skip
+    """`of_etcd` is in CPU seconds, and 0 if etcd has no such job. Notes a missed target as a failure."""
+    growth = tenfold.cpu_seconds / usual.cpu_seconds
+    share = tenfold.cpu_seconds / of_etcd if of_etcd else 0
     is_missed = {
-        "grows too fast": growth > (CACHE.ratio_max if job.words in LIMITED_BY_CACHE else GROWTH_MAX),
-        "too many requests": job.client in COMMAND_LINES and requests > size * REQUESTS_A_KEY_MAX,
+        "grows too fast": growth > growth_max,
+        "too many requests": tenfold.requests > requests_max,
         "too close to etcd": share > SHARE_MAX,
     }
-    return [target for target in is_missed if is_missed[target]]
+    if missed := [target for target in is_missed if is_missed[target]]:
+        measuring.failures.append(title)
+    times = cell(1000 * usual.cpu_seconds), cell(1000 * tenfold.cpu_seconds), f"{growth:.1f}"
+    rest = cell(tenfold.peak_mib), tenfold.requests, f"{share:.2f}" if share else ""
+    print_row(title, *times, *rest, ", ".join(f"**{target}**" for target in missed))
 
 
 def report(job: Job, kind: str, small: Site, large: Site, etcd: Site) -> None:
     words = job.words.replace("{directory}/", "").format(kind=kind, old="OLD", first="OLD", etcd="ETCD")
     title = f"{job.client}: {words}" + ("" if kind in words or len(job.kinds) == 1 else f", {kind}")
+    counts_requests = job.client in COMMAND_LINES and not job.is_pipelined
     with attempt(title):
-        usual, tenfold = small.cost(job, kind), large.cost(job, kind)
-        growth = tenfold.cpu_seconds / usual.cpu_seconds
-        share = tenfold.cpu_seconds / etcd.cost(job, kind).cpu_seconds if job.of_etcd else 0
-        missed = missed_targets(job, large.size, growth, tenfold.requests, share)
-        if missed:
-            measuring.failures.append(title)
-        times = cell(1000 * usual.cpu_seconds), cell(1000 * tenfold.cpu_seconds), f"{growth:.1f}"
-        rest = cell(tenfold.peak_mib), tenfold.requests, f"{share:.2f}" if share else ""
-        print_row(title, *times, *rest, ", ".join(f"**{target}**" for target in missed))
+        print_costs(
+            title, small.cost(job, kind), large.cost(job, kind),
+            of_etcd=etcd.cost(job, kind).cpu_seconds if job.of_etcd else 0,
+            requests_max=large.size * REQUESTS_A_KEY_MAX if counts_requests else math.inf,
+            growth_max=CACHE.ratio_max if job.words in LIMITED_BY_CACHE else GROWTH_MAX,
+        )  # fmt: skip
 
 
 def measure(options: Namespace, selects: Callable[[str], object]) -> None:
     require("dbus-daemon", "etcdctl", "time", options.etcd)
-    size = max(40, int(SIZE * options.scale))
-    sizes = size, 10 * size
+    sizes = sizes_for(options)
     with ExitStack() as running:
         kinds = NodeOnBus, NodeOnBus, Etcd, Etcd
         sides = [running.enter_context(kind("clients", options, nodes=1)) for kind in kinds]
@@ -281,8 +312,7 @@ def measure(options: Namespace, selects: Callable[[str], object]) -> None:
         for side in sides:
             side.settle()
             side.wait_until_idle()
-        costs = f"CPU ms at {sizes[0]:,}", f"at {sizes[1]:,}", "ratio"
-        print_head("clients", *costs, "peak MiB", "requests", "of etcd's CPU", "")
+        print_title("clients", sizes)
         for job in JOBS:
             for kind in job.kinds if selects(f"{job.client}: {job.words}") else ():
                 report(job, kind, small, large, etcd)

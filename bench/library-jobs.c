@@ -9,6 +9,7 @@
 #include <raftkv.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 enum {
     BATCH = 100,      /* puts in a transaction */
@@ -85,6 +86,19 @@ static struct raftkv_request *history(unsigned) {
 
 static struct raftkv_request *leases(unsigned) {
     return raftkv_show_leases(0);
+}
+
+static struct raftkv_request *delete_range(unsigned) {
+    return raftkv_delete_range(raftkv_prefix("new/"));
+}
+
+static struct raftkv_request *status(unsigned) {
+    return raftkv_status();
+}
+
+static struct raftkv_request *convert_time(unsigned number) {
+    return number % 2 ? raftkv_revision_time(first_revision)
+                      : raftkv_revision_at((uint64_t)time(NULL));
 }
 
 typedef struct raftkv_request *(*make_request)(unsigned number);
@@ -172,7 +186,12 @@ static void catch_up(make_request) {
 }
 
 static void load_mirror(make_request) {
-    must(raftkv_mirror_wait(raftkv_mirror_new(client, raftkv_prefix(prefix), NULL, NULL), -1));
+    struct raftkv_mirror *mirror = raftkv_mirror_new(client, raftkv_prefix(prefix), NULL, NULL);
+    const struct raftkv_item *item;
+
+    must(raftkv_mirror_wait(mirror, -1));
+    for (struct raftkv_bytes key = {0}; (item = raftkv_mirror_next(mirror, key));)
+        key = raftkv_mirror_get(mirror, item->key)->key;
 }
 
 static void use_leases(make_request) {
@@ -229,6 +248,9 @@ static const struct job {
     {"gets-at-once", at_once, get},
     {"puts-at-once", at_once, put},
     {"watches-at-once", at_once, watch_key},
+    {"delete-range", in_pages, delete_range},
+    {"status", in_turn, status},
+    {"times", in_turn, convert_time},
     {"transaction", in_transactions, put},
     {"session", in_session, put},
     {"lease", use_leases, NULL},

@@ -3,6 +3,7 @@
 import json
 import re
 import subprocess
+import sys
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -78,6 +79,59 @@ def test_every_row_of_the_search_for_growing_costs_runs(programs):
     result = subprocess.run(command, capture_output=True, text=True, timeout=5 * LIMIT, env=variables)
     assert re.fullmatch(r"(cost-growth: failed: .*\n)?", result.stderr), result.stderr
     assert {"etcd: pages", "remove the roles"} < column(result, 4).keys()
+
+
+# What bench/cost-growth does not run: the row that does the same work, or another reason.
+WITHOUT_ROW = {
+    "help": "prints a fixed text",
+    "members": "member list",
+    "add-voter": "member add",
+    "add-nonvoter": "the first half of join",
+    "accept": "member add",
+    "remove-server": "member remove",
+    "reject": "changes a list of at most 32 nodes in the leader's memory",
+    "cancel": "changes one operation in the node's memory",
+    "raftkv_compact": "raftkvctl compact",
+    "raftkv_encoded_request": "any of the other requests",
+    "raftkv_mirror_new_stale": "raftkv_mirror_new",
+    "store.close": "the end of every job",
+    "store.get": "get_bytes",
+    "store.get_item": "get_bytes",
+    "store.update_bytes": "update",
+}
+PRINT_MEASURED_COMMANDS = r"""
+import cost_growth_clients as clients, cost_growth_rows as rows, cost_growth_setup as setup
+print(*(job.words for job in clients.JOBS if job.client in clients.COMMAND_LINES), sep="\n")
+print(*(step.words for step in setup.STEPS), sep="\n")
+for _, dimension in rows.DIMENSIONS.values():
+    print(*(row.title.partition("raftkvctl ")[2] for row in dimension), sep="\n")
+"""
+
+
+def listed_in_help(*topic):
+    text = subprocess.check_output([BUILD / "src/raftkvctl/raftkvctl", "help", *topic], text=True)
+    return re.findall(r"\n  ([a-z][a-z-]+)( ACTION)?", re.split("\nOptions:|\nExamples:", text)[0])
+
+
+def names_in(path, pattern):
+    return set(re.findall(pattern, (REPOSITORY / path).read_text()))
+
+
+def test_every_command_and_call_has_a_row_of_its_cost_or_a_reason():
+    known = names_in("src/library/raftkv.h", r"\nstruct raftkv_request \*(raftkv_(?!request)\w+)")
+    known |= names_in("src/library/raftkv.h", r"\b(raftkv_(?!client)\w+_new\w*)\(")
+    known |= {f"store.{name}" for name in names_in("python/raftkv/_client.py", r"\n    def ([a-z]\w+)")}
+    for name, has_actions in listed_in_help() + listed_in_help("more"):
+        known |= {f"{name} {action}" for action, _ in listed_in_help(name)} if has_actions else {name}
+
+    python = [sys.executable, "-Bc", PRINT_MEASURED_COMMANDS]
+    lines = subprocess.check_output(python, cwd=REPOSITORY / "bench", text=True).splitlines()
+    measured = {" ".join(line.split()[:words]) for line in lines for words in (1, 2)}
+    measured |= names_in("bench/library-jobs.c", r"(raftkv_\w+)\(")
+    jobs = (REPOSITORY / "bench/cost_growth_python.py").read_text()
+    blocking, concurrent, _ = re.split(r"def concurrent|def of_etcd", jobs)
+    measured |= set(re.findall(r"store\.\w+", blocking)) & set(re.findall(r"store\.\w+", concurrent))
+    assert known - measured == set(WITHOUT_ROW)
 
 
 def test_calls_and_watches_over_both_buses_are_timed(programs):
