@@ -1,3 +1,8 @@
+/*
+ * If a node finds no configuration file, and its data directory lacks the file "configured", it
+ * cannot tell whether its configuration is lost. It then starts only if the addresses that it would
+ * use match its entry in the member list.
+ */
 #include "daemon/source_record.h"
 
 #include <errno.h>

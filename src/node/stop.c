@@ -1,5 +1,18 @@
-/* stop: a node's orderly end: no new requests, leadership handed over, what is under way finished,
- * all within a limit. */
+/*
+ * stop: a node's orderly end: no new requests, leadership handed over, what is under way finished,
+ * all within a limit.
+ *
+ * A stopping node's last message on each connection tells the other side which requests it can
+ * safely retry:
+ *
+ * - The stopping node sends each client a response with id 0, which means that the client's
+ *   unanswered requests were not executed. Before the node closes the port, it accepts the
+ *   connections that wait in the kernel's queue, and sends them that response too.
+ * - Other members may have forwarded requests to the stopping node. It sends each of them a
+ *   Farewell message, with the id of the last request that it has received from that member. Later
+ *   requests have had no effect, so the member sends them to the next leader. A member ignores a
+ *   Farewell that arrives after its sender has started again.
+ */
 #include "node/parts.h"
 
 enum {

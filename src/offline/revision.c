@@ -1,3 +1,7 @@
+/*
+ * Each log entry uses one revision. To get ahead of the clock (revision.h), the old cluster would
+ * have to average more than a million entries a second, or more than 20,000 from July 2027 on.
+ */
 #include "offline/revision.h"
 
 #include <sys/param.h>

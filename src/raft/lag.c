@@ -5,6 +5,10 @@
  *
  * A new leader serves only when it has applied its whole log. So even a lag that is too short to
  * make a member unready is a reason not to lead. Such a lag is called a backlog.
+ *
+ * A follower has a backlog when a committed entry has waited 1 s for the follower to apply it. A
+ * leader chooses such a voter as the next leader only if it has no better one, and the voter lets
+ * the others go first in an early election (failover.c).
  */
 #include <string.h>
 

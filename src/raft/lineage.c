@@ -1,3 +1,12 @@
+/*
+ * These messages and files carry a part of a member's lineage:
+ *
+ * - AppendEntries has the term of the previous entry, and up to 32 of the newest that the follower
+ *   has not confirmed; usually one in all.
+ * - RequestVote and InstallSnapshot have the newest 256 terms.
+ * - A hello, a welcome and a refusal have the newest 48.
+ * - The file "lineage", which outlasts compactions, has the newest 256 that are applied.
+ */
 #include "raft/lineage.h"
 
 #include <endian.h>

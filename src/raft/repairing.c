@@ -8,6 +8,16 @@
  * A member that has lost only its state still votes, based on its log. It neither runs for election
  * nor accepts entries until it has installed a snapshot. Before its repair is granted, it may run
  * with IMPAIRMENT_LOG_ONLY: it then accepts entries, and becomes the leader only to pass them on.
+ *
+ * The leader normally removes a new member that stays silent before its promotion, but it never
+ * removes the successor of a damaged member. So that a silent successor does not block other
+ * membership changes and repairs, the leader stops waiting for it after 10 seconds, and treats it
+ * as a voter that is down.
+ *
+ * A member that loses its disk also loses its count of repairs. So the configuration entry that
+ * adds a successor records the count, and the time of the last repair. That time comes from the
+ * repaired machine's clock and is compared only with that clock, so the leaders' clocks do not
+ * matter.
  */
 #include <string.h>
 

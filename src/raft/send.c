@@ -5,6 +5,10 @@
  * each entry once, from memory or from the log, as the link has room. It goes back only when the
  * link or the server reports a loss, never because time has passed. Heartbeats have a timer of
  * their own, and overtake whatever waits.
+ *
+ * A follower can apply an entry, and send its events to watches, only when it learns that the entry
+ * is committed. After a pause in the writes, the leader therefore announces commits immediately. In
+ * a longer stream of writes, the commit index travels with the next entries.
  */
 #include <string.h>
 #include <sys/param.h>

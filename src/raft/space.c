@@ -4,6 +4,24 @@
  * for deletions, barriers and changes of the members; one whose own disk is full withdraws
  * (withdrawal.c). A follower without room gets no large values while the others can do without it.
  * (libraft's own threshold would refuse everything.)
+ *
+ * Followers report their free disk space in the capacity field of each AppendEntries result. The
+ * leader applies these rules:
+ *
+ * - The leader refuses all puts while full disks leave it without a majority of voters that can
+ *   store them. At least one responding voter must have reported a full disk. A voter that does not
+ *   respond counts as unable to store puts, except just after an election. Deletes, barriers and
+ *   membership changes always pass. A newly elected leader refuses puts at once if too many disks
+ *   are full. It does not wait for the first entry of its term to commit, because that entry may
+ *   itself be waiting for space.
+ * - The leader refuses a put that might not fit. It adds the put's size to that of the puts in
+ *   flight, and requires four times that much free space on a majority of the voters.
+ * - The leader withholds a large value, and all later entries, from a member with a full disk, as
+ *   long as the others can commit them. The member then also misses the deletes that would free its
+ *   disk. So the leader sends it a snapshot or the entries after all, if they fit.
+ * - The leader transfers leadership when its own disk is full. It does not do so if an election
+ *   would need its vote. It also waits until any membership change is committed. That needs space
+ *   on the leader's disk, because the leader stores such a change before it sends it (hazard L34).
  */
 #include "raft/member_internal.h"
 

@@ -1,6 +1,6 @@
 /*
  * Detects that this leader's disk is slower than those of a majority, and finds a voter that would
- * commit writes faster as the leader (docs/internals/consensus.md#a-slower-disk).
+ * commit writes faster as the leader.
  *
  * 1. Each member times the writes of its log.
  * 2. About once a second, the leader starts a comparison: it requests each voter's median write
@@ -21,6 +21,12 @@
  * A stall allows a handover at once during a first pause. During a longer pause, the stall must
  * last STALL_FACTOR times as long as the longest stall that has extended the pause, or
  * HANG_ELECTION_TIMEOUTS if that is shorter.
+ *
+ * A leader answers a write only after its own disk has synced it, so a leader with a slower disk
+ * than its followers delays every write. Raft would also allow a leader with a slow disk to commit
+ * entries without waiting for that disk (dissertation, section 10.2.1). raftkv does not do that,
+ * because the state could then get ahead of the log, and crash recovery relies on that never
+ * happening.
  */
 #include <limits.h>
 #include <sys/param.h>

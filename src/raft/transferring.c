@@ -1,7 +1,13 @@
-/* Transfers leadership to another voter (dissertation, section 3.10): on request, or because the
+/*
+ * Transfers leadership to another voter (dissertation, section 3.10): on request, or because the
  * leader is stopping, is being removed or has an impairment. Submissions are held back once the
  * target has nearly caught up, and TimeoutNow is sent when it has all entries. The transfer ends
- * when another leader is known. */
+ * when another leader is known.
+ *
+ * The leader waits until the target is nearly up to date, saves the leases, and holds back new
+ * entries (hazard L19). It gives up at the request's deadline, or after ten election timeouts. If
+ * the target fails, the leader chooses another voter, unless the request has named the target.
+ */
 #include <string.h>
 
 #include "raft/member_internal.h"

@@ -28,6 +28,10 @@
  * A disk that is only slower than the others is no impairment. sync_times.c detects it.
  *
  * This only changes when elections happen, so it cannot affect safety.
+ *
+ * A leadership transfer ends in an election, and an old leader with a slow or full disk may be
+ * unable to store its vote. Such a leader therefore hands over only if enough other voters respond
+ * to form a majority without it.
  */
 #include <string.h>
 #include <sys/param.h>

@@ -1,3 +1,9 @@
+/*
+ * One bus policy must cover all nodes on a machine, but dbus-broker has no rules for prefixes of
+ * names. So every node also requests the common name org.raftkv1, and the policy refers to that
+ * name. One node owns the name, and the others wait in its queue. Both dbus-broker and dbus-daemon
+ * apply such a rule to every connection in the name's queue.
+ */
 #include "api/dbus/bus.h"
 
 #include <errno.h>

@@ -1,3 +1,8 @@
+/*
+ * proto/raftkv.proto describes the frames on the client port. While a request is incomplete, the
+ * node allocates memory only for the bytes that have arrived. If it cannot decode a frame, it sends
+ * a response with id 0, and closes the connection.
+ */
 #include "api/native/client_session.h"
 
 #include <errno.h>

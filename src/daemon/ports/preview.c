@@ -1,3 +1,10 @@
+/*
+ * Any client can ask a node what its TLS files contain, as the rotate command does, so that request
+ * must be cheap. The node reads the files on its background lane, once for all waiting requests. It
+ * caches the result, even a failure, until a file changes or the node is reloaded. The stages of a
+ * rotation read their files on that lane too, so the node notices a hanging read of /etc as it does
+ * any other hanging job.
+ */
 #include "daemon/ports/preview.h"
 
 #include "base/memory.h"

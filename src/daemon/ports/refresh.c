@@ -1,3 +1,7 @@
+/*
+ * A changed CA file is read only at a reload, because etcd's procedures overwrite that file before
+ * the other members trust the new CA.
+ */
 #include "daemon/ports/refresh.h"
 
 #include "base/check.h"

@@ -1,3 +1,9 @@
+/*
+ * The sandbox of a node's unit keeps the node from writing to /etc. The node therefore passes each
+ * rotation request to raftkv-rotate.socket. That socket's service checks the request again, and
+ * writes only the files of this node and of the CA. The service gives the Unix user raftkv no power
+ * beyond what the CA's key already gives it.
+ */
 #include "daemon/ports/rotation_files.h"
 
 #include <errno.h>

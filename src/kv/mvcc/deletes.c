@@ -1,3 +1,13 @@
+/*
+ * Removing a million keys at once would block the state lane for seconds. So a large delete, also
+ * one in a transaction, removes only the first keys, and records a range tombstone that hides the
+ * rest. Later log entries remove the hidden keys, which count as deleted at the revision of the
+ * original delete.
+ *
+ * The tombstone is an ordinary record of the state, so snapshots, backups and hashes need no
+ * special case. It does not list the deleted keys. To report them, a watch reads the range as it
+ * was just before the delete.
+ */
 #include "kv/mvcc/deletes.h"
 
 #include <errno.h>

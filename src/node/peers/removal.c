@@ -6,6 +6,9 @@
  * A removed node can be added back with its data, and a late notice of the old removal must not
  * stop it a second time. So the restarted node ignores removal notices until it has seen a
  * configuration that is newer than its removal.
+ *
+ * A node that has no leader accepts a removal notice from any member. A node never concludes from a
+ * refused link that it was removed: no majority has confirmed that refusal.
  */
 #include "node/peers/peers.h"
 

@@ -7,6 +7,8 @@
  * A follower that receives a snapshot will next need the entries after it, so the leader keeps them
  * until the follower has caught up. It discards them earlier only if they grow larger than the
  * state plus TrailingBytes=, if the disk lacks space, or if the follower stops responding.
+ *
+ * Keeping those entries lets a follower catch up over any link that is faster than the write rate.
  */
 #include <errno.h>
 #include <string.h>

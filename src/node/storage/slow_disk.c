@@ -1,6 +1,10 @@
 /*
  * Detects a slow or hanging disk from the age of the jobs on the lanes. It raises the alarm
  * disk-slow, and notifies the member, which may then withdraw (src/raft/withdrawal.c).
+ *
+ * A short stall should delay requests, not fail them. A follower therefore fails its clients'
+ * requests only once the stall has lasted one and a half times as long as it takes to raise the
+ * alarm.
  */
 #include <inttypes.h>
 #include <sys/param.h>

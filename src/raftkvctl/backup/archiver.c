@@ -1,3 +1,23 @@
+/*
+ * The archiver polls for changes, and finishes a file about once a second, always between two
+ * revisions. While the cluster is idle, it finishes one a minute, and in between overwrites
+ * latest.idle without a sync, to spare an SD card. A child process takes bases, combines small
+ * files, and removes expired files. A file's age is the length of time that the newer files cover,
+ * so a wrong wall clock expires nothing early.
+ *
+ * A crash must not leave a base backup that is newer than the archived changes. So the archiver
+ * stores changes first, and only then takes a base, under a temporary name. It gives the base its
+ * final name once the stored changes have reached the base's revision, and a further request has
+ * confirmed that they still match the cluster's history.
+ *
+ * The archiver reports to the cluster the latest time to which the archive can really be restored.
+ * A restore needs an intact base backup and all changes after it, so the reported time stops
+ * advancing while any of these is missing.
+ *
+ * An archive can be copied while the archiver runs, because it has no index file that could
+ * disagree with the copied files. Each file's name says which revisions and times it covers, so a
+ * directory listing shows what can be restored.
+ */
 #include "raftkvctl/backup/archiver.h"
 
 #include <inttypes.h>

@@ -1,3 +1,7 @@
+/*
+ * To find differences, this file merges two sorted streams of keys: the cluster's, and those of an
+ * earlier revision or of a backup.
+ */
 #include "raftkvctl/compare/comparison.h"
 
 #include "raftkvctl/compare/selection.h"

@@ -25,6 +25,16 @@
  * the places of rollout/record.h, which apply until the version is completed. A machine that must
  * let another one go first leaves the queue, and joins it again later. A restarted pull keeps the
  * last place until its command has succeeded with the installed files.
+ *
+ * After a failure, a machine normally holds the rollout's lock until its rollback has finished.
+ * Otherwise a bad change that does not stop the rollout, such as a faulty backend's key, could take
+ * the next machine down before this one is back. But if the machine loses the lock, it may still be
+ * rolling back when another machine starts to install the next push.
+ *
+ * If the command that pull runs after an update hangs, it delays the other machines by up to twice
+ * --command-timeout=: once with the new files, and once after the rollback. Pull then considers its
+ * machine's service down. From then on, it releases the rollout's lock before it runs the command,
+ * unless it tries a version that is not yet completed.
  */
 #include "raftkvctl/pull/one_at_a_time.h"
 

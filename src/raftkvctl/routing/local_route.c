@@ -1,3 +1,14 @@
+/*
+ * When root runs raftkvctl on a node's machine, raftkvctl can sign an administrator's certificate
+ * for itself, in memory. Two rules limit the use of this certificate:
+ *
+ * - raftkvctl prefers D-Bus to signing a certificate for root. D-Bus needs no raftkv user, and so
+ *   still works after the user admin has been removed.
+ * - raftkvctl uses the certificate that it has signed for root only with members of the machine's
+ *   own cluster, because an unrelated node may have no TLS. It recognizes the members by their
+ *   addresses, which are saved on the machine. If an endpoint is not among those, raftkvctl opens
+ *   an extra connection to find out whether a member runs there.
+ */
 #include "raftkvctl/routing/local_route.h"
 
 #include <arpa/inet.h>

@@ -1,5 +1,12 @@
-/* Implements join for a node. It sets up the node's certificate, a copy of the CA, the
- * configuration and the systemd unit, and makes the node a voter. */
+/*
+ * Implements join for a node. It sets up the node's certificate, a copy of the CA, the
+ * configuration and the systemd unit, and makes the node a voter.
+ *
+ * On an invited node, raftkvctl join checks that the members' peer ports are reachable, and joins
+ * with two requests. The first request obtains the node's certificate, and records the node's
+ * address and public key in the invitation. Once the node runs, the second request adds it to the
+ * cluster at the recorded address. After that, the invitation has no further effect.
+ */
 #include <inttypes.h>
 #include <unistd.h>
 

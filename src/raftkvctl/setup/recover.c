@@ -11,6 +11,9 @@
  * its own node, and then queries the other members again. If two recoveries run at once, at least
  * one of them then sees that the other's node has stopped. To notice a recovery that begins later,
  * the command also queries the members before and after it starts its node.
+ *
+ * Without systemd, the operator starts the node by hand, and the check after the start can only
+ * report that there are two clusters.
  */
 #include <inttypes.h>
 

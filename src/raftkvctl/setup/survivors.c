@@ -1,3 +1,13 @@
+/*
+ * If the machine's node is stopped, a set-up command cannot ask it for the members. The command
+ * then looks for the cluster in three places: at the members' addresses that are saved on this
+ * machine, at the addresses in the backup that is being restored, and at any machine that connects
+ * to the stopped node's peer port.
+ *
+ * Restoring a backup on a member of a running cluster would split that cluster, whereas trying the
+ * same backup on an unrelated machine is harmless. So when the command finds a running cluster, it
+ * checks whether this machine belongs to it: whether the member list has this node's peer address.
+ */
 #include "raftkvctl/setup/survivors.h"
 
 #include <unistd.h>

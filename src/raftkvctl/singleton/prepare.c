@@ -1,3 +1,12 @@
+/*
+ * Two singletons can cover the same service, for example one for the service and one for its timer.
+ * The service could then start only on a machine that held both locks. raftkv-singleton-generator
+ * therefore chooses one of them, and names it in a drop-in. The supervisors of the others refuse to
+ * run.
+ *
+ * The generator does not see singletons that are started without being enabled. So a supervisor
+ * must also lock the service's file UNIT.claim, which only one supervisor on the machine can do.
+ */
 #include "raftkvctl/singleton/prepare.h"
 
 #include <errno.h>

@@ -1,3 +1,10 @@
+/*
+ * To find out which machines still use the old CA, each node with the CA's key keeps a list of the
+ * client certificates that connect to it. For each certificate, it notes the user, the client's
+ * address, the CA, and the ID of the invitation with which the machine joined. Renewals keep that
+ * ID and the private key, so the ID shows which old and new certificates belong to the same
+ * machine.
+ */
 #include "service/invite/machines.h"
 
 #include <search.h>

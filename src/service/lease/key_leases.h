@@ -1,5 +1,5 @@
 /*
- * The leases of keys that are put with a TTL (docs/internals/history.md#keys-with-a-ttl).
+ * The leases of keys that are put with a TTL.
  *
  * The log has no command for such a put. The leader chooses a lease, proposes its grant if it is
  * new, and directly after it proposes the put with that lease. It renews the lease when the put has

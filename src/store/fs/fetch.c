@@ -1,3 +1,11 @@
+/*
+ * All lanes share the state's open files, which saves thousands of descriptors. One lock protects
+ * these files, so a lane must never wait for the disk while it holds that lock. Berkeley DB, which
+ * runs under the lock, is therefore made to read with RWF_NOWAIT, and fails if a block is not in
+ * the kernel's page cache. The lane then releases the lock, reads the block from the disk itself,
+ * and repeats the call to Berkeley DB. On a file system without RWF_NOWAIT, a lane reads each block
+ * before it takes the lock, unless the block is in raftkv's own cache.
+ */
 #include "store/fs/fetch.h"
 
 #include <errno.h>

@@ -18,6 +18,19 @@
  *    whose last entry is not in the log, the log must be reset, so that it continues after that
  *    entry.
  * 5. Replace the last file with a synced copy of its intact records, in case a sync has failed.
+ *
+ * On a full disk, the copy of the last log file may not fit. It needs up to 8 MiB, until the old
+ * file is removed:
+ *
+ * - If log/synced or log/floor shows that the last record was synced, the blocks up to that record
+ *   are on the disk. With less free space than twice the copy's size, the node then keeps the file,
+ *   and punches a hole from the end of that record to the end of the file. The node also keeps
+ *   log/synced if it cannot replace that file. That is safe: if writes to log/synced are lost, the
+ *   file merely names an older record, as after a power failure.
+ * - Otherwise the node takes the space from the ballast, and gives it back afterwards. If that is
+ *   not enough, it does not start, and says how much space it needs. It can neither use the last
+ *   records, which may be only in memory, nor drop them, because they may have been acknowledged
+ *   before a power failure.
  */
 #include <errno.h>
 #include <inttypes.h>

@@ -1,4 +1,11 @@
-/* Views, and the memory that the state machine attaches to a state or view. */
+/*
+ * Views, and the memory that the state machine attaches to a state or view.
+ *
+ * Reader lanes read the active table (the recent writes in memory) without a lock. That is safe
+ * because the state lane only adds versions to the table, and publishes each one atomically. Of the
+ * state's cache, they use only the file blocks: the cached rows belong to the latest revision,
+ * which may be newer than the reader's view.
+ */
 #include "store/state/state_internal.h"
 
 #include "base/check.h"

@@ -1,4 +1,18 @@
-"""What must hold after each step. Only an answer of a node counts as evidence, never a timeout."""
+"""What must hold after each step. Only an answer of a node counts as evidence, never a timeout.
+
+- Two clusters never serve at once, unless a command has warned of that risk. Running init or a restore on a
+  machine that is not a member does no harm.
+- A command that has refused to run has changed nothing.
+- If a message suggests a command or an option, that hint is listed in hints.py.
+- Unless a command has warned of the loss, all acknowledged writes survive, some machine still has the CA's
+  key, and applications keep their access.
+- The cluster rejects revoked certificates, and those of a replaced CA.
+- After a cluster has been replaced, its old members may come back, but the clients on the machine that takes
+  the backups must not return to them. Those clients are single commands, the archiver, and a long-running
+  program.
+- Rehearsing a restore on the machine that takes the backups is never refused, and changes none of that
+  machine's files.
+"""
 
 import itertools
 import re

@@ -1,3 +1,14 @@
+/*
+ * Although the node holds signals back (unread.h), dbus-broker can still drop a signal if other
+ * programs have used up a user's 512 MiB, or an administrator has lowered that limit below about
+ * 128 MiB. The bus tells neither the sender nor the receiver: it sends errors only for method
+ * calls, and its statistics do not count dropped messages. So only the client can detect the loss.
+ *
+ * A watch from StartNumbered therefore numbers its signals. A lost last signal leaves no gap in the
+ * numbers, so the client also asks for their count with GetSignalCount. dbus-broker never drops
+ * that reply silently; it disconnects the caller instead. raftkvctl resumes after a loss, and fails
+ * if it makes no progress within its timeout.
+ */
 #include "api/dbus/core/watches.h"
 
 #include <inttypes.h>

@@ -1,4 +1,24 @@
-/* The methods of /org/raftkv1, which all come from the table in proto/dbus/methods.c. */
+/*
+ * The methods of /org/raftkv1, which all come from the table in proto/dbus/methods.c.
+ *
+ * They differ from the requests on TCP in these ways:
+ *
+ * - A long-running operation is a D-Bus object with signals.
+ * - GetStatus has a fixed signature, and lacks the newer fields of the status. GetStatusWithOptions
+ *   takes its fields from the protobuf schema, and so has all of them.
+ * - The methods that take keys and values as text, such as Get and List, offer less than the TCP
+ *   requests. They do not return a key's create revision or version. List has no argument
+ *   max_bytes, and always returns the values.
+ * - The node gives each D-Bus method a fixed deadline, because D-Bus callers apply their timeouts
+ *   themselves. Slow methods get an hour. raftkvctl's own timeout may be longer than the node's
+ *   deadline. raftkvctl then repeats a call that has timed out on the node, provided that the call
+ *   has certainly had no effect. It does not repeat long-running operations.
+ *
+ * A D-Bus client fetches a backup in chunks, instead of passing a file descriptor for the node to
+ * write to. With a descriptor, an unread pipe or a hung disk could block the node. The node would
+ * also have to accept descriptors from unidentified senders, and would write to them with its own
+ * privileges.
+ */
 #include "api/dbus/interfaces/interfaces.h"
 #include "base/memory.h"
 #include "proto/dbus/fields.h"
