@@ -66,7 +66,7 @@ with NoLeader or NoSpace, the outcome stays unknown: the code is Unavailable, an
 If no endpoint can be reached, requests fail immediately. Watches, mirrors, sessions and locks that have already started wait until a
 node is back. A service that may start before its cluster calls *raftkv_client_set_wait_for_nodes*(): its requests then wait until
 their timeout, and its new sessions, locks, registrations, mirrors and watches wait without a limit. *raftkv_mirror_new_stale*() gives
-it the keys of a node that has no leader yet. See _/usr/share/doc/libraftkv-dev/examples/service.c_.
+it the keys of a node that has no leader yet, within the limits of *get --stale* in *raftkvctl*(1). See _/usr/share/doc/libraftkv-dev/examples/service.c_.
 
 If a node is too old for an option of a request, the request fails with Unsupported and changes nothing.
 
@@ -96,7 +96,8 @@ When a client that follows the members moves to another cluster, its watches fai
 If a request is unanswered for 0.5 s, or a watch is silent for 1.5 s, the client asks the node to confirm that it has a leader. If the
 node does not confirm that within 1 s, the client moves to a node that does. A write without a session cannot be sent again to the new
 node, and fails soon afterwards with Timeout and _outcome_unknown_. A round trip above 0.3 s extends these times, but not the
-request's timeout. The client does not leave a node during a large request or response.
+request's timeout. The client does not leave a node during a large request or response. The new connection has TCP segments of at most
+1,024 bytes, in case a path that drops large packets was the cause.
 
 Requests and watches move only after such a failure, or when their connection closes. So a client on a slow line stays there, even
 if another node is faster. Its locks do not depend on that line: a renewal that is a sixth of the TTL late is repeated over a second
@@ -208,12 +209,13 @@ released or lost a lock ends in any case, because the restored data may still co
 waiters. After the restore of an archive, a session ends at its next write. Free the ended session and its locks, and start a new
 session.
 
-Sessions are renewed while the program is inside the library. Except with a lock that has no callback, keep each callback, and each pause between calls of
-*raftkv_client_process*(), below a twentieth of the TTL, or wait on the client's descriptor: a failover takes several such calls.
+Sessions are renewed while the program is inside the library. Except with a lock that has no callback, keep each callback, and each
+pause between calls of *raftkv_client_process*(), well below a third of the TTL. With pauses of up to an eighth of the TTL, a session
+also survives the failure of a nearby node.
 
-A backlog of events or answers does not endanger a session, because the second connection for late renewals also runs
-between callbacks. This can delay the next callback by a quarter of the previous one's duration, but at most by 250 ms.
-If the renewal fails, the callbacks of the session and its locks run ahead of the backlog.
+A failover takes several round trips. So if a renewal is due after the program has been busy, the library waits for it, for a quarter
+of the time by which the program was late, but at most 250 ms, within any time limit of the call, and not while a session is in doubt. It does the same between the callbacks of a backlog of events or
+answers, over the second connection. If the renewal fails, the callbacks of the session and its locks run ahead of the backlog.
 
 The second connection has to log in, and a busy node can take seconds to verify a password. With a TTL of a few seconds, use a
 token or a certificate instead.
@@ -260,7 +262,8 @@ in doubt or lost, the program has a twelfth of the TTL to ask for that lock's st
 thread prints the reason and ends the process with status 75, before the lease can expire. No exit handler runs, and child
 processes go on, so run such a program as a systemd unit.
 
-Choose a TTL of at least 20 round trips, because the thread must first connect and log in. It opens the TLS files again, so they must stay readable, also after *chdir*(2) or *setuid*(2). A child that takes over the client, as
+Choose a TTL of at least 20 round trips, because the thread must first connect and log in. That must still be possible after *chdir*(2)
+or *setuid*(2): the TLS files must stay readable, and a node without TLS must serve the new account. A child that takes over the client, as
 after *daemon*(3), must call *raftkv_client_process*() or *raftkv_lock_wait*() before it works. That starts its own thread.
 
 Each holder has a higher fencing token than

@@ -104,7 +104,17 @@ Meanwhile it is not ready, and _/livez_ answers only on
 *--listen-metrics-urls*. A member with an empty data directory
 is not repaired: as with etcd, remove it and add it again. *--raftkv-repair=false* turns repairs off.
 
-If no other member has the data, salvage it as _reference/by-hand.md#recovery_ describes.
+If no other member has the data, salvage it as _reference/by-hand.md#salvage-a-damaged-node_ describes.
+
+## The quota
+
+If the data already exceeds *--quota-backend-bytes*, the node does not enforce that quota, so that an upgrade does not stop the
+cluster. It raises the alarm _quota-near_ instead, and enforces the quota once the data is within it.
+
+The reserve for locks is part of the quota, and takes at most an eighth of it. *--quota-backend-bytes* also limits the size of the
+history. The history counts extra bytes for each key (_guide/keys.md#limits_), so the old versions of very many small keys can exceed
+that limit. A delete of those keys still succeeds, but their old versions are discarded early, and the delete then cannot be undone
+from the history.
 
 ## The service
 

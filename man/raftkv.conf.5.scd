@@ -123,7 +123,8 @@ drop-in with an empty value.
 *Bootstrap*=
 	If _yes_, a node with an empty data directory creates a new cluster with itself as the only member. If _no_, it waits
 	to be added. Enable this only on the first node of a new cluster. It has no effect while the node has data. If the
-	directory is lost and no other member can reach the node, it creates a second cluster; see _reference/by-hand.md#setup_.
+	directory is lost and no other member can reach the node, it creates a second cluster; see
+	_reference/by-hand.md#the-first-node-has-lost-its-data_.
 	Default: _no_.
 
 *Join*=
@@ -176,7 +177,7 @@ drop-in with an empty value.
 *MaxConnections*=
 	The maximum number of concurrent client connections. The etcd port may have as many again. If the limit of open files
 	is too low for that, the two ports share the available connections, and neither may take more than seven eighths. Some connections are reserved; see
-	_reference/errors-and-limits.md_.
+	_reference/errors-and-limits.md#reserved-connections_.
 	Takes a whole number from 1 to 100000. Default: _15000_.
 	Changes take effect on reload.
 
@@ -283,7 +284,7 @@ drop-in with an empty value.
 	The least important messages to log: _emerg_, _alert_, _crit_, _err_, _warning_, _notice_, _info_ or _debug_.
 	*systemctl service-log-level* changes it while the node runs. Default: _info_.
 
-To change a member's addresses, see _guide/members.md_.
+To change a member's addresses, see _guide/members.md#move-a-node-to-another-address_.
 
 # [RAFT] SECTION
 

@@ -20,7 +20,8 @@ The endpoints come from *--endpoints*=, _$RAFTKV\_ENDPOINTS_ or *raftkv-client.c
 *put*, *delete*, *txn*, *import*, *revert* and *push* are retried in the same way. They take effect only once, because each write
 belongs to a session that lets the cluster detect duplicates. A write has no such protection over D-Bus, if its response exceeds
 64 KiB, or if the cluster cannot grant a session. *put*, *delete* and *txn* then report an unknown outcome instead of retrying.
-Membership changes with an unknown outcome are never retried.
+*import* and *revert* retry a batch of writes even then. If that batch has conditions, they warn that their counts may be inexact, and
+count each key that has the intended value as written. Membership changes with an unknown outcome are never retried.
 
 Each command that writes waits for a sync of the disks, so use *txn* or *import* for many keys.
 
@@ -151,9 +152,13 @@ refusals, and what *--force* overrides.
 
 	*--rehearse*
 		With *--restore*=, only test the backup: replace no cluster, and leave your certificate and _client.conf_ unchanged. This
-		option is implied if you restore a copy on a machine that is a client of a cluster. A rehearsal listens only on loopback,
-		unless you give *--address*=, and the default of *--port*= is 4721. Reach the restored node with *--config*=_/etc/raftkv/NAME/rehearsal/client.conf_. On a member's machine, give the
-		restored node another name with *--name*=. *leave* deletes only what the rehearsal has created.
+		option is implied by *--copy* on a machine that has another node, or a client's configuration or TLS files, because the copy
+		must not take over that machine's clients. A rehearsal listens only on loopback, unless you give *--address*=. The default of
+		*--port*= is 4721, so that programs that try the default port do not reach it.
+
+		Reach the restored node with *--config*=_/etc/raftkv/NAME/rehearsal/client.conf_. That certificate for _admin_ is not renewed.
+		A *--directory*= that has no TLS files gets a certificate for _admin_ too. On a member's machine, give the restored node
+		another name with *--name*=. *leave* deletes only what the rehearsal has created.
 
 	*--min-revision*=_N_
 		With *--restore*=, make all new revisions higher than _N_ (at most 2^52). See *raftkvd*(8).
@@ -332,7 +337,8 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		Print the value without escapes or a trailing newline.
 
 	*--stale*
-		Read the node's local state, which may be out of date. This works without a leader or a majority.
+		Read the node's local state, which may be out of date. This works without a leader or a majority. But a stale read never
+		goes back in time, so a node that went down within about two seconds of a write refuses it until there is a leader again.
 
 	*--min-revision*=_REVISION_
 		Wait until the node has applied this revision. Use it with *--stale* to read your own writes from any node.
@@ -470,7 +476,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	changes are new writes. *revert* first shows a summary and asks for confirmation; if the answer is no, the exit status is 1. At
 	the end, it prints a command that undoes the revert. That command also undoes all later writes to the selected keys.
 
-	The keys of locks and elections are left alone, so a revert neither breaks a lock nor revives one.
+	The keys of locks and elections, and _reboot/turn_, are left alone, so a revert neither breaks a lock nor revives one.
 
 	In two cases, the command skips a key, names it, and exits with status 7:
 
@@ -534,8 +540,8 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	archive, a snapshot of etcd, or the output of
 	*raftkvctl list --output=json*, *etcdctl get -w json* or *consul kv export*; the format is detected automatically. Existing
 	keys are overwritten, and keys that are not in the input are unchanged. Keys that have a lease in the input, such as locks,
-	are skipped because they would never expire. The exit status is then 7. So it is if the input was cut at a limit, or has no
-	keys that *--prefix*= and *--skip*= select.
+	and _reboot/turn_ are skipped because they would never expire. The exit status is then 7. So it is if the input was cut at a
+	limit, or has no keys that *--prefix*= and *--skip*= select.
 
 	An input is refused if any export in it was made with *--keys-only*. *etcdctl* omits empty values, so
 	an export of etcd must have at least one key with a value.
@@ -549,7 +555,8 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	If an error, SIGINT, SIGTERM or SIGHUP stops the import, the command fails and reports what it wrote and how to resume.
 
 	*--prefix*=_PREFIX_
-		Import only the keys that start with _PREFIX_. The input must be a backup or an archive.
+		Import only the keys that start with _PREFIX_, and those that hold their modes (see *push*). The input must be a backup or
+		an archive.
 
 	*--until*=_POINT_
 		Read an archive at this revision or time, instead of at its end.
@@ -699,10 +706,12 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 	*--exclude*=_PATTERN_
 		Neither write nor delete the keys that match this pattern. The pattern may match the whole key, or the file's path with or
 		without _DIRECTORY_. If a subdirectory matches, everything below it is left out. May be repeated. As in *rsync*(1), a name
-		such as _.env_ matches at any depth, and _/.env_ or _./.env_ only at the top. *push* warns if a pattern matches nothing.
+		such as _.env_ matches at any depth, and _/.env_ or _./.env_ only at the top. *push* warns if a pattern matches nothing,
+		and names the keys without a lease that a pattern keeps in the cluster.
 
 	*--dereference*
-		Push what symbolic links lead to, also outside _DIRECTORY_. A broken link or a loop is an error.
+		Push what symbolic links lead to, also outside _DIRECTORY_. A broken link or a loop is an error. A file is also private if
+		its link leads into a directory that other users cannot enter, unless that directory contains _DIRECTORY_.
 
 	*--diff*
 		First show the changed lines, as *diff* does. With *--output=json*, they go to standard error. The contents of private files
@@ -774,8 +783,8 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 		as in most containers.
 
 	*--stale*
-		Start with the keys that the node has, even without a leader. They may be older than the files in _DIRECTORY_. With
-		*--follow*, the files follow the cluster once it is back.
+		Start with the keys that the node has, even without a leader, as for *get*. They may be older than the files in
+		_DIRECTORY_. With *--follow*, the files follow the cluster once it is back.
 
 	*--follow*
 		Keep running until SIGINT or SIGTERM, also through outages and a restore of the cluster. Changes are combined until
@@ -787,11 +796,8 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 		back, and runs _COMMAND_ again. A turn also fails if *pull* cannot open a new connection to the cluster after _COMMAND_ has
 		run.
 
-		A version is completed once all running machines have installed it. If a machine fails or is interrupted while it tries any
-		version other than the last completed one, the rollout stops: no further machine installs that version. The rollout
-		continues only with another version, or after *rollout --retry*. If the rollback fails too, that machine is the first to try
-		each new version, until _COMMAND_ succeeds there. Other failures do not stop the rollout, and are retried as described for
-		*--follow*. No turn starts while systemd shuts the machine down.
+		A failure with a new version stops the rollout until another version is pushed, or until *rollout --retry*; see
+		_guide/configuration.md#when-a-rollout-stops_. Other failures are retried as described for *--follow*.
 
 		If the first version that a machine installs fails, _DIRECTORY_ is left empty. All output of _COMMAND_ goes to standard
 		error.
@@ -1061,18 +1067,19 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 	17 (Timeout) or 22 (Unavailable), or with 1 if no node can be reached. The default timeout is 5 s. The JSON output has _healthy_, which is true exactly if the exit status
 	is 0, and either _leader_ and _term_ or _error_ and _message_.
 
-	To wait for the cluster in a script, as at boot, use: timeout 300 sh -c 'until raftkvctl health; do sleep 1; done'
+	To wait for the cluster in a script, as at boot, use: timeout 300 sh -c 'until raftkvctl verify-leader; do sleep 1; done'
 
 	A restart frees no disk space, so a check that restarts containers should use *verify-leader* or the page _/livez_. A load
 	balancer should use the page _/readyz_ of each node.
 
-	_state_, _tolerated\_failures_ and _problems_ give the cluster's health as in *status*. The command fails if it is _unavailable_.
+	_state_, _tolerated\_failures_ and _problems_ give the cluster's health as in *status*. The command fails if it is _unavailable_ or _unknown_.
 	The state is also _unavailable_ if no node can be reached. If no leader is confirmed, the JSON output takes up to half a second
 	longer, to tell _unavailable_ from _unknown_. If the status request fails or times
 	out, _state_ is _unknown_, and the other two fields are omitted.
 
-	If the output is not a terminal, problems go to standard error, and the wait for the members' answers is shorter. That wait is
-	then limited to the time that it took to confirm the leader, plus half a second.
+	If the output is not a terminal, problems go to standard error, and the wait for the members' answers is shorter. Over TCP, that
+	wait is then limited to the time that it took to confirm the leader, plus half a second, unless the command would fail without
+	them. Over D-Bus, a silent member delays the answer by two seconds.
 
 	*--strict*
 		Also fail, with 22 (Unavailable), unless it is safe to stop a member. The cluster must be healthy, all members must catch
@@ -1241,8 +1248,21 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 	output has _users_, each with _user_, _cost_microseconds_, _requests_, _received_bytes_, _read_bytes_, _refused_writes_ and
 	_connections_. _missing_members_ lists the members that did not report their load within 2 s.
 
-	For each user, the column BUSIEST shows the machine whose requests have the highest cost, and that cost. In JSON, these are
-	_address_ and _address_cost_microseconds_.
+	The list of loads has these columns:
+
+	- USER: the user, or the IP address of a client without one.
+	- COST: estimated from requests, scanned and written keys, bytes, watch events, new connections and logins. Use it to compare
+	  users; it is not measured time.
+	- RECEIVED: bytes of requests; only approximate for etcd's JSON gateway.
+	- READ: bytes of results and of watch events.
+	- REFUSED: writes that failed for lack of space, capacity or permission.
+	- CONNECTIONS: the user's connections that are open now, and have made a request.
+	- BUSIEST: the user's machine with the highest cost on all members together, and its part of COST. That part leaves out the check
+	  of a correct password, which a member does once for all machines of the user. A client on a member's own machine appears as
+	  "127.0.0.1 on nodeB" or "D-Bus on nodeB". In JSON, these are _address_ and _address_cost_microseconds_.
+
+	Each node records the load of up to 1,024 users and 1,024 machines, and forgets the least active ones first. etcd and D-Bus
+	connections appear after their first call.
 
 	*--limit*=_NUMBER_
 		Show at most this many connections, up to 5000, and as many users, up to 1024. The default is 1000.
@@ -1271,11 +1291,20 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 
 	If _COMMAND_ writes to standard output, the summary of the backup goes to standard error, so that "backup FILE -- gzip > COPY" gives
 	an intact copy. The summary is left out if standard error goes to that copy too. A terminal or the journal always gets the summary.
+	If _COMMAND_ leaves processes behind, raftkvctl waits up to 2 seconds to see whether they write to standard output. Output that
+	starts later appears after the summary, so make _COMMAND_ wait for its processes.
+
+	If standard error goes to the same file or pipe as the backup, as under *nohup*(1), no summary is printed. A successful *backup -*
+	then prints no warnings either. With _COMMAND_, a warning of raftkvctl or of the command would still end up in the command's copy
+	and damage it, so redirect standard error elsewhere.
 
 	*--keep*=_NUMBER_
 		Treat _FILE_ as a directory, and create it if necessary. The backup is read back, verified, and named
 		_TIME_-_CLUSTER_.backup. Only then are the oldest backups of the same cluster removed, so that _NUMBER_ remain.
-		On the node's own file system, the backup fails if it would take the space that the node needs.
+
+		On the node's own file system, the backup leaves 128 MiB plus half the size of the state free for the node, and fails if it
+		does not fit in the remaining space. The command assumes that the directory is on that file system if both have about the same
+		free space. It does not allow for a raised _ReserveBytes_=. Other backups and the archive have no such check.
 
 	*--force*
 		With *--keep*=, do not check whether the backup takes the space that the node needs.
@@ -1316,6 +1345,10 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 	Before the new backup replaces _FILE_, it is read back and compared with a second reading of etcd. The exit status is 7 if etcd
 	was written to meanwhile, or has users or roles, which are not copied. An etcd with authentication is refused with _Unsupported_;
 	restore its snapshot instead.
+
+	If etcd is written to during the copy, the backup is consistent, but lacks those writes; an expiring lease also counts as a write.
+	If a lease expires or is revoked meanwhile, its keys are copied, and deleted a second after the new cluster starts. The copy
+	continues if the connection breaks. If it fails or is interrupted, the partial file is removed.
 
 	Keys, values and leases above raftkv's limits are listed, and the command fails with _TooLarge_. If etcd compacts the
 	revision, the copy starts again, for five attempts in all. The timeout applies to each request. The
@@ -1377,9 +1410,10 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 		Revoke all certificates for this name that the CA has recorded in its _issued.crt_, or that a node has issued or renewed. The
 		name's open invitations end too. In a cluster that *init* has created, run the command as root on any member; it takes effect
 		on all. An unknown name fails with NotFound, and a node that the majority needs with CompareFailed, unless *--force* is given.
+		Without *--authority*=, the command refuses an option or a variable that selects another cluster than this machine's.
 
 		The command also updates the CA's certificate revocation list (CRL), _ca.crl_. If no cluster has recorded the revocation, the
-		exit status is 7: copy that file to each node, and reload the nodes; see _guide/certificates.md#revocation_.
+		exit status is 7: copy that file to each node, and reload the nodes; see _guide/certificates.md#when-a-crl-is-needed_.
 
 	*revoke* *invitation* _ID_
 		Revoke only the certificate that one machine of a user has got with this invitation.
@@ -1398,7 +1432,7 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 		and by default a minute for the users. If it gives up, run it again. Each _KEY_ is the hash of a member's public key, as
 		*show* prints it. If any _KEY_ is given, every other member must have one of these keys. The output is like that of *init*.
 
-		If the CA has expired, run it on each member; see _guide/certificates.md#replace-the-ca_.
+		If the CA has expired, run it on each member; see _guide/certificates.md#an-expired-ca_.
 
 	*show* [_FILE_...]
 		Show the subject, issuer and expiry date of certificates and signing requests. If _FILE_ is a node's certificate and the
@@ -1682,6 +1716,9 @@ _RAFTKV_TLS_
 
 If the outcome of a write is unknown, the message says so, and the status is 17, 22, 28 or 29. A command that fails after it has
 already written, as *import*, *push* and *revert* can, exits with 22 instead of 15, 16 or 19.
+
+A lack of file descriptors, processes or memory counts as temporary. *watch* and *lock* wait until they can start their command. If
+such a shortage keeps *raftkvctl* from reading a configuration file, it exits with 1 instead of 2, so that systemd restarts its unit.
 
 *lock* and *elect* pass on the exit status of their command, which can be any of these values.
 

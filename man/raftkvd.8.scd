@@ -38,9 +38,12 @@ If the data directory is empty, the node creates a new cluster (_Bootstrap=yes_,
 requests to join one (_Join=_, subject
 to the leader's _AllowJoin=_), or waits. While it waits, requests for data fail immediately with _NoLeader_. See _reference/by-hand.md#setup_.
 
-To run a node as a service, use *systemctl enable --now raftkv@NAME*. The unit runs as the user raftkv and restarts the
-node after a failure, with no limit on the attempts. Its watchdog terminates the node if the event loop or the disk
-hangs for 30 seconds. *systemctl stop raftkv.target* stops all nodes on the machine, and *systemctl reload raftkv.target* reloads them, but reports no failure.
+To run a node as a service, use *systemctl enable --now raftkv@NAME*. The unit runs the node in a sandbox, as the user raftkv.
+If the node crashes, hangs or cannot start yet, the unit starts it again every 2 seconds, with no limit on the attempts, since an
+address, DNS or a disk may become available later. The node stays stopped after the exit statuses 2, 3, 4 and 78; a removal counts as
+success. The unit's watchdog terminates the node if the event loop or the disk hangs for 30 seconds.
+
+*systemctl stop raftkv.target* stops all nodes on the machine, and *systemctl reload raftkv.target* reloads them, but reports no failure.
 Neither command waits for the nodes. To wait until they have stopped, use *systemctl stop 'raftkv@\*'*.
 
 A unit with *After=raftkv.target* starts as soon as each enabled node is either ready or has failed to start. A ready node
@@ -89,7 +92,9 @@ terminal and as a service.
 	Predict whether the running node with the process ID *$MAINPID* would start again, and exit with 0 if so, or else with 78.
 	Unlike *--check-config*, this depends on the machine. Each listen address must resolve, belong to this machine, be allowed for
 	the user, and be free or held only by that node. The data directory must be the one that the node uses, and no other
-	member may run a release before 0.11.0. The unit runs this check at each reload, and upgrades use its result; see _guide/upgrades.md#what-the-packages-do_.
+	member may run a release before 0.11.0. Without TLS and _AllowPlain=yes_, the kernel must tell who owns a connection, and
+	each member that is linked to the node must run as root or as the node's account. The unit runs this check at each reload, and
+	upgrades use its result; see _guide/upgrades.md#what-the-packages-do_.
 
 *--verify*
 	Read the entire data directory of a stopped node, print a summary or all problems found, and exit. The exit status is 0
@@ -126,7 +131,7 @@ terminal and as a service.
 	For this option and *--verify*, an argument that contains a slash is taken as _DATA-DIR_, not as a name. _DATA-DIR_ is
 	the data directory of a node or of *raftkv-etcd*(8). No configuration is read then.
 
-	_reference/by-hand.md#recovery_ explains the lines that start with _Missing_. The exit status is 7 if
+	_reference/by-hand.md#salvage-a-damaged-node_ explains the lines that start with _Missing_. The exit status is 7 if
 	anything is missing, or if the node has the alarm _data-differs_.
 
 *--min-revision*=_N_
@@ -223,8 +228,8 @@ _/usr/share/doc/raftkv/credentials.conf_
 # SIGNALS
 
 SIGTERM, SIGINT
-	Shut down. The node transfers leadership if it is the leader, waits up to _StopTimeoutSec_= for requests in flight, and
-	exits. A second signal makes it exit immediately. Neither this nor a crash loses acknowledged writes.
+	Shut down. The node transfers leadership if it is the leader, waits up to _StopTimeoutSec_= for requests in flight,
+	flushes its state, for which the unit allows another minute, and exits. A second signal makes it exit immediately. Neither this nor a crash loses acknowledged writes.
 
 SIGHUP
 	Reload the configuration and the TLS files.
@@ -239,6 +244,8 @@ Every message has the field RAFTKV_NODE, the name of the node. For example, *jou
 RAFTKV_STATE=leader* shows when nodeA was elected. Important messages have one of the IDs below, and the fields listed
 with it. Select them with *journalctl MESSAGE_ID=...*, and use *journalctl -x* for explanations. Control characters and
 invalid UTF-8 are escaped in all messages and fields.
+
+Logging never blocks a node. If the journal or standard error cannot keep up, the node drops messages and later reports how many.
 
 To change the log level of a running node, use *systemctl service-log-level raftkv@NAME debug*. This requires D-Bus; see
 *org.freedesktop.LogControl1*(5). A restart resets the level to *LogLevel*=.

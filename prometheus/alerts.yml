@@ -13,7 +13,7 @@ groups:
           description: >-
             The cluster serves only stale reads. Run "raftkvctl status" to see which voters answer. If a
             majority is down, start those nodes or repair the network; if they are lost for good, follow
-            guide/recovery.md.
+            guide/recovery.md#lost-majority.
 
       - alert: RaftkvWritesFail
         expr: min by (job) (raftkv_health{state="unavailable"}) == 1 and on (job) raftkv_has_leader == 1
@@ -48,7 +48,7 @@ groups:
           summary: 'The members have different settings or CRLs'
           description: >-
             The cluster's behavior depends on which member leads or answers. "raftkvctl health" names the
-            differences. Give all members the same values, as in guide/members.md.
+            differences. Give all members the same values, as in guide/members.md#change-a-setting.
 
       - alert: RaftkvNotReady
         expr: raftkv_ready == 0 and raftkv_voters > 0
@@ -71,7 +71,7 @@ groups:
           description: >-
             The cluster now tolerates fewer failures, so do not stop another member. On the member's machine,
             read "systemctl status raftkv@{{ $labels.peer }}". If it is running, check the network and the
-            certificates. If its disk is lost, replace it as in guide/recovery.md.
+            certificates. If its disk is lost, replace it as in guide/members.md#replace-a-machine.
 
       - alert: RaftkvCrashLoop
         expr: changes(raftkv_process_start_time_seconds[30m]) >= 3
@@ -193,8 +193,8 @@ groups:
           summary: 'A file of {{ $labels.instance }} is damaged or missing'
           description: >-
             The node may not start again, so take a backup before you stop it. The journal names the file.
-            Check the machine's disk. If another voter is intact, replace the member as in guide/recovery.md;
-            otherwise salvage it. If only .history files
+            Check the machine's disk. If another voter is intact, replace the member as in
+            guide/members.md#replace-a-machine; otherwise salvage it. If only .history files
             are affected, "raftkvctl compact" is enough; see guide/disk-space.md#damaged-files.
 
       - alert: RaftkvDiskTooSlow
@@ -247,7 +247,7 @@ groups:
           summary: '{{ $labels.instance }} has no space to receive a snapshot'
           description: >-
             The member works, but could not catch up after a long outage. Enlarge the file system, or delete
-            keys, until a second copy of the state fits. See guide/disk-space.md.
+            keys, until a second copy of the state fits. See guide/disk-space.md#space-for-a-snapshot.
 
       - alert: RaftkvWritesLost
         expr: raftkv_alarm{alarm="writes-lost"} == 1
@@ -257,7 +257,7 @@ groups:
           summary: '{{ $labels.instance }} has kept writes that the cluster has lost'
           description: >-
             Disk images were restored. "raftkvctl health" shows the commands that bring the writes back.
-            See guide/recovery.md.
+            See guide/disk-images.md#bring-lost-writes-back.
 
       - alert: RaftkvOtherCluster
         expr: raftkv_alarm{alarm="other-cluster"} == 1
@@ -268,7 +268,7 @@ groups:
           summary: '{{ $labels.instance }} has met a cluster that claims the same member'
           description: >-
             Members from before a recovery or restore are running, so two clusters may be accepting writes.
-            Stop the one that you do not want to keep. See guide/recovery.md.
+            Stop the one that you do not want to keep. See guide/recovery.md#if-the-old-members-return.
 
       - alert: RaftkvOldCATrusted
         expr: raftkv_alarm{alarm="old-ca-trusted"} == 1

@@ -15,9 +15,8 @@ from documents import anchor_of  # noqa: E402
 SOURCES = ["src", "proto", "tests", "bench", "dbus", "debian", "systemd", "scripts", "man", "python"]
 PRINTED_BY_RELEASES = """
     guide/certificates.md guide/disk-space.md guide/keys.md guide/lost-majority.md guide/members.md
-    guide/reboots.md guide/recovery.md guide/replace-ca.md guide/restore.md guide/running.md
-    guide/upgrades.md guide/verify.md reference/compatibility.md reference/damage.md reference/hazards.md
-    reference/manual-certificates.md reference/packages.md
+    guide/recovery.md guide/replace-ca.md guide/restore.md guide/running.md guide/upgrades.md guide/verify.md
+    reference/damage.md reference/hazards.md reference/manual-certificates.md reference/packages.md
 """.split()
 
 
@@ -67,6 +66,7 @@ def check_printed_pages(repository, paths):
         text = path.read_text(errors="replace")
         if path.name == "changelog":
             text = text.partition("\n -- ")[0]  # earlier entries name the pages of their releases
+        text = re.sub(r"/old/\S+", "", text)  # the system tests unpack an earlier release there
         named.update(re.findall(r"(?<![a-z])(?:guide|reference|internals)/[\w-]+\.md(?:#[a-z0-9-]+)?", text))
     for link in sorted(named):
         page, _, anchor = f"docs/{link}".partition("#")
