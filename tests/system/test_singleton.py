@@ -471,6 +471,25 @@ def test_a_unit_that_is_down_is_not_called_active(machines):
     wait_until("all are up", lambda: [s["state"] for s in overview(host).values()] == ["active"] * 3)
 
 
+def test_a_unit_is_not_called_active_before_its_standby_has_noticed_its_turn(machines):
+    unit = service(machines[:2], "unnoticed")
+    start(unit)
+    old = unit.settled()
+    [new] = set(unit.hosts) - {old}
+    new.write(f"{UNITS}/{unit.supervisor}.d/zz-patient.conf", "[Service]\nEnvironment=TTL=600\nWatchdogSec=0\n")
+    new.run("sh", "-c", f"systemctl daemon-reload && systemctl restart {unit.supervisor}")
+    assert unit.settled() is old
+    new.freeze(unit.supervisor)
+    try:
+        old.run("systemctl", "stop", unit.supervisor)
+        shown = overview(old)[unit.unit]
+    finally:
+        new.freeze(unit.supervisor, False)
+    assert (shown["host"], shown["state"]) == (new.name, "starting")
+    wait_until("it is active", lambda: overview(old)[unit.unit]["state"] == "active")
+    assert new.show(unit.unit, "ActiveState") == "active"
+
+
 def test_a_unit_that_stops_for_lack_of_room_in_run_says_so_and_comes_back(machines):
     host, directory = machines[0], "/run/raftkv-singleton"
     host.run("mount", "--mkdir", "--types=tmpfs", "--options=size=1m", "tmpfs", directory)

@@ -1,7 +1,8 @@
 /* activity: tracks whether the singleton's unit is up while this machine holds the lock. The state
  * is shown in the singleton's status text and in the journal. For the overview of all singletons,
  * it is also written to the lock's key. That key's value is "HOST PID UNIT", followed by a space
- * and the name of the state. The state "active" is left out. */
+ * and the name of the state. The state "active" is left out. A key that was written only once has
+ * no state: its singleton is a standby, or has not yet noticed that it has the lock. */
 #pragma once
 
 #include "raftkvctl/lock/contender.h"

@@ -62,6 +62,8 @@ static void add_key(struct places *places, const Raftkv__V1__KeyValue *item) {
         return;
     is_singleton =
         sscanf(value, "%255s %*s %255s %31s", host, unit, state) >= 2 && strcmp(unit, name) == 0;
+    if (item->version == 1)
+        strcpy(state, "starting");
     add_place(places, (struct place){printable(name), printable(host),
                                      printable(is_singleton ? state : "blocked"),
                                      item->create_revision, is_singleton});

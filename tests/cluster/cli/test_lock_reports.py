@@ -14,20 +14,24 @@ def cluster(make_cluster):
 
 
 def queue(cluster, places):
-    """Puts the keys of a queue. Later places get lower lease IDs, so key order is not queue order."""
+    """Puts the keys of a queue, with each of their values in turn. Later places get lower lease IDs, so key
+    order is not queue order."""
     with cluster.leader().client() as client:
-        for number, (key, value) in enumerate(places):
+        for number, (key, *values) in enumerate(places):
             lease = 9000 - number
             client.call("grant_lease", ttl_ms=3600000, lease=lease)
-            client.put(key.format(lease).encode(), value, lease=lease)
+            for value in values:
+                client.put(key.format(lease).encode(), value, lease=lease)
 
 
 def test_the_overview_lists_singletons_and_no_other_locks(cluster):
     assert json.loads(over_tcp(cluster.leader())("--output=json", "singleton").stdout) == {"singletons": []}
     queue(cluster, [
-        ("locks/web.service/{}", b"b 1 web.service"), ("locks/web.service/{}", b"c 1 web.service"),
+        ("locks/web.service/{}", b"b 1 web.service starting", b"b 1 web.service"),
+        ("locks/web.service/{}", b"c 1 web.service"),
         ("locks/web.service/{}", b"x 1 sleep"), ("locks/web.service/{}", b"a 1 web.service"),
-        ("locks/job.timer/{}", b"\x1b\xff 1 job.timer restarting"),
+        ("locks/job.timer/{}", b"", b"\x1b\xff 1 job.timer restarting"),
+        ("locks/new.service/{}", b"a 1 new.service"),
         ("locks/held.service/{}", b""), ("locks/held.service/{}", b"a 1 held.service"),
         ("locks/other.service/{}", b"a 1 sleep"), ("locks/sleep/{}", b"a 1 sleep"), ("locks/{}", b""),
     ])  # fmt: skip
@@ -39,6 +43,7 @@ def test_the_overview_lists_singletons_and_no_other_locks(cluster):
         ["UNIT", "STATE", "HOST", "STANDBY"],
         ["held.service", "blocked", "-", "a"],
         ["job.timer", "restarting", r"\x1b\xff", "-"],
+        ["new.service", "starting", "a", "-"],
         ["web.service", "active", "b", "c", "a"],
     ]
     bus = [f"--bus={cluster.bus.address}", f"--node={cluster.leader().name}"]
