@@ -94,7 +94,9 @@ def test_the_first_two_commands_of_the_guide(machines):
 
 def test_nginx_serves_through_100_pushes_of_which_a_third_are_broken(machines):
     first, *_, web = machines
-    ended, good = threading.Event(), {wait_until("nginx has the site", lambda: fetch(web))}
+    wait_until("nginx has the site", lambda: fetch(web))
+    # After a reload, nginx's old workers still answer for a while, so also with an earlier test's site.
+    ended, good = threading.Event(), {"open", "closed"}
 
     def load():
         answers = []
