@@ -321,14 +321,16 @@ def test_locks_and_leases_show_their_holders_and_exact_ids(page, client):
 
 def test_singletons_show_where_they_run_and_who_stands_by(page, client):
     values = ["b 1 web.service", "c 1 web.service", "a 1 web.service", "a 2 job.timer restarting", "a 3 true"]
-    leases = range(905, 900, -1)
+    values.append("c 4 new.service")
+    leases = range(906, 900, -1)
     for lease, value in zip(leases, values):
         client.call("grant_lease", ttl_ms=3600000, lease=lease)
         client.put(f"locks/{value.split()[2]}/{lease}".encode(), value.encode(), lease=lease)
+    client.put(b"locks/web.service/906", values[0].encode(), lease=906)  # its holder reports
     page.click("Locks and leases")
-    page.lists("Singletons", "Unit", ["job.timer", "web.service"])
-    page.lists("Singletons", "State", ["restarting", "active"])
-    page.lists("Singletons", "Host", ["a", "b"])
+    page.lists("Singletons", "Unit", ["job.timer", "new.service", "web.service"])
+    page.lists("Singletons", "State", ["restarting", "starting", "active"])
+    page.lists("Singletons", "Host", ["a", "c", "b"])
     page.shows("c, a")
     for lease in leases:
         client.call("revoke_lease", lease=lease)

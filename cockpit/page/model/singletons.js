@@ -1,5 +1,6 @@
 // Singletons, as "raftkvctl singleton" lists them.
-// Each machine has a key locks/UNIT/LEASE with the value "HOST PID UNIT [STATE]".
+// Each machine has a key locks/UNIT/LEASE with the value "HOST PID UNIT [STATE]". No state means "active",
+// unless the key was written only once: its machine has then not yet noticed that it has the lock.
 
 import { ROWS, addValues } from "./browse.js";
 
@@ -35,7 +36,7 @@ async function readQueues(node) {
 }
 
 function placeOf(item) {
-    const [host, , named, state = "active"] = (item.value || "").split(" ");
+    const [host, , named, state = item.version === 1 ? "starting" : "active"] = (item.value || "").split(" ");
     const unit = unitOf(item);
 
     return { unit, host, state: named === unit ? state : "blocked", isSingleton: named === unit };

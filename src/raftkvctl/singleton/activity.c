@@ -31,7 +31,7 @@ void activity_set(struct activity *activity, enum activity_state state,
 }
 
 void activity_begin(struct activity *activity, struct heartbeat *heartbeat) {
-    *activity = (struct activity){.started_at = loop_now(), .announced = ACTIVITY_ACTIVE};
+    *activity = (struct activity){.started_at = loop_now(), .announced = -1};
     activity_set(activity, ACTIVITY_STARTING, heartbeat);
 }
 

@@ -30,7 +30,7 @@ struct activity {
     enum { DAEMON_UNKNOWN, DAEMON_NONE, DAEMON_SEEN } daemon;
 
     /* The activity_state that was last written, or is being written, to the lock's key. It is -1 if
-     * the key's value is unknown. */
+     * the key has no state yet, or an unknown one. */
     int announced;
     struct raftkv_pending *put;
     uint64_t retry_at;
