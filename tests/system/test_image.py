@@ -138,3 +138,5 @@ def test_the_commands_for_containers_work_in_the_image(packages, directory):
         for name, node in nodes:
             running.enter_context(container(directory, name, shlex.split(node["command"]), node["volumes"]))
         wait_until("the application writes", shop_succeeds)
+        for number in 1, 2, 3:  # a node that has not started yet would miss the signal to stop
+            wait_until("it listens", lambda: run("ss", "-Htln", f"src 127.0.0.1{number}:4711"))

@@ -299,6 +299,12 @@ def start_services(host, services):
     host.run("systemctl", "start", *(f"raftkv-singleton@{name}.service" for name in services))
 
 
+def make_patient(host, name):
+    """Lets a singleton that has not run yet keep its lock through any stall."""
+    settings = "[Service]\nEnvironment=TTL=600\nWatchdogSec=0\n"
+    host.write(f"{UNITS}/raftkv-singleton@{name}.service.d/zz-patient.conf", settings)
+
+
 def test_an_enabled_singleton_keeps_its_unit_from_starting_before_it_has_ever_run(machines):
     host = machines[1]
     for name in "early", "chore@":
@@ -419,6 +425,7 @@ def test_what_the_lock_does_not_cover_is_named_with_a_remedy_that_works(machines
     for name, (settings, word) in sorted(gaps.items(), key=lambda gap: gap[0] != "login"):
         singleton = f"raftkv-singleton@{name}.service"
         if name in ("su", "login", "listener"):
+            make_patient(host, name)  # after losing its lock, it would refuse to start the unit again
             start_services(host, {name: settings})
             wait_for_status(host, name, f"active here; warning: .*{word}.*")
             assert word in host.journal(f"--unit={singleton}", "--priority=warning")
@@ -473,12 +480,10 @@ def test_a_unit_that_is_down_is_not_called_active(machines):
 
 def test_a_unit_is_not_called_active_before_its_standby_has_noticed_its_turn(machines):
     unit = service(machines[:2], "unnoticed")
+    each(lambda host: make_patient(host, unit.name), unit.hosts)
     start(unit)
     old = unit.settled()
     [new] = set(unit.hosts) - {old}
-    new.write(f"{UNITS}/{unit.supervisor}.d/zz-patient.conf", "[Service]\nEnvironment=TTL=600\nWatchdogSec=0\n")
-    new.run("sh", "-c", f"systemctl daemon-reload && systemctl restart {unit.supervisor}")
-    assert unit.settled() is old
     new.freeze(unit.supervisor)
     try:
         old.run("systemctl", "stop", unit.supervisor)

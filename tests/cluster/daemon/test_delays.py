@@ -48,7 +48,9 @@ def test_a_turn_that_lasts_an_hour_is_a_warning_until_it_ends(make_cluster, dire
 
     ctl("put", "reboot/turn", "db-7 secret")
     assert not any(warnings_after(600) for _ in range(5))
-    warning = wait_until("it warns", lambda: warnings_after(600))
+    # Each member counts from the moment at which it has first seen the turn.
+    wait_until("it warns", lambda: warnings_after(600) and node.status().stuck_turn)
+    warning = wait_until("it says so", lambda: warnings_after(0))
     assert "db-7 has had it for over an hour" in warning and "raftkvctl delete reboot/turn" in warning
     assert "secret" not in warning and warning in ctl("status").stderr
     wait_until("it is healthy", lambda: run(RAFTKVCTL, *ctl.where, "health", "--strict").returncode == 0)

@@ -170,10 +170,14 @@ def test_a_restore_keeps_the_revocations_of_each_related_cluster_in_the_archive(
     def dry_import(*words):
         return first.ctl("import", archive, "--dry-run", *words)
 
+    def has_archived(revision):
+        result = first.ctl("check", archive)  # which fails while a new timeline waits for its base
+        return result.returncode == 0 and json.loads(result.stdout)["spans"][-1]["last_revision"] >= revision
+
     def revoke_and_stop(name):
         first.ok("certificate", "revoke", "user", name)
         last = first.ok("put", "later", "")["revision"]
-        wait_until("it has that", lambda: first.ok("check", archive)["spans"][-1]["last_revision"] >= last)
+        wait_until("it has that", lambda: has_archived(last))
         stop(first)
         for crl in *first.etc.rglob("*.crl"), *first.data.rglob("*.crl"):
             crl.unlink()  # so that only the archive knows of the revocation

@@ -4,6 +4,7 @@ what must hold."""
 import hashlib
 import hmac
 import itertools
+import json
 import os
 import shutil
 import signal
@@ -470,7 +471,7 @@ def test_a_revocation_during_a_rotation_lasts_and_reaches_all_members(network):
     first.ok(*ROTATE)
     for user in moved, by_file:
         assert "revoked" in user.ctl("whoami").stderr
-    wait_until("it is healthy", lambda: first.ok("health")["state"] == "healthy")
+    wait_until("it is healthy", lambda: json.loads(first.ctl("health").stdout).get("state") == "healthy")
     assert "Revoked all" in refusal(first.ctl("certificate", "revoke", "user", "shop"), 0)
 
 
