@@ -93,7 +93,8 @@ static const char *probe_leader(void *transport) {
 static int run_connected(struct invocation *invocation, struct arguments *arguments) {
     const struct route *route = invocation->route;
     struct transport *probe = NULL;
-    int status = former_member_check(invocation);
+    transport_guard *guard;
+    int status = former_member_check(invocation, &guard);
 
     if (status != 0)
         return status;
@@ -104,6 +105,7 @@ static int run_connected(struct invocation *invocation, struct arguments *argume
         invocation->output.line_width = 0;
     invocation->transport = route_connect(route, arguments->timeout_ms);
     invocation->transport->is_strict = arguments->timeout_given;
+    invocation->transport->guard = guard;
     if (progress_is_enabled())
         invocation->transport->progress = progress_show_operation;
     if (progress_is_enabled() && !arguments->stale) {

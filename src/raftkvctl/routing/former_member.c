@@ -22,65 +22,101 @@ static bool acts_as_root_of_member(const struct route *route) {
     return route->login.certify || local_admin_is_from_set_up(directory);
 }
 
-/* Whether the transport's node is in this cluster, and has a leader. */
-static bool reaches_cluster(struct transport *transport, uint64_t cluster_id) {
+static int refuse(const char *name, struct failure *failure) {
+    return failure_set(
+        failure, ERROR_PERMISSION_DENIED,
+        "Node %s was removed from its cluster, so root on this machine is no longer "
+        "an administrator. Run \"raftkvctl leave\" to delete its files, or join again "
+        "with a new invitation.",
+        name);
+}
+
+static bool is_among(const struct local_node *node, const Raftkv__V1__MembersResponse *members) {
+    for (size_t i = 0; i < members->n_members; i++)
+        if (strcmp(members->members[i]->name, node->name) == 0)
+            return true;
+    return false;
+}
+
+/* Asks the cluster whether it has removed all nodes of this machine. This is a transport_guard. */
+static int ask_cluster(struct transport *transport, Response **ret, struct failure *failure) {
+    Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
+    _cleanup_(response_free) Response *members = NULL, *status = NULL;
+    _cleanup_free_ struct local_node *nodes = NULL;
+    const size_t count = local_nodes_list(&nodes);
+    int r = transport_call(transport, REQUEST_OF(MEMBERS, members, &body), &members, failure);
+
+    if (r != 0 || members->error) {
+        *ret = TAKE(members);
+        return r;
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (local_node_is_removed(&nodes[i]))
+            continue;
+        if (is_among(&nodes[i], members->members))
+            return 0;
+        r = status ? 0 : transport_get_status(transport, false, &status, failure);
+        if (r != 0 || !status->status->self ||
+            status->status->self->cluster_id != local_node_cluster_id(&nodes[i]))
+            return r;
+    }
+    return count > 0 ? refuse(nodes[0].name, failure) : 0;
+}
+
+static bool has_leader(struct transport *transport) {
     _cleanup_(response_free) Response *status = NULL;
     struct failure ignored;
 
     return transport_get_status(transport, false, &status, &ignored) == 0 && status->status->self &&
-           status->status->self->cluster_id == cluster_id && status->status->self->leader[0];
+           status->status->self->leader[0];
 }
 
-/* The first to answer may be the local node, at each of its addresses, so further nodes are tried.
+/* Like ask_cluster(), but never waits for a leader, and returns ERROR_NO_LEADER if it cannot tell.
+ * The first to answer may be the local node, at each of its addresses, so further nodes are tried.
  */
-static bool cluster_lacks(const struct invocation *invocation, const struct local_node *node) {
-    Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
-    _cleanup_(response_free) Response *members = NULL;
+static int ask_briefly(const struct invocation *invocation, struct failure *failure) {
+    _cleanup_(response_free) Response *error = NULL;
     struct transport *transport =
         route_connect(invocation->route, MIN(invocation->arguments->timeout_ms / 4 + 1, CHECK_MS));
-    struct failure ignored;
-    bool lacks = false;
+    bool is_led = false;
+    int r;
 
     transport->is_strict = true;
-    for (int tries = 0; !lacks && tries < NODES_TRIED; tries++) {
+    for (int tries = 0; !is_led && tries < NODES_TRIED; tries++) {
         if (tries > 0)
             transport_tcp_leave(transport);
-        lacks = reaches_cluster(transport, local_node_cluster_id(node));
+        is_led = has_leader(transport);
     }
-    lacks = lacks && transport_call_checked(transport, REQUEST_OF(MEMBERS, members, &body),
-                                            &members, &ignored) == 0;
+    r = is_led ? ask_cluster(transport, &error, failure) : ERROR_NO_LEADER;
     transport_free(transport);
-    for (size_t i = 0; lacks && i < members->members->n_members; i++)
-        lacks = strcmp(members->members->members[i]->name, node->name) != 0;
-    return lacks;
+    return !error && (r == 0 || r == ERROR_PERMISSION_DENIED) ? r : ERROR_NO_LEADER;
 }
 
 /* A node that was down, cut off or revoked has not learned of its removal, and has no leader. */
-static bool is_removed(const struct invocation *invocation, const struct local_node *node) {
-    if (local_node_is_removed(node))
-        return true;
+static bool may_have_missed_removal(const struct local_node *node) {
     return local_node_cluster_id(node) != 0 &&
-           bus_probe("system", node->name, BUS_PROBE_MS) != BUS_READY &&
-           cluster_lacks(invocation, node);
+           bus_probe("system", node->name, BUS_PROBE_MS) != BUS_READY;
 }
 
-int former_member_check(struct invocation *invocation) {
+int former_member_check(struct invocation *invocation, transport_guard **ret_guard) {
     _cleanup_free_ struct local_node *nodes = NULL;
+    const size_t count = acts_as_root_of_member(invocation->route) ? local_nodes_list(&nodes) : 0;
     struct failure failure;
-    size_t count;
+    bool must_ask = false;
+    int r;
 
-    if (!acts_as_root_of_member(invocation->route))
-        return 0;
-    count = local_nodes_list(&nodes);
-    for (size_t i = 0; i < count; i++)
-        if (!is_removed(invocation, &nodes[i]))
-            return 0;
+    *ret_guard = NULL;
     if (count == 0)
         return 0;
-    failure_set(&failure, ERROR_PERMISSION_DENIED,
-                "Node %s was removed from its cluster, so root on this machine is no longer "
-                "an administrator. Run \"raftkvctl leave\" to delete its files, or join again with "
-                "a new invitation.",
-                nodes[0].name);
-    return fail_with(invocation, &failure);
+    for (size_t i = 0; i < count; i++) {
+        if (local_node_is_removed(&nodes[i]))
+            continue;
+        if (!may_have_missed_removal(&nodes[i]))
+            return 0;
+        must_ask = true;
+    }
+    r = must_ask ? ask_briefly(invocation, &failure) : refuse(nodes[0].name, &failure);
+    if (r == ERROR_NO_LEADER)
+        *ret_guard = ask_cluster;
+    return r == ERROR_PERMISSION_DENIED ? fail_with(invocation, &failure) : 0;
 }

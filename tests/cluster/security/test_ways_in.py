@@ -3,7 +3,8 @@
 import json
 import shutil
 from pathlib import Path
-from signal import SIGSTOP
+from signal import SIGCONT, SIGSTOP
+from threading import Timer
 
 import pytest
 
@@ -268,6 +269,35 @@ def test_root_of_a_member_that_has_missed_its_removal_administers_nothing(networ
     for words in ["user", "list"], ["get", "key"], ["invite", "--user=mallory"]:
         assert third.ctl(*words, "--timeout=2").returncode not in (0, NOT_FOUND)
         assert "was removed" in refusal(third.ctl("--endpoints=192.0.2.11:4711", *words), DENIED)
+
+
+def test_late_answers_admit_root_of_a_member_that_is_down_only_until_its_removal(network, directory):
+    first, second, third = form_cluster(network, 3)
+    first.ok("transfer-leadership", first.name)
+    stop(third)
+    write(directory / "site/file", "1")
+
+    def tell_others(number):
+        for machine in first, second:
+            machine.nodes[machine.name].send_signal(number)
+
+    def answered_late(*words):
+        tell_others(SIGSTOP)
+        timer = Timer(1.5, tell_others, [SIGCONT])  # after raftkvctl's own brief question
+        timer.start()
+        try:
+            return third.ctl(*words, "--timeout=60")
+        finally:
+            timer.join()
+
+    commands = ["put", "key", "1"], ["get", "key"], ["push", directory / "site", "site/", "--yes"]
+    for words in commands:
+        refusal(answered_late(*words), 0)
+    first.ok("member", "remove", third.name)
+    first.ok("delete", "key")
+    for words in *commands, ["invite", "--user=mallory", "--endpoints=192.0.2.11:4711"]:
+        assert "was removed" in refusal(answered_late(*words), DENIED)
+    assert first.ctl("get", "key").returncode == NOT_FOUND
 
 
 def test_an_unused_invitation_gives_no_rights(network):
