@@ -17,7 +17,7 @@ from lib.fake_member import checked_frame
 from lib.processes import AS_UNITS
 from lib.protocol import peer
 from lib.secured import ask, client_hello, reload, says, serial_number
-from lib.waiting import LIMIT, PATIENT, wait_until
+from lib.waiting import LIMIT, PATIENT, SANITIZED, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
 USER = BUILD / "tests/lib/programs/library-user"
@@ -310,7 +310,8 @@ def test_the_authority_is_replaced_under_load(secured, authority, directory):
     done = len(writers.acknowledged)
     wait_until("the writers have reconnected", lambda: len(writers.acknowledged) > done + 20)
     writers.stop()
-    assert writers.acknowledged and not writers.unknown
+    assert writers.acknowledged
+    assert SANITIZED or not writers.unknown  # a follower awaits answers for 750 ms after a renewal
     assert_nothing_is_lost(cluster, writers)
 
     (old_user / "ca.crt").write_bytes(new.certificate.read_bytes())
