@@ -31,17 +31,19 @@ static int refuse(const char *name, struct failure *failure) {
         name);
 }
 
-static bool is_among(const struct local_node *node, const Raftkv__V1__MembersResponse *members) {
+/* Whether these are the members of the node's cluster, and the node is not among them. */
+static bool cluster_lacks(const Raftkv__V1__MembersResponse *members,
+                          const struct local_node *node) {
     for (size_t i = 0; i < members->n_members; i++)
         if (strcmp(members->members[i]->name, node->name) == 0)
-            return true;
-    return false;
+            return false;
+    return members->cluster_id == local_node_cluster_id(node);
 }
 
 /* Asks the cluster whether it has removed all nodes of this machine. This is a transport_guard. */
 static int ask_cluster(struct transport *transport, Response **ret, struct failure *failure) {
     Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
-    _cleanup_(response_free) Response *members = NULL, *status = NULL;
+    _cleanup_(response_free) Response *members = NULL;
     _cleanup_free_ struct local_node *nodes = NULL;
     const size_t count = local_nodes_list(&nodes);
     int r = transport_call(transport, REQUEST_OF(MEMBERS, members, &body), &members, failure);
@@ -50,16 +52,9 @@ static int ask_cluster(struct transport *transport, Response **ret, struct failu
         *ret = TAKE(members);
         return r;
     }
-    for (size_t i = 0; i < count; i++) {
-        if (local_node_is_removed(&nodes[i]))
-            continue;
-        if (is_among(&nodes[i], members->members))
+    for (size_t i = 0; i < count; i++)
+        if (!local_node_is_removed(&nodes[i]) && !cluster_lacks(members->members, &nodes[i]))
             return 0;
-        r = status ? 0 : transport_get_status(transport, false, &status, failure);
-        if (r != 0 || !status->status->self ||
-            status->status->self->cluster_id != local_node_cluster_id(&nodes[i]))
-            return r;
-    }
     return count > 0 ? refuse(nodes[0].name, failure) : 0;
 }
 

@@ -295,7 +295,7 @@ def test_late_answers_admit_root_of_a_member_that_is_down_only_until_its_removal
         refusal(answered_late(*words), 0)
     first.ok("member", "remove", third.name)
     first.ok("delete", "key")
-    for words in *commands, ["invite", "--user=mallory", "--endpoints=192.0.2.11:4711"]:
+    for words in *commands, ["rollout"], ["invite", "--user=mallory", "--endpoints=192.0.2.11:4711"]:
         assert "was removed" in refusal(answered_late(*words), DENIED)
     assert first.ctl("get", "key").returncode == NOT_FOUND
 
