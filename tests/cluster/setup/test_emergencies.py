@@ -77,6 +77,9 @@ def test_a_survivor_recovers_and_both_sides_report_the_return_of_the_others(netw
     second.launch(second.name)
     wait_until("the new side reports it", lambda: third.alarms() == {"db-3": "other-cluster"})
     wait_until("the old side too", lambda: second.alarms() == dict.fromkeys(tokens, "other-cluster"))
+    # Without a leader here, the put would try db-3, and learn that this cluster has been replaced.
+    on_bus = "--bus=system", f"--node={second.name}"
+    wait_until("the old side has a leader", lambda: second.ctl(*on_bus, "verify-leader").returncode == 0)
     second.ok("put", "--if-value=nobody", "app/primary", "old")
     assert "still has a majority" in refusal(second.ctl("join", tokens["db-2"]), ALREADY_EXISTS)
 
