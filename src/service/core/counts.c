@@ -69,7 +69,8 @@ void stats_cancelled(struct call *call) {
 void stats_count_cancelled(struct call *call) {
     struct request_counts *counts;
 
-    if (!call->kind)
+    /* A caller that never meant to wait for the answer has not given up. */
+    if (!call->kind || call->handler->outlives_caller)
         return;
     counts = &call->service->counts[call->request->body_case];
     counts->cancelled++;

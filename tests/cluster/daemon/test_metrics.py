@@ -39,6 +39,17 @@ def test_metrics_and_stats_agree_over_tcp_and_dbus(cluster):
     assert metrics_of(cluster.followers()[0])["is_leader"] == 0
 
 
+def test_commands_that_succeed_count_as_no_failure(make_cluster):
+    """A command sends the revocation of its session as it exits, and does not wait for the answer."""
+    cluster = make_cluster(3, PATIENT)
+    for node in cluster.leader(), cluster.followers()[0]:
+        for words in ["put", "key", "1"], ["get", "key"], ["delete", "key"], ["lock", "job", "--", "true"]:
+            assert ctl(node, *words).returncode == 0
+        with node.client() as client:
+            wait_until("the sessions have ended", lambda: not client.call("leases").leases)
+        assert not [name for name in metrics_of(node) if 'outcome="Cancelled"' in name]
+
+
 @pytest.mark.parametrize("key", ["ListenMetrics", "ListenEtcd"])
 def test_the_pages_answer_without_a_leader(make_node, key):
     node = make_node()
