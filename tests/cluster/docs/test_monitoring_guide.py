@@ -9,10 +9,13 @@ from lib.guide_reader import GuideReader, steps
 from lib.machines import form_cluster, write
 from lib.processes import start_process
 from lib.small_disks import needs_mounts
-from lib.waiting import LIMIT, wait_until
+from lib.waiting import LIMIT, poll_until, wait_until
 
 GUIDE = "docs/guide/monitoring.md#metrics-and-alerts"
 ALERT_SECONDS = 60
+# Other programs use this disk and these processors too. One slow moment makes these alerts pending, rightly,
+# and for minutes.
+OF_THE_MACHINE = ["RaftkvDiskFillingUp", "RaftkvSlowDisk", "RaftkvSlowRequests", "RaftkvLeaderChangesOften"]
 
 
 def start_prometheus(machine, settings):
@@ -24,9 +27,10 @@ def start_prometheus(machine, settings):
 def await_output(reader, name, command, shown):
     def is_shown():
         printed = reader.shell(name, f"{command} 2>&1").stdout.splitlines()
-        return list(map(form, printed)) == list(map(form, shown))
+        assert list(map(form, printed)) == list(map(form, shown))
+        return True
 
-    wait_until(command, is_shown, LIMIT + ALERT_SECONDS, interval=2)
+    poll_until(command, is_shown, LIMIT + ALERT_SECONDS, AssertionError, 2, 2)
 
 
 def assert_dashboard_has_data(reader, host):
@@ -53,7 +57,7 @@ def test_the_guide_leads_to_a_firing_alert(network):
             else:
                 reader.type(name, command)
         assert_dashboard_has_data(reader, host)
-        others = 'ALERTS{alertname!="RaftkvDiskFillingUp"}'  # other programs write to this disk, too
+        others = f'ALERTS{{alertname!~"{"|".join(OF_THE_MACHINE)}"}}'
         await_output(reader, host, f"promtool query instant http://127.0.0.1:9090 '{others}'", [""])
     finally:
         prometheus.kill()
