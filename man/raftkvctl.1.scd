@@ -550,13 +550,13 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	The timeout applies to each response. A batch with an unknown outcome is retried, even over D-Bus.
 
 	A backup is always verified first; from a pipe, it is copied to a temporary file in *$TMPDIR* or /var/tmp for that. Only keys
-	and values are imported, not revisions, leases, users or roles.
+	and values are imported, not revisions, leases, users or roles. Each key that is written gets the mode that it had as a file
+	(see *push*).
 
 	If an error, SIGINT, SIGTERM or SIGHUP stops the import, the command fails and reports what it wrote and how to resume.
 
 	*--prefix*=_PREFIX_
-		Import only the keys that start with _PREFIX_, and those that hold their modes (see *push*). The input must be a backup or
-		an archive.
+		Import only the keys that start with _PREFIX_. The input must be a backup or an archive.
 
 	*--until*=_POINT_
 		Read an archive at this revision or time, instead of at its end.

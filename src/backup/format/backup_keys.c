@@ -31,7 +31,7 @@ static int seek_to_start(struct backup_keys *keys, struct failure *failure) {
     return r;
 }
 
-static void end_pass(struct backup_keys *keys) {
+void backup_keys_rewind(struct backup_keys *keys) {
     snapshot_chunk_deinit(&keys->chunk);
     backup_file_deinit(&keys->file);
     keys->next = keys->passed = 0;
@@ -39,7 +39,7 @@ static void end_pass(struct backup_keys *keys) {
 
 static int begin_pass(struct backup_keys *keys, struct backup_header *ret,
                       struct failure *failure) {
-    end_pass(keys);
+    backup_keys_rewind(keys);
     keys->file = (struct backup_file){.fd = keys->fd, .head = keys->head};
     return seek_to_start(keys, failure) ?: backup_file_begin(&keys->file, ret, failure);
 }
@@ -99,7 +99,7 @@ int backup_keys_verify(struct backup_keys *keys, struct failure *failure) {
         backup_show_progress(keys->context, "checking the backup", keys->file.offset, keys->size);
     }
     backup_file_count(&keys->file, &keys->summary);
-    end_pass(keys);
+    backup_keys_rewind(keys);
     return r == ERROR_NOT_FOUND ? 0 : r;
 }
 
@@ -148,7 +148,7 @@ int backup_keys_next(struct backup_keys *keys, const struct snapshot_record **re
 }
 
 void backup_keys_deinit(struct backup_keys *keys) {
-    end_pass(keys);
+    backup_keys_rewind(keys);
     backup_summary_deinit(&keys->summary);
     for (size_t i = 0; i < keys->tombstones_count; i++)
         protobuf_c_message_free_unpacked(&keys->tombstones[i]->base, NULL);

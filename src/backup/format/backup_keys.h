@@ -39,6 +39,8 @@ int backup_keys_verify(struct backup_keys *keys, struct failure *failure);
  * last. The record is valid until the next call. */
 int backup_keys_next(struct backup_keys *keys, const struct snapshot_record **ret,
                      struct failure *failure);
+/* Makes backup_keys_next() start again at the first key. */
+void backup_keys_rewind(struct backup_keys *keys);
 void backup_keys_deinit(struct backup_keys *keys);
 
 /* For a backup that is not in a file: does the work of the first pass for its next chunk. */

@@ -273,7 +273,8 @@ static bool add_writes(struct batch *batch, struct message *message) {
             part->write_list[part->nested.transaction.n_operations++] =
                 batch_operation_set_mode(&part->mode_write, item);
         if (!batch->conditional) {
-            message->part_list[message->count - 1] = &part->write.operation;
+            if (!item->sets_mode)
+                message->part_list[message->count - 1] = &part->write.operation;
         } else if (item->expected == 0 && batch->absent_since > 0) {
             add_compare(part, RAFTKV__V1__COMPARE__TARGET_ABSENT_SINCE)->absent_since =
                 batch->absent_since;

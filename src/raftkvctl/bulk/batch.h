@@ -28,7 +28,7 @@ struct batch_item {
     uint64_t lease;
     bool needs_lease; /* the old lease has ended, and a revert grants another one */
     bool deletes;
-    /* In a conditional batch: also store `mode` for the key; see compare/file_modes.h. */
+    /* Also store `mode` for the key; see compare/file_modes.h. */
     bool sets_mode;
     unsigned mode;
     uint64_t expected; /* the modify revision that the key must have; 0: it must be missing */

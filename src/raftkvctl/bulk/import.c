@@ -3,6 +3,10 @@
  * many puts. Keys with a lease, such as those of locks, are skipped, because their leases are not
  * imported, and the keys would never expire.
  *
+ * The keys that hold the modes of files (compare/file_modes.h) are not imported from a backup one
+ * by one. Each mode is written or deleted with its file, so a file never has the mode of another
+ * version.
+ *
  * The input of --dry-run may be in any order, so it cannot be compared as in compare/comparison.c.
  * That command sends each batch to the node, which compares it with the stored keys.
  */
@@ -18,6 +22,7 @@
 #include "raftkvctl/bulk/bulk.h"
 #include "raftkvctl/bulk/interruption.h"
 #include "raftkvctl/bulk/lock_keys.h"
+#include "raftkvctl/compare/file_modes.h"
 #include "raftkvctl/core/point.h"
 #include "raftkvctl/input/export.h"
 #include "raftkvctl/output/output_changes.h"
@@ -35,6 +40,7 @@ struct import {
     int status;       /* the exit status of a failed request */
     /* If the input is an archive, the revision that is imported from it. Otherwise 0. */
     uint64_t archived_revision;
+    struct file_modes saved_modes, current_modes; /* empty if the input is an export */
     struct batch *batch;
     struct output_changes changes;
     /* The number of keys for each action. Only a dry run distinguishes between created and
@@ -77,22 +83,23 @@ static void note_progress(const struct import *import, uint64_t in_flight) {
         interruption_set("raftkvctl: No key was written.\n");
 }
 
-static enum key_action action_for(const struct batch_item *item, bool keeps_existing) {
+static enum key_action action_for(const struct import *import, const struct batch_item *item) {
     if (item->state == BATCH_MISSING)
         return ACTION_CREATE;
-    if (keeps_existing)
+    if (import->invocation->arguments->keep_existing)
         return ACTION_KEEP;
+    if (item->mode != file_modes_find(&import->current_modes, item->key))
+        return ACTION_OVERWRITE;
     return item->state == BATCH_SAME ? ACTION_REWRITE : ACTION_OVERWRITE;
 }
 
 static int preview_batch(struct import *import) {
-    bool keeps = import->invocation->arguments->keep_existing;
     struct batch *batch = import->batch;
     int status = batch_compare(batch);
 
     for (size_t i = 0; status == 0 && i < batch->count; i++) {
         const struct batch_item *item = &batch->items[i];
-        enum key_action action = action_for(item, keeps);
+        enum key_action action = action_for(import, item);
 
         import->counts.of[action]++;
         if (action == ACTION_CREATE || action == ACTION_OVERWRITE)
@@ -146,7 +153,13 @@ static int finish_batch(struct import *import) {
 /* ---- input ---- */
 
 static int take_key(struct import *import, struct bytes key, struct bytes value, bool has_lease) {
-    const struct batch_item item = {.key = key, .value = value};
+    const unsigned mode = file_modes_find(&import->saved_modes, key);
+    const struct batch_item item = {
+        .key = key,
+        .value = value,
+        .sets_mode = mode != 0 || file_modes_find(&import->current_modes, key) != 0,
+        .mode = mode,
+    };
     const bool leased = has_lease || is_turn_key(key); /* nothing would release that lock either */
     int r = leased || batch_can_take(import->batch, &item) ? 0 : finish_batch(import);
 
@@ -200,33 +213,71 @@ static void show_backup_progress(void *data, const char *phase, uint64_t done, u
     progress_count(phase, done, total, "bytes");
 }
 
-static int take_record(struct import *import, const struct snapshot_record *record) {
-    return take_key(import, (struct bytes){record->key, record->key_size},
-                    (struct bytes){record->record.value, record->record.value_size},
-                    record->record.lease != 0);
+static struct bytes key_of(const struct snapshot_record *record) {
+    return (struct bytes){record->key, record->key_size};
+}
+
+static struct bytes value_of(const struct snapshot_record *record) {
+    return (struct bytes){record->record.value, record->record.value_size};
+}
+
+/* Collects the backup's modes, and then returns its first key like backup_keys_next(). Few keys
+ * sort before the modes, so the backup is rarely read again for that. */
+static int read_saved_modes(struct import *import, struct backup_keys *keys,
+                            const struct snapshot_record **ret, struct failure *failure) {
+    bool has_passed_keys = false;
+    int r;
+
+    while ((r = backup_keys_next(keys, ret, failure)) == 0 &&
+           compare_with_prefix(key_of(*ret), text_bytes(FILE_MODES_ROOT)) <= 0) {
+        if (is_mode_of_other_key(key_of(*ret), keys->context->prefix))
+            file_modes_add_stored(&import->saved_modes, key_of(*ret), value_of(*ret));
+        else
+            has_passed_keys = true;
+    }
+    if (!has_passed_keys || (r != 0 && r != ERROR_NOT_FOUND))
+        return r;
+    backup_keys_rewind(keys);
+    return backup_keys_next(keys, ret, failure);
+}
+
+static int read_current_modes(struct import *import) {
+    struct invocation *invocation = import->invocation;
+    const struct arguments *arguments = invocation->arguments;
+    struct arguments selection = *arguments;
+    int status;
+
+    selection.positional_count = 0; /* the input's path is no key */
+    selection.prefix = arguments->prefix ?: "";
+    invocation->arguments = &selection;
+    status = file_modes_read(&import->current_modes, invocation, NULL, (struct point){0});
+    invocation->arguments = arguments;
+    return status;
 }
 
 static int import_keys(struct import *import, struct backup_keys *keys, struct failure *failure) {
     const struct snapshot_record *record;
-    bool has_prefix = false; /* the modes of deleted files do not count */
-    uint64_t visible = 0;
+    uint64_t visible = 0, not_counted;
     int r;
 
     import->only_checks = false;
+    r = read_saved_modes(import, keys, &record, failure);
     /* Set the total for the progress line if it is known. It is unknown if the backup has
      * tombstones (unfinished range deletes), because they hide some of the stored keys. */
-    if (keys->tombstones_count == 0 && keys->stored > import->skip)
-        import->total = keys->stored - import->skip;
-    while ((r = backup_keys_next(keys, &record, failure)) == 0) {
-        has_prefix |= compare_with_prefix((struct bytes){record->key, record->key_size},
-                                          keys->context->prefix) == 0;
-        r = ++visible > import->skip ? take_record(import, record) : 0;
+    not_counted = import->skip + file_modes_count(&import->saved_modes);
+    if (keys->tombstones_count == 0 && keys->stored > not_counted)
+        import->total = keys->stored - not_counted;
+    for (; r == 0; r = backup_keys_next(keys, &record, failure)) {
+        if (is_mode_of_other_key(key_of(record), keys->context->prefix) ||
+            ++visible <= import->skip)
+            continue;
+        r = take_key(import, key_of(record), value_of(record), record->record.lease != 0);
         if (r != 0)
             return r;
     }
     if (r != ERROR_NOT_FOUND)
         return r;
-    if (!has_prefix && keys->context->prefix.size > 0)
+    if (visible == 0 && keys->context->prefix.size > 0)
         shortfall("%s", import->archived_revision > 0
                             ? "The archive has no keys with this prefix at that point."
                             : "The backup has no keys with this prefix.");
@@ -263,7 +314,8 @@ static int import_backup(struct import *import, const char *directory, struct fa
         r = backup_keys_verify(&source.keys, failure);
     if (r != 0)
         return r;
-    import->status = point_show_origin(import->invocation, &source, true);
+    import->status =
+        point_show_origin(import->invocation, &source, true) ?: read_current_modes(import);
     return import->status != 0 ? -ECANCELED : import_keys(import, &source.keys, failure);
 }
 
@@ -337,6 +389,8 @@ int run_import(struct invocation *invocation, const struct arguments *arguments)
     if (status != 0)
         invocation->failure.advice = xstrdup(interruption_text());
     batch_free(import->batch);
+    file_modes_deinit(&import->saved_modes);
+    file_modes_deinit(&import->current_modes);
     free(import);
     if (!is_standard)
         close(fd);

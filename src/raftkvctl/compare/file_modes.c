@@ -26,7 +26,7 @@ const char *file_mode_text(unsigned mode) {
 
 /* ---- the table ---- */
 
-static size_t row_count(const struct file_modes *modes) {
+size_t file_modes_count(const struct file_modes *modes) {
     return modes->rows.size / sizeof(struct file_mode_row);
 }
 
@@ -54,23 +54,24 @@ void file_modes_add_stored(struct file_modes *modes, struct bytes key, struct by
 }
 
 void file_modes_sort(struct file_modes *modes) {
-    if (row_count(modes) > 0)
-        qsort(modes->rows.data, row_count(modes), sizeof(struct file_mode_row), compare_rows);
+    if (file_modes_count(modes) > 0)
+        qsort(modes->rows.data, file_modes_count(modes), sizeof(struct file_mode_row),
+              compare_rows);
 }
 
 unsigned file_modes_find(const struct file_modes *modes, struct bytes key) {
     const struct file_mode_row wanted = {.key = key}, *row;
 
-    if (row_count(modes) == 0)
+    if (file_modes_count(modes) == 0)
         return 0;
-    row = bsearch(&wanted, modes->rows.data, row_count(modes), sizeof wanted, compare_rows);
+    row = bsearch(&wanted, modes->rows.data, file_modes_count(modes), sizeof wanted, compare_rows);
     return row ? row->mode : 0;
 }
 
 void file_modes_deinit(struct file_modes *modes) {
     const struct file_mode_row *rows = (const void *)modes->rows.data;
 
-    for (size_t i = 0; i < row_count(modes); i++)
+    for (size_t i = 0; i < file_modes_count(modes); i++)
         free(without_const(rows[i].key.data));
     buffer_deinit(&modes->rows);
     *modes = (struct file_modes){0};

@@ -27,6 +27,7 @@ void file_modes_add(struct file_modes *modes, struct bytes key, unsigned mode);
 /* Like file_modes_add(), for a key below FILE_MODES_ROOT and its value. */
 void file_modes_add_stored(struct file_modes *modes, struct bytes key, struct bytes value);
 void file_modes_sort(struct file_modes *modes);
+size_t file_modes_count(const struct file_modes *modes);
 unsigned file_modes_find(const struct file_modes *modes, struct bytes key);
 /* Leaves an empty table. */
 void file_modes_deinit(struct file_modes *modes);

@@ -66,8 +66,7 @@ bool selection_contains(const struct arguments *arguments, struct bytes key) {
      * not resume a stopped rollout, or bring back the machines' old reports. */
     if (is_rollout_record(key) && selection_prefix(arguments).size == 0)
         return false;
-    /* The mode of a file is compared and written together with the file's own key. */
-    if (is_below_file_modes_root(key) && selection_prefix(arguments).size < strlen(FILE_MODES_ROOT))
+    if (is_mode_of_other_key(key, selection_prefix(arguments)))
         return false;
     if (arguments->match.count + arguments->exclude.count == 0)
         return true;

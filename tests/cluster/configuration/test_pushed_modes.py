@@ -1,5 +1,6 @@
 """Files that were private or executable when they were pushed are so after a pull."""
 
+import itertools
 import os
 
 import pytest
@@ -67,6 +68,32 @@ def test_an_import_of_one_prefix_brings_the_modes_of_its_files(make_cluster, dir
     assert pulled(site) == MODES | {"deep/group": 0o600}
     assert all(site.prefix.encode() in key for key in new.nodes[0].contents())
     assert "has no keys" in site.ctl("import", f"--prefix={gone.prefix}", source, status=7).stderr
+
+
+@pytest.mark.parametrize("prefix", [".app/", "app/"])  # before and after the keys of the modes
+@pytest.mark.parametrize("words", [[], ["--prefix={}"], ["--keep-existing"]], ids=str)
+def test_an_import_writes_each_mode_together_with_its_file(make_cluster, directory, prefix, words):
+    """Each file changes from one mode to another after the backup, and half of them are deleted."""
+    site = Site(make_cluster(1), directory)
+    site.prefix = prefix
+    pairs = list(itertools.product([0o644, 0o600, 0o755, 0o700], repeat=2))
+    files = {f"{folder}/{i}": pair for folder in ("kept", "deleted") for i, pair in enumerate(pairs * 5)}
+    saved, later = ({name: pair[i] for name, pair in files.items()} for i in (0, 1))
+    push(site, saved)
+    site.ctl("backup", directory / "backup")
+    push(site, later)
+    before = site.ctl.json("delete", f"--prefix={prefix}deleted/")["revision"]
+
+    kept = {name: later[name] for name in files if "--keep-existing" in words and name.startswith("kept/")}
+    command = ["import", directory / "backup", *(word.format(prefix) for word in words)]
+    changing = [name for name in files.keys() - kept if "deleted" in name or saved[name] != later[name]]
+    assert site.ctl(*command, "--dry-run").stdout.count(f" {prefix}") == len(changing)
+    site.ctl(*command)
+    assert pulled(site) == saved | kept
+    revisions = {item["key"]: item["modify_revision"] for item in site.ctl.json("list")["items"]}
+    for name in files.keys() - kept:
+        if saved[name] != 0o644:
+            assert revisions[f".file-modes/{prefix}{name}"] == revisions[prefix + name] > before
 
 
 def test_files_of_a_private_directory_are_private(cluster, directory):
