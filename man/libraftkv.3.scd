@@ -97,7 +97,8 @@ If a request is unanswered for 0.5 s, or a watch is silent for 1.5 s, the client
 node does not confirm that within 1 s, the client moves to a node that does. A write without a session cannot be sent again to the new
 node, and fails soon afterwards with Timeout and _outcome_unknown_. A round trip above 0.3 s extends these times, but not the
 request's timeout. The client does not leave a node during a large request or response. The new connection has TCP segments of at most
-1,024 bytes, in case a path that drops large packets was the cause.
+1,024 bytes, in case a path that drops large packets was the cause. So has a connection that is made while another one waits for its
+TLS handshake.
 
 Requests and watches move only after such a failure, or when their connection closes. So a client on a slow line stays there, even
 if another node is faster. Its locks do not depend on that line: a renewal that is a sixth of the TTL late is repeated over a second

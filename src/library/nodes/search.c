@@ -123,15 +123,27 @@ static struct connection *find_kept(const struct candidate *candidate, uint64_t 
     return NULL;
 }
 
+/* A TLS handshake has large packets too. */
+static bool awaits_handshake(const struct raftkv_client *client) {
+    const struct connection *connection;
+
+    TAILQ_FOREACH (connection, &client->connections, entry) {
+        if (connection_in_handshake(connection))
+            return true;
+    }
+    return false;
+}
+
 static void start_dial(struct candidate *candidate) {
     struct raftkv_client *client = candidate->endpoint->client;
+    const bool follows_silence = client->seeks_leader || awaits_handshake(client);
 
     for (struct dial *dial = candidate->dials; dial < candidate->dials + DIALS_MAX; dial++) {
         if (dial->done)
             continue;
         dial->data = candidate;
         dial->is_patient = dial == candidate->dials;
-        dial->segment_size = client->seeks_leader ? SAFE_SEGMENT_SIZE : 0;
+        dial->segment_size = follows_silence ? SAFE_SEGMENT_SIZE : 0;
         dial_address(dial, &client->loop, &candidate->address, on_dialled);
         return;
     }

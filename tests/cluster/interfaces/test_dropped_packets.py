@@ -12,6 +12,16 @@ chain in { type filter hook input priority 0; tcp sport 4711 meta length > 1200 
 }"""
 
 
+def test_a_command_connects_although_the_path_drops_its_handshake(directory):
+    with closing(Network(directory)) as network:
+        writer, reader = form_cluster(network, 2, with_bus=False)
+        writer.ip("link set eth0 gso_max_segs 1")
+        writer.ok("put", "key", "value")
+        rules = DROP.replace("tcp sport", "ip saddr 192.0.2.11 tcp sport")
+        assert run(*reader.enter, "nft", "-f", "-", input=rules).returncode == 0
+        assert "value" in reader.ok("--endpoints=192.0.2.11:4711", "--timeout=60", "get", "key")
+
+
 def test_a_watch_gets_a_large_value_although_every_path_drops_large_packets(directory):
     with closing(Network(directory)) as network:
         writer, reader = form_cluster(network, 2, with_bus=False)
