@@ -36,9 +36,11 @@ enum turn_verdict turn_decide(const struct turn_facts *facts) {
     if (!cluster->is_spare || (facts->reboots && cluster->is_at_quota))
         return TURN_WAIT_HEALTH;
     /* A copy of the script reboot-in-turn keeps the turn until all voters are well. The only ill
-     * voter may need a restart to get well, so the two would wait for each other. */
+     * voter may need a restart to get well, so the two would wait for each other. The script looks
+     * at the key again before it reboots. */
     if (!facts->has_turn)
-        return facts->held_up_ms >= TURN_PATIENCE_MS && !facts->reboots ? TURN_GO : TURN_TAKE;
+        return facts->held_up_ms >= TURN_PATIENCE_MS && !facts->reboots ? TURN_TAKE_OVER
+                                                                        : TURN_TAKE;
     return facts->turn_ms >= TURN_STEADY_MS ? TURN_GO : TURN_KEEP;
 }
 

@@ -9,7 +9,7 @@
 enum {
     TURN_VOTERS_MIN = 3,
     TURN_STEADY_MS = 10000,   /* a node that keeps crashing looks well for a moment after a start */
-    TURN_PATIENCE_MS = 60000, /* after which a node may go without a turn */
+    TURN_PATIENCE_MS = 60000, /* after which a node stops waiting for some things */
 };
 
 /* What a node says of its cluster. All zero: it does not answer. */
@@ -44,7 +44,8 @@ struct turn_facts {
 
 enum turn_verdict {
     TURN_GO,
-    TURN_TAKE, /* take the turn if it is free */
+    TURN_TAKE,      /* take the turn if it is free */
+    TURN_TAKE_OVER, /* also take it if reboot-in-turn has it */
     TURN_KEEP,
     /* For all others, give the turn back and wait. */
     TURN_WAIT_INHIBITED,

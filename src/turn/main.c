@@ -140,8 +140,10 @@ static bool await_turn(struct job *job) {
             return true;
         if (verdict != TURN_KEEP)
             turn_release(&job->turn);
-        if (verdict == TURN_TAKE && turn_take(&job->turn, job->facts.reboots))
-            verdict = TURN_KEEP;
+        if (verdict == TURN_TAKE || verdict == TURN_TAKE_OVER)
+            verdict = turn_take(&job->turn, job->facts.reboots, verdict == TURN_TAKE_OVER)
+                          ? TURN_KEEP
+                          : TURN_TAKE;
         pause_for(job,
                   job->facts.reboots ? "does not let the machine reboot yet"
                                      : "is not restarted yet",

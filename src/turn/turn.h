@@ -25,8 +25,8 @@ struct turn {
 };
 
 struct cluster_facts turn_look(struct turn *turn);
-/* Returns whether the turn was free, and is now held. */
-bool turn_take(struct turn *turn, bool reboots);
+/* Returns whether the turn is now held. It must be free, or with reboot-in-turn if `takes_over`. */
+bool turn_take(struct turn *turn, bool reboots, bool takes_over);
 /* Renews the turn. Returns whether it is still held. */
 bool turn_keep(struct turn *turn);
 /* Detaches the turn from its lease, so that it lasts while the machine is down. */
