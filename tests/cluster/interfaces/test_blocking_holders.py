@@ -8,7 +8,7 @@ import pytest
 from lib.cluster import RAFTKVCTL, run
 from lib.ctl import ctl
 from lib.locks import Program
-from lib.waiting import BUILD, LIMIT, wait_until
+from lib.waiting import BUILD, LIMIT, PATIENT, wait_until
 
 HOLDER = BUILD / "tests/lib/programs/blocking-holder"
 TTL = 6
@@ -133,7 +133,7 @@ def test_an_expired_lock_says_so(node, directory):
 
 
 def test_the_example_of_a_service_and_pull_start_before_their_cluster(make_cluster, directory):
-    cluster = make_cluster(3)
+    cluster = make_cluster(3, PATIENT)
     node, others = cluster.leader(), cluster.followers()
     cluster.put(node, b"shop/settings/colour", b"blue")
     cluster.wait_until_all_are_equal()
