@@ -551,7 +551,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 
 	A backup is always verified first; from a pipe, it is copied to a temporary file in *$TMPDIR* or /var/tmp for that. Only keys
 	and values are imported, not revisions, leases, users or roles. Each key that is written gets the mode that it had as a file
-	(see *push*).
+	(see *push*). A user who may not read the key cannot take a later mode away.
 
 	If an error, SIGINT, SIGTERM or SIGHUP stops the import, the command fails and reports what it wrote and how to resume.
 

@@ -213,34 +213,6 @@ static void show_backup_progress(void *data, const char *phase, uint64_t done, u
     progress_count(phase, done, total, "bytes");
 }
 
-static struct bytes key_of(const struct snapshot_record *record) {
-    return (struct bytes){record->key, record->key_size};
-}
-
-static struct bytes value_of(const struct snapshot_record *record) {
-    return (struct bytes){record->record.value, record->record.value_size};
-}
-
-/* Collects the backup's modes, and then returns its first key like backup_keys_next(). Few keys
- * sort before the modes, so the backup is rarely read again for that. */
-static int read_saved_modes(struct import *import, struct backup_keys *keys,
-                            const struct snapshot_record **ret, struct failure *failure) {
-    bool has_passed_keys = false;
-    int r;
-
-    while ((r = backup_keys_next(keys, ret, failure)) == 0 &&
-           compare_with_prefix(key_of(*ret), text_bytes(FILE_MODES_ROOT)) <= 0) {
-        if (is_mode_of_other_key(key_of(*ret), keys->context->prefix))
-            file_modes_add_stored(&import->saved_modes, key_of(*ret), value_of(*ret));
-        else
-            has_passed_keys = true;
-    }
-    if (!has_passed_keys || (r != 0 && r != ERROR_NOT_FOUND))
-        return r;
-    backup_keys_rewind(keys);
-    return backup_keys_next(keys, ret, failure);
-}
-
 static int read_current_modes(struct import *import) {
     struct invocation *invocation = import->invocation;
     const struct arguments *arguments = invocation->arguments;
@@ -250,7 +222,7 @@ static int read_current_modes(struct import *import) {
     selection.positional_count = 0; /* the input's path is no key */
     selection.prefix = arguments->prefix ?: "";
     invocation->arguments = &selection;
-    status = file_modes_read(&import->current_modes, invocation, NULL, (struct point){0});
+    status = file_modes_read(&import->current_modes, invocation, (struct point){0});
     invocation->arguments = arguments;
     return status;
 }
@@ -261,17 +233,19 @@ static int import_keys(struct import *import, struct backup_keys *keys, struct f
     int r;
 
     import->only_checks = false;
-    r = read_saved_modes(import, keys, &record, failure);
+    r = file_modes_read_saved(&import->saved_modes, keys, &record, failure);
     /* Set the total for the progress line if it is known. It is unknown if the backup has
      * tombstones (unfinished range deletes), because they hide some of the stored keys. */
     not_counted = import->skip + file_modes_count(&import->saved_modes);
     if (keys->tombstones_count == 0 && keys->stored > not_counted)
         import->total = keys->stored - not_counted;
     for (; r == 0; r = backup_keys_next(keys, &record, failure)) {
-        if (is_mode_of_other_key(key_of(record), keys->context->prefix) ||
-            ++visible <= import->skip)
+        const struct bytes key = {record->key, record->key_size},
+                           value = {record->record.value, record->record.value_size};
+
+        if (is_mode_of_other_key(key, keys->context->prefix) || ++visible <= import->skip)
             continue;
-        r = take_key(import, key_of(record), value_of(record), record->record.lease != 0);
+        r = take_key(import, key, value, record->record.lease != 0);
         if (r != 0)
             return r;
     }

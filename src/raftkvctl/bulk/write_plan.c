@@ -324,10 +324,6 @@ int write_plan_make_push(struct write_plan *plan, struct invocation *invocation,
     int status = comparison_open_sorted(&comparison, invocation, files->sorted);
 
     files->modes = (struct file_modes){0};
-    if (status == 0 && !comparison.compares_modes && comparison.old_modes.rows.size > 0)
-        shortfall("Private and executable files lose their modes, because this user may not "
-                  "use " FILE_MODES_ROOT "%s. Upgrade the nodes, or allow that in the user's role.",
-                  files->selection.prefix);
     *plan = (struct write_plan){
         .invocation = invocation,
         .pushes = true,

@@ -54,20 +54,39 @@ int comparison_next(struct comparison *comparison) {
 
 /* Call it after opening `after`, so that a mode is never older than its key. */
 static int read_latest_modes(struct comparison *comparison, struct invocation *invocation) {
-    int status = file_modes_read(&comparison->new_modes, invocation, NULL, (struct point){0});
+    int status = file_modes_read(&comparison->new_modes, invocation, (struct point){0});
 
     comparison->compares_modes =
         !comparison->old_modes.is_unknown && !comparison->new_modes.is_unknown;
+    if (status == 0 && !comparison->compares_modes && file_modes_count(&comparison->old_modes) > 0)
+        shortfall("Private and executable files lose their modes, because this user may not "
+                  "use their keys below " FILE_MODES_ROOT
+                  ". Upgrade the nodes, or allow that in the user's role.");
     return status;
 }
 
-static int read_modes(struct comparison *comparison, struct invocation *invocation) {
-    const struct key_stream *before = &comparison->before;
-    bool is_backup = before->path && before->source.kind != BACKUP_SOURCE_ARCHIVE;
-    const struct point point = {.revision = is_backup ? 0 : before->revision};
+/* Leaves the backup's stream at its first key, as it was. */
+static int read_saved_modes(struct comparison *comparison, struct invocation *invocation) {
+    struct key_stream *before = &comparison->before;
+    const struct snapshot_record *first;
+    struct failure failure = {0};
+    int r;
 
-    return file_modes_read(&comparison->old_modes, invocation, before->path, point)
-               ?: read_latest_modes(comparison, invocation);
+    backup_keys_rewind(&before->source.keys);
+    r = file_modes_read_saved(&comparison->old_modes, &before->source.keys, &first, &failure);
+    if (r != 0 && r != ERROR_NOT_FOUND)
+        return fail_file(invocation, before->path, r, &failure);
+    backup_keys_rewind(&before->source.keys);
+    return key_stream_advance(before);
+}
+
+static int read_modes(struct comparison *comparison, struct invocation *invocation) {
+    const struct point point = {.revision = comparison->before.revision};
+    int status = comparison->before.path
+                     ? read_saved_modes(comparison, invocation)
+                     : file_modes_read(&comparison->old_modes, invocation, point);
+
+    return status ?: read_latest_modes(comparison, invocation);
 }
 
 int comparison_open(struct comparison *comparison, struct invocation *invocation, struct point from,

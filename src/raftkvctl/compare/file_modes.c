@@ -1,7 +1,5 @@
 #include "raftkvctl/compare/file_modes.h"
 
-#include <sys/stat.h>
-
 #include "base/limits.h"
 #include "base/without_const.h"
 #include "proto/bytes.h"
@@ -79,26 +77,41 @@ void file_modes_deinit(struct file_modes *modes) {
 
 /* ---- reading ---- */
 
-static bool can_be_read_again(const char *path) {
-    struct stat status;
+/* Few keys sort before the modes, so the backup is rarely read again. */
+int file_modes_read_saved(struct file_modes *modes, struct backup_keys *keys,
+                          const struct snapshot_record **ret_first, struct failure *failure) {
+    bool has_passed_keys = false;
+    int r;
 
-    return strcmp(path, "-") != 0 && stat(path, &status) == 0 &&
-           (S_ISREG(status.st_mode) || S_ISDIR(status.st_mode));
+    while ((r = backup_keys_next(keys, ret_first, failure)) == 0) {
+        const struct snapshot_record *record = *ret_first;
+        const struct bytes key = {record->key, record->key_size},
+                           value = {record->record.value, record->record.value_size};
+
+        if (compare_with_prefix(key, text_bytes(FILE_MODES_ROOT)) > 0)
+            break;
+        if (is_mode_of_other_key(key, keys->context->prefix))
+            file_modes_add_stored(modes, key, value);
+        else
+            has_passed_keys = true;
+    }
+    if (!has_passed_keys || (r != 0 && r != ERROR_NOT_FOUND))
+        return r;
+    backup_keys_rewind(keys);
+    return backup_keys_next(keys, ret_first, failure);
 }
 
-static int read_selected(struct file_modes *modes, struct invocation *invocation, const char *path,
+static int read_selected(struct file_modes *modes, struct invocation *invocation,
                          struct point point) {
     _cleanup_(key_stream_close) struct key_stream stream = {0};
-    int status = path ? key_stream_reopen_source(&stream, invocation, path, point)
-                      : key_stream_open_cluster(&stream, invocation, point);
+    int status = key_stream_open_cluster(&stream, invocation, point);
 
     for (; status == 0 && stream.item; status = key_stream_advance(&stream))
         file_modes_add_stored(modes, bytes_in(stream.item->key), bytes_in(stream.item->value));
     return status;
 }
 
-int file_modes_read(struct file_modes *modes, struct invocation *invocation, const char *path,
-                    struct point point) {
+int file_modes_read(struct file_modes *modes, struct invocation *invocation, struct point point) {
     const struct arguments *arguments = invocation->arguments;
     const struct bytes start = selection_prefix(arguments);
     _cleanup_free_ char *prefix =
@@ -106,8 +119,7 @@ int file_modes_read(struct file_modes *modes, struct invocation *invocation, con
     struct arguments selection = *arguments;
     int status;
 
-    modes->is_unknown = path && !can_be_read_again(path);
-    if (modes->is_unknown || strlen(prefix) > KEY_SIZE_MAX)
+    if (strlen(prefix) > KEY_SIZE_MAX)
         return 0;
     selection.match = selection.exclude = (struct word_list){0};
     if (selection_key(arguments))
@@ -115,7 +127,7 @@ int file_modes_read(struct file_modes *modes, struct invocation *invocation, con
     else
         selection.prefix = prefix;
     invocation->arguments = &selection;
-    status = read_selected(modes, invocation, path, point);
+    status = read_selected(modes, invocation, point);
     invocation->arguments = arguments;
     if (status != error_exit_status(ERROR_PERMISSION_DENIED))
         return status;

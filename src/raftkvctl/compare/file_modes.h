@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "backup/format/backup_keys.h"
 #include "base/file_modes_root.h"
 #include "raftkvctl/core/invocation.h"
 
@@ -32,8 +33,11 @@ unsigned file_modes_find(const struct file_modes *modes, struct bytes key);
 /* Leaves an empty table. */
 void file_modes_deinit(struct file_modes *modes);
 
-/* Reads the modes of the selected keys at `point`, from the backup or archive `path`, or from the
- * cluster if `path` is NULL. Returns an exit status. The modes are unknown if `path` is a pipe,
- * which can be read only once, or if a node before release 0.13.0 denies access to them. */
-int file_modes_read(struct file_modes *modes, struct invocation *invocation, const char *path,
-                    struct point point);
+/* Reads the modes of the selected keys at `point` from the cluster. Returns an exit status. The
+ * modes are unknown if the node denies access to them, as one before release 0.13.0 does to a role
+ * for one prefix. */
+int file_modes_read(struct file_modes *modes, struct invocation *invocation, struct point point);
+/* Reads the modes from a backup whose context has `with_file_modes`, and that is at its first key.
+ * Then returns its first key that is no such mode, like backup_keys_next(). */
+int file_modes_read_saved(struct file_modes *modes, struct backup_keys *keys,
+                          const struct snapshot_record **ret_first, struct failure *failure);

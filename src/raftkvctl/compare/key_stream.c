@@ -200,16 +200,13 @@ const struct lease_identity *key_stream_find_lease(const struct key_stream *stre
                    compare_leases);
 }
 
-static void ignore_warning(void *data, const char *text) {
-    (void)data, (void)text;
-}
-
-static int open_source(struct key_stream *stream, struct invocation *invocation, const char *path,
-                       struct point point, bool is_quiet) {
+int key_stream_open_source(struct key_stream *stream, struct invocation *invocation,
+                           const char *path, struct point point) {
     const struct backup_source_options options = {
         .context = {.prefix = selection_prefix(invocation->arguments),
+                    .with_file_modes = true,
                     .keys_only = true,
-                    .warn = is_quiet ? ignore_warning : report_warning,
+                    .warn = report_warning,
                     .progress = show_progress,
                     .data = stream},
         .only_reads = true,
@@ -225,21 +222,11 @@ static int open_source(struct key_stream *stream, struct invocation *invocation,
         r = read_leases_and_verify(stream, &failure);
     if (r != 0)
         return fail_file(stream->invocation, stream->path, r, &failure);
-    if (stream->source.kind == BACKUP_SOURCE_ARCHIVE && !is_quiet)
+    if (stream->source.kind == BACKUP_SOURCE_ARCHIVE)
         point_show_archived(point, stream->source.point.position.time,
                             stream->source.point.position.revision);
     stream->revision = stream->source.keys.summary.header.snapshot.index;
     return key_stream_advance(stream);
-}
-
-int key_stream_open_source(struct key_stream *stream, struct invocation *invocation,
-                           const char *path, struct point point) {
-    return open_source(stream, invocation, path, point, false);
-}
-
-int key_stream_reopen_source(struct key_stream *stream, struct invocation *invocation,
-                             const char *path, struct point point) {
-    return open_source(stream, invocation, path, point, true);
 }
 
 /* ---- a sorter ---- */

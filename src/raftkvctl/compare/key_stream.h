@@ -41,9 +41,6 @@ int key_stream_open_cluster(struct key_stream *stream, struct invocation *invoca
                             struct point point);
 int key_stream_open_source(struct key_stream *stream, struct invocation *invocation,
                            const char *path, struct point point);
-/* For a source that has been opened before: does not repeat what the user has been told of it. */
-int key_stream_reopen_source(struct key_stream *stream, struct invocation *invocation,
-                             const char *path, struct point point);
 int key_stream_open_sorted(struct key_stream *stream, struct invocation *invocation,
                            struct sorter *sorted);
 /* Opens a stream of the cluster's latest keys without their values. It includes the keys that

@@ -2,10 +2,12 @@
 
 import itertools
 import os
+import shlex
 
 import pytest
 
 from lib.archiver import Archiver
+from lib.cluster import RAFTKVCTL, run
 from lib.pulling import Site, write_tree
 from lib.waiting import wait_until
 
@@ -94,6 +96,20 @@ def test_an_import_writes_each_mode_together_with_its_file(make_cluster, directo
     for name in files.keys() - kept:
         if saved[name] != 0o644:
             assert revisions[f".file-modes/{prefix}{name}"] == revisions[prefix + name] > before
+
+
+@pytest.mark.parametrize("prefix", [".app/", "app/"])
+@pytest.mark.parametrize("source", ["backup", "<(cat backup)"])
+def test_a_revert_takes_the_modes_from_its_backup(make_cluster, directory, prefix, source):
+    site = Site(make_cluster(1), directory)
+    site.prefix = prefix
+    push(site, MODES)
+    site.ctl("backup", directory / "backup")
+    push(site, {"plain": 0o700, "script": 0o644})
+    command = shlex.join(map(str, [RAFTKVCTL, *site.ctl.where, "revert", f"--prefix={prefix}", "--yes"]))
+    result = run("bash", "-c", f"cd {shlex.quote(str(directory))} && {command} --source={source}")
+    assert result.returncode == 0, result.stderr
+    assert pulled(site) == MODES | {"deep/group": 0o600}
 
 
 def test_files_of_a_private_directory_are_private(cluster, directory):
