@@ -35,12 +35,8 @@ enum turn_verdict turn_decide(const struct turn_facts *facts) {
     /* The reserve of the quota admits the turn of a restart, but a reboot's has no lease. */
     if (!cluster->is_spare || (facts->reboots && cluster->is_at_quota))
         return TURN_WAIT_HEALTH;
-    /* A copy of the script reboot-in-turn keeps the turn until all voters are well. The only ill
-     * voter may need a restart to get well, so the two would wait for each other. The script looks
-     * at the key again before it reboots. */
     if (!facts->has_turn)
-        return facts->held_up_ms >= TURN_PATIENCE_MS && !facts->reboots ? TURN_TAKE_OVER
-                                                                        : TURN_TAKE;
+        return TURN_TAKE;
     return facts->turn_ms >= TURN_STEADY_MS ? TURN_GO : TURN_KEEP;
 }
 

@@ -9,7 +9,7 @@
 enum {
     TURN_VOTERS_MIN = 3,
     TURN_STEADY_MS = 10000,   /* a node that keeps crashing looks well for a moment after a start */
-    TURN_PATIENCE_MS = 60000, /* after which a node stops waiting for some things */
+    TURN_PATIENCE_MS = 60000, /* after which a node may go without a turn */
 };
 
 /* What a node says of its cluster. All zero: it does not answer. */
@@ -38,14 +38,12 @@ struct turn_facts {
     bool had_leader;
     bool had_enough_voters;
     uint64_t running_ms; /* since the node has started, or the wait has */
-    uint64_t held_up_ms; /* as the only ill voter, while reboot-in-turn has the turn */
     uint64_t turn_ms;    /* since the turn was taken */
 };
 
 enum turn_verdict {
     TURN_GO,
-    TURN_TAKE,      /* take the turn if it is free */
-    TURN_TAKE_OVER, /* also take it if reboot-in-turn has it */
+    TURN_TAKE, /* take the turn if it is free */
     TURN_KEEP,
     /* For all others, give the turn back and wait. */
     TURN_WAIT_INHIBITED,

@@ -33,7 +33,6 @@ struct job {
     struct unit_facts unit;
     uint32_t pid;           /* of a restart: the process to replace */
     uint64_t running_since; /* transport_now() */
-    uint64_t held_up_since; /* for facts.held_up_ms */
     uint64_t report_at;     /* when a wait goes to the journal */
 };
 
@@ -110,9 +109,6 @@ static enum turn_verdict judge(struct job *job) {
     if (facts->is_starting)
         job->running_since = transport_now();
     facts->running_ms = transport_now() - job->running_since;
-    if (!job->turn.is_with_script || !facts->cluster.is_spare || facts->cluster.is_well)
-        job->held_up_since = transport_now();
-    facts->held_up_ms = transport_now() - job->held_up_since;
     facts->turn_ms = facts->has_turn ? transport_now() - job->turn.taken_at : 0;
     return turn_decide(facts);
 }
@@ -140,10 +136,8 @@ static bool await_turn(struct job *job) {
             return true;
         if (verdict != TURN_KEEP)
             turn_release(&job->turn);
-        if (verdict == TURN_TAKE || verdict == TURN_TAKE_OVER)
-            verdict = turn_take(&job->turn, job->facts.reboots, verdict == TURN_TAKE_OVER)
-                          ? TURN_KEEP
-                          : TURN_TAKE;
+        if (verdict == TURN_TAKE && turn_take(&job->turn, job->facts.reboots))
+            verdict = TURN_KEEP;
         pause_for(job,
                   job->facts.reboots ? "does not let the machine reboot yet"
                                      : "is not restarted yet",

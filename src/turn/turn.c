@@ -97,28 +97,18 @@ static void name_holder(struct turn *turn, ProtobufCBinaryData value) {
              escape_line(escaped, sizeof escaped, holder));
 }
 
-/* Whether the script reboot-in-turn has written this turn; turn.h has the formats. */
-static bool is_of_script(const Raftkv__V1__KeyValue *item) {
-    size_t words = 1;
-
-    for (size_t i = 0; i < item->value.len; i++)
-        words += item->value.data[i] == ' ';
-    return item->lease == 0 && words == 3;
-}
-
-bool turn_take(struct turn *turn, bool reboots, bool takes_over) {
+bool turn_take(struct turn *turn, bool reboots) {
     Raftkv__V1__GrantLeaseRequest grant = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
-    Raftkv__V1__Compare is_unchanged = RAFTKV__V1__COMPARE__INIT;
+    Raftkv__V1__Compare is_free = RAFTKV__V1__COMPARE__INIT;
     _cleanup_(response_free) Response *found = NULL, *granted = NULL;
     const struct boot boot = this_boot();
     int r;
 
     /* Reading first keeps a long wait out of the cluster's log. */
     r = get_key(turn, &found);
-    turn->is_with_script = r == 0 && is_of_script(found->get->item);
     if (r == 0)
         name_holder(turn, found->get->item->value);
-    if (r != ERROR_NOT_FOUND && !(takes_over && turn->is_with_script))
+    if (r != ERROR_NOT_FOUND)
         return false;
     turn->problems[0] = 0;
     grant.ttl_ms = LEASE_MS;
@@ -129,9 +119,8 @@ bool turn_take(struct turn *turn, bool reboots, bool takes_over) {
     /* Without the last word, reboot-in-turn on this machine would take the turn for its own. */
     turn->value = reboots ? xasprintf("%s %s %s reboot", turn->node, boot.machine, boot.id)
                           : xasprintf("%s restart", turn->node);
-    is_unchanged.target_case = RAFTKV__V1__COMPARE__TARGET_MODIFY_REVISION;
-    is_unchanged.modify_revision = r == 0 ? found->get->item->modify_revision : 0;
-    if (put_key(turn, turn->lease, &is_unchanged) != 0) {
+    is_free.target_case = RAFTKV__V1__COMPARE__TARGET_EXISTS;
+    if (put_key(turn, turn->lease, &is_free) != 0) {
         turn_release(turn);
         return false;
     }

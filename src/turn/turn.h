@@ -20,13 +20,12 @@ struct turn {
     uint64_t lease;              /* 0: none */
     uint64_t taken_at;           /* transport_now(); 0: it is not held */
     bool may_be_permanent;
-    bool is_with_script; /* at the last attempt to take it, reboot-in-turn had it */
-    char problems[400];  /* of the cluster, or why the turn was not taken; only for messages */
+    char problems[400]; /* of the cluster, or why the turn was not taken; only for messages */
 };
 
 struct cluster_facts turn_look(struct turn *turn);
-/* Returns whether the turn is now held. It must be free, or with reboot-in-turn if `takes_over`. */
-bool turn_take(struct turn *turn, bool reboots, bool takes_over);
+/* Returns whether the turn was free, and is now held. */
+bool turn_take(struct turn *turn, bool reboots);
 /* Renews the turn. Returns whether it is still held. */
 bool turn_keep(struct turn *turn);
 /* Detaches the turn from its lease, so that it lasts while the machine is down. */

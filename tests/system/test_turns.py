@@ -446,8 +446,8 @@ def test_the_released_script_does_not_use_the_turn_of_the_unit_on_its_machine(si
 
 
 @pytest.mark.long
-def test_the_only_ill_voter_is_restarted_while_the_released_script_waits_for_it(site):
-    """A service that is slow to stop delays the restart, and the voter gets well meanwhile."""
+def test_the_only_ill_voter_waits_for_the_released_script_until_its_turn_is_deleted(site):
+    """The script's machine may already be shutting down, so nothing passes its turn by."""
     ill, rebooting, _ = site.form()
     set_up_the_released_script(rebooting)
     ill.run("raftkvctl", "put", TURN, "lost-machine 1 1")
@@ -458,21 +458,15 @@ def test_the_only_ill_voter_is_restarted_while_the_released_script_waits_for_it(
     wait_until("it is ill", lambda: "no-space" in rebooting.run("raftkvctl", "status"))
     rebooting.run("raftkvctl", "delete", TURN)
     wait_until("the script has the turn", lambda: rebooting.name in rebooting.run("raftkvctl", "get", TURN))
-    service = "[Service]\nExecStart=sleep infinity\nExecStop=sh -c 'until test -e /srv/go; do sleep 1; done'\n"
-    ill.write(f"{UNITS}/app.service", f"[Unit]\nRequires={unit(ill)}\nAfter={unit(ill)}\n{service}")
-    ill.run("systemctl", "start", "app")
     before = process(ill)
-    request_restart(ill)
-    waits_for(ill, f"{rebooting.name} has the turn")
-    wait_until("the restart is queued", lambda: ill.show("app", "ActiveState") == "deactivating", ROLLOUT)
     ill.run("rm", "/etc/raftkv/conf.d/reserve.conf")
-    ill.run("kill", "-HUP", before)
-    log = "--unit=reboot-required"
-    wait_until("the script acts", lambda: not rebooting.is_on() or "turn was lost" in rebooting.journal(log))
-    assert rebooting.is_on()
-    ill.write("/srv/go", "")
+    request_restart(ill)
+    wait_until("the wait is logged", lambda: f"{rebooting.name} has the turn" in errors(ill), ROLLOUT)
+    ill.run("sleep", "15")  # past its patience, and the time for which it would hold a turn
+    assert process(ill) == before and rebooting.is_on()
+    rebooting.run("raftkvctl", "delete", TURN)
     wait_until("it is restarted", lambda: process(ill) not in ("0", before))
-    wait_until("the machine is down", lambda: not rebooting.is_on())
+    wait_until("the machine is down", lambda: not rebooting.is_on(), ROLLOUT)
 
 
 @pytest.mark.long

@@ -24,9 +24,6 @@ static void each_case_has_its_verdict(void **state) {
     } cases[] = {
         {"all are well", {.cluster = {SPARE}}, TURN_TAKE},
         {"the turn stays taken", {.cluster = {SPARE}, LONG}, TURN_TAKE},
-        {"a script holds up the ill voter", {.cluster = {SPARE}, .held_up_ms = TURN_PATIENCE_MS - 1}, TURN_TAKE},
-        {"it has done so for long", {.cluster = {SPARE}, .held_up_ms = TURN_PATIENCE_MS}, TURN_TAKE_OVER},
-        {"that voter would reboot", {.cluster = {SPARE}, .reboots = true, .held_up_ms = TURN_PATIENCE_MS}, TURN_TAKE},
         {"the turn is new", {.cluster = {SPARE}, .has_turn = true, .turn_ms = TURN_STEADY_MS - 1}, TURN_KEEP},
         {"the turn is steady", {.cluster = {SPARE}, .has_turn = true, .turn_ms = TURN_STEADY_MS}, TURN_GO},
         {"another voter falls ill", {.cluster = {LED, OF(3)}, .has_turn = true, .turn_ms = TURN_STEADY_MS, LONG}, TURN_WAIT_HEALTH},
