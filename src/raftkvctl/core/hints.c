@@ -230,7 +230,9 @@ void hint_for_unreachable(FILE *file, const char *message, const char *origin,
     if (print_hint(file, of_tls, ERROR_OK, message) ||
         print_hint(file, of_errors, ERROR_UNAUTHENTICATED, message))
         return;
-    if (!origin || strcmp(origin, ORIGIN_REMOVED) != 0)
+    /* It depends on timing whether a wrong port fails the request, or already the search. */
+    if (!print_hint(file, of_errors, ERROR_UNAVAILABLE, message) &&
+        (!origin || strcmp(origin, ORIGIN_REMOVED) != 0))
         print_hint(file, of_addresses, ERROR_OK, message);
     if (origin)
         fprintf(file, "raftkvctl: hint: %s\n", origin);

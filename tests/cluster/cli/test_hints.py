@@ -77,6 +77,9 @@ def test_another_port_of_a_node_is_named(make_cluster):
     for address, port in (node.peer_address, "peer"), (etcd_address, "etcd"):
         for words in ["get", "k"], ["put", "k", "v"]:
             assert f"not its {port}" in hints(run(RAFTKVCTL, f"--endpoints={address}", *words))
+    # With a second endpoint, the connection always fails before it has carried the request.
+    both = f"--endpoints={etcd_address},127.0.0.1:{free_port()}"
+    assert "not its etcd" in hints(run(RAFTKVCTL, both, "get", "k"))
 
 
 def test_only_a_terminal_is_shown_the_missing_key_and_the_option_for_a_prefix(make_cluster):
