@@ -83,11 +83,12 @@ def test_the_thread_knows_the_members_that_the_program_has_learned_of(make_clust
 
 
 def test_the_thread_tries_a_new_login_until_the_cluster_accepts_it(node, directory):
-    with holder(node, directory, "logs-in", 36, NEW_PASSWORD="correct-horse") as program:
+    token = "raftkv-token-" + "7" * 64  # on a busy machine, the hash of a password can outlast the lease
+    with holder(node, directory, "logs-in", 36, NEW_PASSWORD=token) as program:
         program.lines(1)
         wait_until("the thread is refused", lambda: "Refused request authenticate" in node.said())
         assert ctl(node, "user", "set", "alice").returncode == 0
-        assert ctl(node, "user", "password", "alice", "--file=-", input="correct-horse").returncode == 0
+        assert ctl(node, "user", "password", "alice", "--file=-", input=token).returncode == 0
         assert ctl(node, "delete", "--prefix=locks/").returncode == 0
         assert program.wait() == os.EX_TEMPFAIL and "no longer exists" in program.said()
 
