@@ -145,7 +145,8 @@ def run_pytest(
     with tempfile.TemporaryDirectory() as temporary:
         report = Path(temporary) / "junit.xml"
         command = [*wrapper, "/usr/bin/python3", "-m", "pytest", "-q", "-p", "no:cacheprovider"]
-        command += ["-p", "tests.ledger", "--rootdir=.", "--durations=20", f"--junitxml={report}"]
+        command += ["-p", "tests.ledger", "-p", "tests.own_share"]
+        command += ["--rootdir=.", "--durations=20", f"--junitxml={report}"]
         command += [*arguments, *run.arguments]
         if not any(word.startswith("tests/") for word in [*arguments, *run.arguments]):
             command.append(f"tests/{folder}")
