@@ -273,6 +273,7 @@ static bool add_writes(struct batch *batch, struct message *message) {
             part->write_list[part->nested.transaction.n_operations++] =
                 batch_operation_set_mode(&part->mode_write, item);
         if (!batch->conditional) {
+            /* A single write without a condition needs no nested transaction. */
             if (!item->sets_mode)
                 message->part_list[message->count - 1] = &part->write.operation;
         } else if (item->expected == 0 && batch->absent_since > 0) {

@@ -214,17 +214,11 @@ static void show_backup_progress(void *data, const char *phase, uint64_t done, u
 }
 
 static int read_current_modes(struct import *import) {
-    struct invocation *invocation = import->invocation;
-    const struct arguments *arguments = invocation->arguments;
-    struct arguments selection = *arguments;
-    int status;
+    /* Not the command's own arguments, in which the input's path would count as a key. */
+    const struct arguments selected = {.prefix = import->invocation->arguments->prefix ?: ""};
 
-    selection.positional_count = 0; /* the input's path is no key */
-    selection.prefix = arguments->prefix ?: "";
-    invocation->arguments = &selection;
-    status = file_modes_read(&import->current_modes, invocation, (struct point){0});
-    invocation->arguments = arguments;
-    return status;
+    return file_modes_read(&import->current_modes, import->invocation, &selected,
+                           (struct point){0});
 }
 
 static int import_keys(struct import *import, struct backup_keys *keys, struct failure *failure) {

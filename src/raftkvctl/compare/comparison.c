@@ -54,7 +54,8 @@ int comparison_next(struct comparison *comparison) {
 
 /* Call it after opening `after`, so that a mode is never older than its key. */
 static int read_latest_modes(struct comparison *comparison, struct invocation *invocation) {
-    int status = file_modes_read(&comparison->new_modes, invocation, (struct point){0});
+    int status = file_modes_read(&comparison->new_modes, invocation, invocation->arguments,
+                                 (struct point){0});
 
     comparison->compares_modes =
         !comparison->old_modes.is_unknown && !comparison->new_modes.is_unknown;
@@ -65,35 +66,43 @@ static int read_latest_modes(struct comparison *comparison, struct invocation *i
     return status;
 }
 
-/* Leaves the backup's stream at its first key, as it was. */
 static int read_saved_modes(struct comparison *comparison, struct invocation *invocation) {
     struct key_stream *before = &comparison->before;
     const struct snapshot_record *first;
     struct failure failure = {0};
-    int r;
+    int r = file_modes_read_saved(&comparison->old_modes, &before->source.keys, &first, &failure);
 
-    backup_keys_rewind(&before->source.keys);
-    r = file_modes_read_saved(&comparison->old_modes, &before->source.keys, &first, &failure);
     if (r != 0 && r != ERROR_NOT_FOUND)
         return fail_file(invocation, before->path, r, &failure);
     backup_keys_rewind(&before->source.keys);
-    return key_stream_advance(before);
+    return 0;
 }
 
-static int read_modes(struct comparison *comparison, struct invocation *invocation) {
-    const struct point point = {.revision = comparison->before.revision};
-    int status = comparison->before.path
-                     ? read_saved_modes(comparison, invocation)
-                     : file_modes_read(&comparison->old_modes, invocation, point);
+static int open_old_source(struct comparison *comparison, struct invocation *invocation,
+                           struct point from) {
+    struct key_stream *before = &comparison->before;
+    int status = key_stream_open_source(before, invocation, invocation->arguments->source, from);
 
-    return status ?: read_latest_modes(comparison, invocation);
+    if (status == 0 && comparison->compares_modes)
+        status = read_saved_modes(comparison, invocation);
+    return status ?: key_stream_advance(before);
+}
+
+static int open_old_revision(struct comparison *comparison, struct invocation *invocation,
+                             struct point from) {
+    int status = key_stream_open_cluster(&comparison->before, invocation, from);
+
+    if (status != 0 || !comparison->compares_modes)
+        return status;
+    return file_modes_read(&comparison->old_modes, invocation, invocation->arguments,
+                           (struct point){.revision = comparison->before.revision});
 }
 
 int comparison_open(struct comparison *comparison, struct invocation *invocation, struct point from,
                     struct point to) {
     const char *source = invocation->arguments->source;
-    int status = source ? key_stream_open_source(&comparison->before, invocation, source, from)
-                        : key_stream_open_cluster(&comparison->before, invocation, from);
+    int status = source ? open_old_source(comparison, invocation, from)
+                        : open_old_revision(comparison, invocation, from);
     bool within_archive =
         comparison->before.source.kind == BACKUP_SOURCE_ARCHIVE && !point_is_empty(to);
 
@@ -102,11 +111,12 @@ int comparison_open(struct comparison *comparison, struct invocation *invocation
     if (status != 0)
         return status;
     if (within_archive)
-        status = key_stream_open_source(&comparison->after, invocation, source, to);
+        status = key_stream_open_source(&comparison->after, invocation, source, to)
+                     ?: key_stream_advance(&comparison->after);
     else
         status = key_stream_open_cluster(&comparison->after, invocation, to);
     if (status == 0 && comparison->compares_modes)
-        status = read_modes(comparison, invocation);
+        status = read_latest_modes(comparison, invocation);
     if (status != 0)
         return status;
     if (!comparison->before.item && !comparison->after.item)

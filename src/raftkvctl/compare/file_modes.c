@@ -111,9 +111,10 @@ static int read_selected(struct file_modes *modes, struct invocation *invocation
     return status;
 }
 
-int file_modes_read(struct file_modes *modes, struct invocation *invocation, struct point point) {
+int file_modes_read(struct file_modes *modes, struct invocation *invocation,
+                    const struct arguments *selected, struct point point) {
     const struct arguments *arguments = invocation->arguments;
-    const struct bytes start = selection_prefix(arguments);
+    const struct bytes start = selection_prefix(selected);
     _cleanup_free_ char *prefix =
         xasprintf(FILE_MODES_ROOT "%.*s", (int)start.size, (const char *)start.data);
     struct arguments selection = *arguments;
@@ -122,7 +123,8 @@ int file_modes_read(struct file_modes *modes, struct invocation *invocation, str
     if (strlen(prefix) > KEY_SIZE_MAX)
         return 0;
     selection.match = selection.exclude = (struct word_list){0};
-    if (selection_key(arguments))
+    selection.positional_count = selected->positional_count;
+    if (selection_key(selected))
         selection.positional = &prefix;
     else
         selection.prefix = prefix;

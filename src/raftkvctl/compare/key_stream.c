@@ -226,7 +226,7 @@ int key_stream_open_source(struct key_stream *stream, struct invocation *invocat
         point_show_archived(point, stream->source.point.position.time,
                             stream->source.point.position.revision);
     stream->revision = stream->source.keys.summary.header.snapshot.index;
-    return key_stream_advance(stream);
+    return 0;
 }
 
 /* ---- a sorter ---- */
