@@ -8,12 +8,13 @@ from documents import REPOSITORY
 from lib.bus import Bus
 from lib.cluster import Node, environment, make_directory
 from lib.processes import start_child
+from lib.tokens import fast_password
 from lib.waiting import wait_until
 
 pytestmark = pytest.mark.skipif(not cockpit_server.can_run(), reason="needs root and a network namespace")
 
 POLKIT = REPOSITORY / "tests/support/net/permissive_polkit.py"
-TOKEN = "raftkv-token-" + "7" * 64
+TOKEN = fast_password()
 
 
 class SystemNode(Node):

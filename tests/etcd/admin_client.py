@@ -30,11 +30,6 @@ METHODS["Health.Check"] = METHODS.pop("Check")
 METHODS["Health.Watch"] = METHODS["Health.Check"]._replace(path="/grpc.health.v1.Health/Watch")
 
 
-def fast_password(digit):
-    """Returns a password in the form of a raftkv token, which takes almost no time to hash."""
-    return "raftkv-token-" + str(digit) * 64
-
-
 def etcdctl(node, *words, succeeds=True, scheme="http", stdin=""):
     limits = [f"--dial-timeout={LIMIT}s", f"--command-timeout={LIMIT}s"]
     command = [ETCDCTL, f"--endpoints={scheme}://{node.etcd_address}", *limits, *words]

@@ -11,10 +11,11 @@ from hyperframe.frame import DataFrame, Frame, HeadersFrame, SettingsFrame
 from etcd_client import METHODS
 from lib.client import Client
 from lib.http_clients import GRPC, framed
+from lib.tokens import fast_password
 from lib.waiting import SANITIZED
 
 KEYS = [b"state/%d" % number for number in range(10)]
-TOKEN = "raftkv-token-" + "5e" * 32
+TOKEN = fast_password()
 VALUE = b"v" * 200
 WATCH = METHODS["Watch"]
 

@@ -2,10 +2,11 @@
 
 from concurrent.futures import ThreadPoolExecutor
 
-from admin_client import READ, READWRITE, WRITE, etcdctl, fast_password
+from admin_client import READ, READWRITE, WRITE, etcdctl
 from documents import blocks, commands, section
 from etcd_client import EtcdError, Json, error_of, prefix
 from lib.secured import says
+from lib.tokens import fast_password
 
 PASSWORD = fast_password(1)
 DENIED = (7, "etcdserver: permission denied")

@@ -6,12 +6,13 @@ import pytest
 from h2.events import RemoteSettingsChanged
 from h2.settings import SettingCodes
 
-from admin_client import READWRITE, fast_password
+from admin_client import READWRITE
 from etcd_client import Grpc, Json, error_of, prefix
 from lib.client import Refused
 from lib.cluster import RAFTKVCTL, Cluster, Node, run
 from lib.http_clients import Http2
 from lib.secured import reload
+from lib.tokens import fast_password
 from lib.waiting import LIMIT, PATIENT, wait_until
 
 PASSWORD = fast_password(1)

@@ -7,10 +7,11 @@ import signal
 
 import pytest
 
-from admin_client import READWRITE, fast_password
+from admin_client import READWRITE
 from etcd_client import EtcdError, Json, fill, prefix, state_bytes
 from lib.figures import Peak
 from lib.small_disks import needs_mounts, own_disk
+from lib.tokens import fast_password
 from lib.values import MIB
 from lib.waiting import PATIENT, SANITIZED, wait_until
 

@@ -9,10 +9,11 @@ from contextlib import ExitStack, suppress
 import pytest
 from hyperframe.frame import HeadersFrame, PingFrame
 
-from admin_client import READWRITE, fast_password
+from admin_client import READWRITE
 from etcd_client import Json, error_of, prefix
 from lib.http_clients import Http2, framed
 from lib.protocol import raftkv
+from lib.tokens import fast_password
 from lib.values import MIB
 from lib.waiting import LIMIT, SANITIZED, wait_until
 

@@ -4,11 +4,12 @@ import re
 
 import pytest
 
-from admin_client import READ, READWRITE, WRITE, fast_password
+from admin_client import READ, READWRITE, WRITE
 from documents import documented_rights
 from etcd_client import METHODS, EtcdError, Grpc, Json, error_of, prefix
 from lib.client import Refused
 from lib.releases import REPOSITORY
+from lib.tokens import fast_password
 
 PASSWORD = fast_password(1)
 ROLES = dict(reader=(READ, b"a/"), other=(READ, b"b/"), writer=(WRITE, b"a/"), both=(READWRITE, b"a/"))

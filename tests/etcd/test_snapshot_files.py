@@ -6,11 +6,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from admin_client import READ, READWRITE, WRITE, etcdctl, fast_password
+from admin_client import READ, READWRITE, WRITE, etcdctl
 from etcd_client import Grpc, error_of, fill
 from lib.cluster import RAFTKVCTL, run
 from lib.documented import raftkvd
 from lib.real_etcd import RealEtcd
+from lib.tokens import fast_password
 
 FAST = ("--heartbeat-interval=10", "--election-timeout=100", "--bcrypt-cost=4")
 PASSWORDS = {"root": "secret", "shop": "p\u00e4ss " * 12}

@@ -2,11 +2,11 @@
 
 from signal import SIGHUP
 
-from admin_client import fast_password
 from etcd_client import EtcdError, error_of
 from lib.clocks import Clock
 from lib.cluster import RAFTKVCTL, run
 from lib.documented import raftkvd
+from lib.tokens import fast_password
 from lib.waiting import wait_until
 
 PASSWORD = fast_password(1)

@@ -1,7 +1,12 @@
-"""The contents of an invitation's token."""
+"""Login tokens, and the contents of an invitation's token."""
 
 import base64
 import struct
+
+
+def fast_password(digit=7):
+    """Returns a password in the form of a login token, which takes almost no time to hash."""
+    return "raftkv-token-" + str(digit) * 64
 
 
 def proof_of(token):

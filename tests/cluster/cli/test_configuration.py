@@ -13,9 +13,10 @@ from lib.cluster import RAFTKVCTL, RAFTKVD, environment, free_port, run
 from lib.machines import write
 from lib.processes import start_child, start_process
 from lib.small_disks import needs_mounts
+from lib.tokens import fast_password
 from lib.waiting import LIMIT, wait_until
 
-TOKEN = "raftkv-token-" + "0" * 64  # a token is checked much faster than other passwords
+TOKEN = fast_password()
 
 
 def answer(result, member):

@@ -6,8 +6,9 @@ from lib.certificates import Authority
 from lib.cluster import RAFTKVCTL, free_port, run
 from lib.secured import ask
 from lib.terminal import Terminal
+from lib.tokens import fast_password
 
-TOKEN = "raftkv-token-" + "0" * 64
+TOKEN = fast_password()
 
 
 def hints(result):
@@ -66,7 +67,7 @@ def test_errors_of_a_plain_node(make_cluster, authority, directory):
         client.call("set_user", user={"name": "alice", "roles": ["admin"]}, password=TOKEN)
         client.call("set_role", role={"name": "admin", "administer": True})
     assert "--user=NAME" in hints(ask(node, "no", "get", "k"))
-    (directory / "wrong").write_text(TOKEN.replace("0", "1"))
+    (directory / "wrong").write_text(fast_password(1))
     login = ["--user=alice", f"--password-file={directory}/wrong"]
     assert "user password" in hints(ask(node, "no", *login, "get", "k"))
 

@@ -9,6 +9,7 @@ from lib.cluster import RAFTKVCTL, run
 from lib.ctl import over_tcp
 from lib.machines import write
 from lib.pulling import write_tree
+from lib.tokens import fast_password
 
 NAMES = ["a b", "it's", "$(touch x)`touch x`", "back\\slash%s", "-dash", "!ü*", "new\nline", "\x1b[31m\udcff"]
 UNAUTHENTICATED = 23
@@ -51,7 +52,7 @@ def test_the_undo_line_undoes_the_push_in_the_cluster_that_was_pushed_to(cluster
 
 def administrator_of(node, directory):
     """Turns access control on, and returns the variables for a login."""
-    token = "raftkv-token-" + "7" * 64
+    token = fast_password()
     with node.client() as client:
         client.call("set_user", user=dict(name="admin", roles=["admin"]), password=token)
         client.call("set_role", role=dict(name="admin", administer=True))

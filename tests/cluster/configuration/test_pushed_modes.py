@@ -9,6 +9,7 @@ import pytest
 from lib.archiver import Archiver
 from lib.cluster import RAFTKVCTL, run
 from lib.pulling import Site, write_tree
+from lib.tokens import fast_password
 from lib.waiting import wait_until
 
 MODES = {
@@ -18,7 +19,7 @@ MODES = {
     "deep/private script": 0o700,
     "deep/group": 0o640,
 }
-TOKEN = "raftkv-token-" + "7" * 64
+TOKEN = fast_password()
 
 
 @pytest.fixture(autouse=True)

@@ -8,6 +8,7 @@ import pytest
 from lib.cluster import RAFTKVCTL, run
 from lib.ctl import ctl
 from lib.locks import Program
+from lib.tokens import fast_password
 from lib.waiting import BUILD, LIMIT, PATIENT, wait_until
 
 HOLDER = BUILD / "tests/lib/programs/blocking-holder"
@@ -83,7 +84,7 @@ def test_the_thread_knows_the_members_that_the_program_has_learned_of(make_clust
 
 
 def test_the_thread_tries_a_new_login_until_the_cluster_accepts_it(node, directory):
-    token = "raftkv-token-" + "7" * 64  # on a busy machine, the hash of a password can outlast the lease
+    token = fast_password()  # on a busy machine, the hash of a password can outlast the lease
     with holder(node, directory, "logs-in", 36, NEW_PASSWORD=token) as program:
         program.lines(1)
         wait_until("the thread is refused", lambda: "Refused request authenticate" in node.said())

@@ -13,10 +13,11 @@ from lib.certificates import HOSTS
 from lib.client_network import ClientNetwork
 from lib.cluster import BUILD, assert_no_complaint, environment
 from lib.processes import start_child
+from lib.tokens import fast_password
 from lib.waiting import wait_until
 
 RESIDENT = BUILD / "tests/lib/programs/library-resident"
-PASSWORD = "raftkv-token-" + "5e" * 32
+PASSWORD = fast_password()
 # How the client reaches the nodes. With the last two, it cannot resolve the names of the members.
 LAYOUTS = ["a name for each member", "one name for all", "a load balancer"]
 
@@ -205,7 +206,7 @@ def test_a_client_survives_its_network(make_world, seed):
         print(f"{world.layout}: {fault.__name__}")
         fault(world)
         world.works()
-    world.set_password(PASSWORD.replace("5e", "6f"))
+    world.set_password(fast_password(6))
     world.expect(watch="failed: Invalid user name or password.", lock="lost")
 
 

@@ -15,10 +15,11 @@ from lib.cluster import RAFTKV_BENCH, RAFTKVCTL, environment, run
 from lib.ctl import Ctl
 from lib.locks import Program, endpoints
 from lib.small_disks import needs_mounts, own_disk
+from lib.tokens import fast_password
 from lib.values import MIB
 from lib.waiting import LIMIT, SANITIZED, wait_until
 
-TOKEN = "raftkv-token-" + "7" * 64
+TOKEN = fast_password()
 HOUR = 3600
 
 

@@ -13,11 +13,12 @@ from lib.etcd_command import RAFTKV_ETCD
 from lib.http_clients import Http2, field, framed
 from lib.protocol import raftkv
 from lib.terminal import Terminal
+from lib.tokens import fast_password
 from lib.waiting import LIMIT, PATIENT, wait_until
 
 SETTINGS = ["LogWrites=app/ nginx/", *PATIENT]
 SECRET = b"a secret value"
-TOKEN = "raftkv-token-" + "7" * 64  # a password that is quick to check
+TOKEN = fast_password()
 
 
 def logged(node):

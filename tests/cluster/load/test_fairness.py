@@ -4,9 +4,10 @@ from contextlib import ExitStack
 
 import pytest
 
+from lib.tokens import fast_password
 from lib.waiting import LIMIT, PATIENT, wait_until
 
-TOKEN = "raftkv-token-" + "7" * 64
+TOKEN = fast_password()
 
 
 def statistic(node, name, user=""):

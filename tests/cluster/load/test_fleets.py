@@ -11,9 +11,10 @@ import pytest
 
 from lib.client import Refused
 from lib.cluster import BUILD, RAFTKVCTL, environment, free_port, run
+from lib.tokens import fast_password
 from lib.waiting import LIMIT, PATIENT, SANITIZED, wait_until
 
-TOKEN = "raftkv-token-" + "5e" * 32
+TOKEN = fast_password()
 
 
 def log_in(node):

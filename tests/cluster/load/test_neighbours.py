@@ -14,10 +14,11 @@ from lib.certificates import client_context
 from lib.client import Client, Refused
 from lib.cluster import RAFTKVCTL, free_port, run
 from lib.http_clients import Http2, field, framed
+from lib.tokens import fast_password
 from lib.waiting import LIMIT, PATIENT, wait_until
 from lib.watching import Watch
 
-TOKEN = "raftkv-token-" + "7" * 64
+TOKEN = fast_password()
 USERS = ["culprit", "victim", "third", "fourth", "fifth"]
 CONNECTIONS, RESERVE = 100, 20
 

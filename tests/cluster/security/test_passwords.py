@@ -9,9 +9,10 @@ import pytest
 
 from lib.cluster import RAFTKVCTL, run
 from lib.terminal import Terminal
+from lib.tokens import fast_password
 from lib.waiting import wait_until
 
-TOKEN = "raftkv-token-" + "5e" * 32
+TOKEN = fast_password()
 
 
 @pytest.fixture

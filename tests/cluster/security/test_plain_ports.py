@@ -6,13 +6,14 @@ import pytest
 
 from lib.cluster import RAFTKVCTL, RAFTKVD, free_port, run
 from lib.ctl import over_tcp
+from lib.tokens import fast_password
 from lib.waiting import wait_until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to act as another account")
 
 OTHER = ["setpriv", "--reuid=4000", "--regid=4000", "--clear-groups"]
 ALLOW_PLAIN = ("[TLS]", "AllowPlain=yes")
-TOKEN = "raftkv-token-" + "7" * 64
+TOKEN = fast_password()
 DENIED, INVALID_CONFIGURATION = 24, 78
 
 

@@ -14,11 +14,12 @@ from lib.ctl import Ctl
 from lib.locks import Program
 from lib.protocol import raftkv
 from lib.terminal import Terminal
+from lib.tokens import fast_password
 from lib.waiting import wait_until
 from lib.watching import Ended, Watch
 
 PASSWORD = "correct horse"
-TOKEN = "raftkv-token-" + "7" * 64
+TOKEN = fast_password()
 
 
 class Person:

@@ -16,12 +16,13 @@ import pytest
 from lib.cluster import RAFTKVCTL, free_port, run
 from lib.protocol import raftkv
 from lib.releases import LATEST, build_release
+from lib.tokens import fast_password
 from lib.waiting import PATIENT, wait_until
 
 # The timeout of each attempt. There are several attempts, because the cluster's own writes and a loaded
 # machine can make two runs differ.
 TIMEOUTS = [0.3, 1.5, 5]
-PASSWORD = "raftkv-token-" + "0" * 64  # a token is checked much faster than other passwords
+PASSWORD = fast_password()
 PROLOGUE = """
 record() { "$@"; status=$?; echo $status >> statuses; return $status; }
 ctl() { record "$CTL" $OPTIONS "$@"; }
