@@ -36,7 +36,7 @@ EXIT_STATUS_NO_HISTORY = 77
 
 def releases_to_build():
     """Tests of stored data need none of them; see lib.recordings."""
-    return [*WITH_KNOWN_FAULTS, TOO_OLD, *COMPATIBLE] if os.environ.get("RAFTKV_FULL") else [TOO_OLD, LATEST]
+    return [*WITH_KNOWN_FAULTS, TOO_OLD, *COMPATIBLE] if os.environ.get("RAFTKV_FULL") else [LATEST]
 
 
 def build_command(commit, what="programs"):

@@ -287,6 +287,11 @@ def test_a_peer_without_a_common_protocol_version_is_refused(cluster, node):
     assert error.code == "UNSUPPORTED" and "97 to 99" in error.message
 
 
+def test_a_peer_of_a_release_that_is_too_old_is_told_the_remedy(cluster, node):
+    error = hello_refusal(node, hello(cluster, protocol_min=1, protocol_max=8))
+    assert error.code == "UNSUPPORTED" and "upgrade all members to 0.12.0 first" in error.message
+
+
 def test_a_peer_with_a_name_that_is_taken_is_refused_by_the_leader(cluster):
     """The others may not have heard yet that the name has a new bearer."""
     error = hello_refusal(cluster.leader(), hello(cluster, name="nodeA"))
