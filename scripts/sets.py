@@ -43,7 +43,8 @@ To run them: scripts/test all"""
 SANITIZED_SIMULATIONS = ["seeds-1-10", "seeds-11-20", "images-12", "invitations", "rare-moments", "wipe"]
 SANITIZED_FILES = {
     "cluster": [
-        *SHORT_FILES["cluster"],
+        # Pushes, pulls and rollouts start many processes, which is slow under ASan.
+        *(path for path in SHORT_FILES["cluster"] if not path.startswith("tests/cluster/configuration/")),
         "tests/cluster/interfaces/test_http1.py",  # on Debian 12, only this build has llhttp
         "tests/cluster/interfaces/test_library.py",
         "tests/cluster/interfaces/test_library_options.py",

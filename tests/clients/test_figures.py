@@ -54,6 +54,7 @@ def noting_starts(path, version, program):
     return script(path, f'{banner}\necho >> "$0.starts"\nETCD_UNSUPPORTED_ARCH=arm64 exec "{program}" "$@"')
 
 
+@pytest.mark.long
 def test_rates_and_latencies_reach_their_tables(programs):
     parts = "--parts=floor,small,patterns,latency,kubernetes,large-values"
     result = figures(programs, parts, "--sides=raftkv-grpc", "--runs=1", *TINY)
@@ -64,6 +65,7 @@ def test_rates_and_latencies_reach_their_tables(programs):
     assert [*column(result, 7)] == ["puts/s, 1 client", "gets/s, 1 client"]
 
 
+@pytest.mark.long
 def test_quiet_clusters_and_rare_requests_reach_their_table(programs):
     parts = "--parts=quiet-writes,sorted-range,logins,large-copies"
     result = figures(programs, parts, "--sides=raftkv", "--objects=200", *TINY)

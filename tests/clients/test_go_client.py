@@ -20,6 +20,7 @@ def test_mutex_election_stm_leasing_and_mirror_survive_the_leader(programs, make
     assert recipes.process.wait(LIMIT) == 0
 
 
+@pytest.mark.long
 def test_the_comparison_prints_its_rows_on_objects_and_storage(programs):
     """go-bench checks each response. The test's directory is no control group, so one part is skipped."""
     output = programs.run(

@@ -163,7 +163,12 @@ class InstalledStore:
         return lambda: self.cluster.start(killed)
 
 
-@pytest.fixture(params=[pytest.param(None, id="guide", marks=needs_mounts), *INSTALLERS])
+@pytest.fixture(
+    params=[
+        pytest.param(None, id="guide", marks=needs_mounts),
+        *(pytest.param(installer, marks=pytest.mark.long) for installer in INSTALLERS),
+    ]
+)
 def store(request, programs):
     if request.param:
         return InstalledStore(request.param(programs))

@@ -12,8 +12,8 @@ from lib.waiting import PATIENT
 from random_calls import RandomCalls, ReadRevision, Revision
 
 EVERYTHING = dict(key=b"\0", range_end=b"\0")
-SEEDS = [0, 1]
-LONG_SEEDS = [pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 20)]
+SEEDS = [0]
+LONG_SEEDS = [pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 20)]
 
 
 class Etcd:

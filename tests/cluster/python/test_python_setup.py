@@ -116,6 +116,7 @@ def test_the_library_alone_is_configured_without_the_dependencies_of_the_server(
     assert set(linked) == {"protobuf-c", "ssl", "crypto"}
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not shutil.which("musl-gcc"), reason="needs musl-gcc")
 def test_the_library_alone_compiles_with_musl(directory):
     """musl-gcc sees only musl's headers, so it gets copies of those that Alpine has in other packages.
