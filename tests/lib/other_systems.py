@@ -11,6 +11,7 @@ REPOSITORY = Path(__file__).resolve().parents[2]
 LIBRARIES = {
     "oldest": ["sysroot_linux-64=2.34", "libsystemd0=249", "python=3.11"],
     "newest": ["openssl>=4"],
+    "nghttp2": ["libnghttp2=1.68"],
     "free-threaded": ["python-freethreading=3.14"],
     "pyinstaller": ["python=3.12", "pyinstaller"],
 }

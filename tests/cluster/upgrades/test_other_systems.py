@@ -1,4 +1,4 @@
-"""The archives and wheels on arm64 and on their oldest libraries, and the source with OpenSSL 4."""
+"""The archives and wheels on arm64 and on their oldest libraries, and the source with newer libraries."""
 
 import json
 import re
@@ -6,13 +6,16 @@ import shlex
 import shutil
 import sys
 import tarfile
+from pathlib import Path
 
 import pytest
 from documents import document
+from h2.events import StreamReset
 
 from lib import other_systems, python_package
 from lib.cluster import RAFTKVD, run
 from lib.etcd_command import RAFTKV_ETCD
+from lib.http_clients import Http2, Server
 from lib.waiting import BUILD, PATIENT
 
 pytestmark = [
@@ -197,3 +200,22 @@ def test_the_code_compiles_without_warnings_with_the_newest_openssl():
     for file, command in commands.items():
         compiler = shlex.split(command.partition(" -MD ")[0])
         succeed("env", f"--chdir={BUILD}", *compiler, "-fsyntax-only", "-Werror", "-isystem", headers, file)
+
+
+@pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba, for libnghttp2 1.68")
+def test_data_that_crosses_the_refusal_of_its_call_does_not_end_the_connection():
+    """This version counts each such frame against the connection, and by default allows 1,000."""
+    library = (PLACE / "nghttp2/lib/libnghttp2.so.14").resolve()
+    with Server({"LD_PRELOAD": str(library)}) as server:
+        assert str(library) in Path(f"/proc/{server.process.pid}/maps").read_text()
+        client = Http2(server.connect())
+        for _ in range(500):
+            stream = client.start("/test/nothing", end=False)
+            client.flush()
+            for _ in range(4):
+                client.h2.send_data(stream, b"late")
+            late = client.h2.data_to_send()
+            assert client.outcome(stream)["grpc-status"] == "12"
+            client.wait(StreamReset, stream)
+            client.socket.sendall(late)
+        assert client.call("/test/echo")["grpc-status"] == "0"

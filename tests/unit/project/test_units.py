@@ -43,6 +43,12 @@ def check_restarts(text):
     assert "78" in prevented and "1" not in prevented, prevented
 
 
+def check_address_families(text):
+    """A node lists the machine's addresses, and asks who owns a connection, over netlink."""
+    families = re.search(r"^RestrictAddressFamilies=(.*)$", text, re.MULTILINE)[1].split()
+    assert "AF_NETLINK" in families, families
+
+
 def check_backup_units(directory, service, timer):
     instances = [Path(directory) / unit.name.replace("@", "@nodeA") for unit in (service, timer)]
     instances[0].write_text(re.sub(r"=/\S*/raftkvctl ", "=/bin/true ", service.read_text()))
@@ -91,6 +97,7 @@ def check_etcd_unit(directory, service):
     copy.write_text(re.sub(r"/\S*/bin/raftkv-etcd\b", "/bin/true", text))
     assert not re.search(r"^(Conflicts|Alias)=", text, re.MULTILINE)
     check_restarts(text)
+    check_address_families(text)
     check_exposure(copy)
     check_soundness(directory, copy)
 
@@ -117,6 +124,7 @@ def main():
         instance.write_text(re.sub(r"=-?/\S*/raftkvd ", f'="{raftkvd.resolve()}" ', text))
         shutil.copy(target, directory)
         check_restarts(text)
+        check_address_families(text)
         check_exposure(instance)
         check_soundness(directory, instance, Path(directory) / target.name)
         check_singleton_units(directory, unit.parent)
