@@ -1,13 +1,3 @@
-# The scripts look for the load generators of all systems in this directory.
-raftkv_bench = executable(
-  'raftkv-bench',
-  raftkv_bench_sources,
-  link_with: [lib_bench, client_libraries],
-  dependencies: [dep_proto, client_dependencies],
-  include_directories: includes,
-  install: true,
-)
-
 # The limit that the kernel and the disk set for one client; not installed.
 executable('floor', 'floor.c')
 

@@ -271,8 +271,9 @@ class BenchSide(Side):
         program, operation = self.program, load.operation
         if operation == "kubernetes":
             program, operation = "kubernetes-bench", "put"
+        folder = "src/bench" if program == "raftkv-bench" else "bench"
         ended = self.call(
-            f"bench/{program}", operation, f"--endpoints={','.join(endpoints)}",
+            f"{folder}/{program}", operation, f"--endpoints={','.join(endpoints)}",
             f"--clients={load.clients}", f"--pipeline={load.pipeline}", f"--keys={self.keys}",
             f"--value-size={self.options.value_size}", "--output=json", *more,
         )  # fmt: skip

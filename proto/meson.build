@@ -25,13 +25,6 @@ lib_proto_generated = static_library(
   include_directories: includes,
 )
 
-lib_proto = static_library(
-  'proto',
-  ['access_list.c', 'copy.c', 'decode.c', 'encode.c', 'health.c', 'slowness.c', 'requests.c', 'transactions.c', 'unpack.c', 'user_certificates.c', 'versions.c', proto_generated[1], proto_generated[3], proto_generated[5], proto_generated[7]],
-  dependencies: libprotobuf_c,
-  include_directories: [includes, include_directories('.')],
-)
-
 # Gives the libraries in src the generated headers. It links nothing: each executable lists its own libraries.
 dep_proto = declare_dependency(
   sources: [proto_generated[1], proto_generated[3], proto_generated[5], proto_generated[7]],
@@ -45,5 +38,4 @@ endif
 
 install_data('raftkv.proto', 'snapshot.proto', install_dir: get_option('datadir') / 'raftkv-client')
 
-subdir('dbus')
 subdir('etcd')

@@ -32,9 +32,9 @@ def lines_of_assertions(text: str) -> Iterator[int]:
 
 def folders_of(source: Path) -> list[str]:
     name = Path(os.path.relpath(source.resolve(), REPOSITORY))
-    if name.parts[0] not in ("src", "proto"):
+    if name.parts[0] != "src":
         return []
-    top = "/".join(name.parts[: 2 if name.parts[0] == "src" else 1])
+    top = "/".join(name.parts[:2])
     return [top, *filter(name.is_relative_to, LISTED_SUBFOLDERS), "total"]
 
 

@@ -9,7 +9,7 @@ import unrun
 SHORT_PROGRAMS = [
     "src/daemon/raftkvd",
     "src/raftkvctl/raftkvctl",
-    "bench/raftkv-bench",
+    "src/bench/raftkv-bench",
     "tests/lib/programs/library-user",
     "tests/lib/programs/library-holder",
 ]

@@ -41,8 +41,8 @@ THREAD_TARGETS = [
     "tests/lib/programs/visible-close.so",
     "tests/unit/test_lanes",
 ]
-THREAD_CLIENTS = ["src/raftkvctl/raftkvctl", "bench/raftkv-bench"]  # these come from build-test
-VM_PROGRAMS = ["src/daemon/raftkvd", "src/raftkvctl/raftkvctl", "bench/raftkv-bench"]
+THREAD_CLIENTS = ["src/raftkvctl/raftkvctl", "src/bench/raftkv-bench"]  # these come from build-test
+VM_PROGRAMS = ["src/daemon/raftkvd", "src/raftkvctl/raftkvctl", "src/bench/raftkv-bench"]
 VM_PROGRAMS += ["src/etcd_command/raftkv-etcd"]
 # These system tests boot their own hosts, so they form a separate suite that can run beside the other system
 # tests.

@@ -1,6 +1,9 @@
 # One static library for each folder, in the order in which they may use each other. A library holds only its folder's code;
 # executables link the libraries that they need, the upper ones first.
 subdir('base')
+subdir('cluster')
+subdir('proto')
+subdir('proto/dbus')
 subdir('metrics')
 subdir('backup/format')
 subdir('backup/archive')
@@ -14,7 +17,7 @@ subdir('service')
 subdir('node')
 
 # A whole node without its client interfaces: what the daemon and the simulator share.
-node_libraries = [lib_node, lib_service, lib_upgrade, lib_kv, lib_raft, lib_store, lib_format, lib_proto, lib_proto_generated, lib_base]
+node_libraries = [lib_node, lib_service, lib_upgrade, lib_kv, lib_raft, lib_store, lib_format, lib_proto, lib_proto_generated, lib_cluster, lib_base]
 node_dependencies = [libraft, libdb, libprotobuf_c, threads]
 
 # Tools for the directory of a stopped node.

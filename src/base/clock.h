@@ -1,5 +1,5 @@
 /* Reads a clock with clock_gettime(2). Code in src/raft, src/service and src/node gets the time
- * from base/host.h instead. */
+ * from cluster/host.h instead. */
 #pragma once
 
 #include <stdint.h>

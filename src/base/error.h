@@ -1,5 +1,5 @@
 /*
- * base: what every room shares and no room owns: errors, checks, addresses, checksums, the host. It
+ * base: what every room shares and no room owns: errors, checks, addresses and checksums. It
  * knows nothing of raft or keys and calls only libc.
  *
  * Errors. A function that can fail returns 0, a negative errno (unexpected; forwarded unchanged;

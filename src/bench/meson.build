@@ -4,4 +4,12 @@ lib_bench = static_library(
   dependencies: [dep_proto, libjson_c, cc.find_library('m')],
   include_directories: includes,
 )
-raftkv_bench_sources = files('raftkv-bench.c', 'raftkv_protocol.c')
+
+raftkv_bench = executable(
+  'raftkv-bench',
+  ['raftkv-bench.c', 'raftkv_protocol.c'],
+  link_with: [lib_bench, client_libraries],
+  dependencies: [dep_proto, client_dependencies],
+  include_directories: includes,
+  install: true,
+)

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/address.h"
-#include "base/cluster/join_policy.h"
-#include "base/cluster/repair.h"
+#include "cluster/join_policy.h"
+#include "cluster/repair.h"
 #include "base/log_levels.h"
 #include "config/option_values.h"
 #include "config/options.h"

@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/cluster/initial_cluster.h"
+#include "cluster/initial_cluster.h"
 #include "base/limits.h"
 #include "config/parser.h"
 

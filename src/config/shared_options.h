@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-#include "base/cluster/settings_text.h"
+#include "cluster/settings_text.h"
 
 struct options;
 

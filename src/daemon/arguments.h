@@ -4,7 +4,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/cluster/cluster_ids.h"
+#include "cluster/cluster_ids.h"
 #include "base/moment.h"
 
 enum { EXIT_WRONG_USAGE = 2 }; /* EXIT_INVALIDARGUMENT of systemd */

@@ -59,7 +59,7 @@ raftkvd = executable(
 raftkv_rotate = executable(
   'raftkv-rotate',
   ['rotate_main.c', 'ports/rotation_files.c'],
-  link_with: [lib_rotation, lib_proto, lib_proto_generated, lib_base],
+  link_with: [lib_rotation, lib_proto, lib_proto_generated, lib_cluster, lib_base],
   dependencies: [dep_proto, openssl],
   include_directories: includes,
   install: true,

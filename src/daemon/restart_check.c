@@ -11,7 +11,7 @@
 
 #include "base/address.h"
 #include "base/cleanup.h"
-#include "base/cluster/old_release.h"
+#include "cluster/old_release.h"
 #include "base/journal.h"
 #include "base/resolver.h"
 #include "daemon/ports/certificates.h"

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "base/error.h"
-#include "base/host.h"
+#include "cluster/host.h"
 #include "config/options.h"
 
 /*

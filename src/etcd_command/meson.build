@@ -16,7 +16,7 @@ lib_etcd_settings = static_library(
     'wildcards.c',
     'yaml_settings.c',
   ],
-  link_with: [lib_config, lib_base],
+  link_with: [lib_config, lib_cluster, lib_base],
   dependencies: [libyaml],
   override_options: quick_to_compile,
   include_directories: includes,

@@ -6,7 +6,7 @@
 #include "base/limits.h"
 #include "kv/command.h"
 #include "kv/core/shared.h"
-#include "base/cluster/entry.h"
+#include "cluster/entry.h"
 
 static struct bytes record_name(struct buffer *memory) {
     return shared_name(SHARED_MEMBERS, 0, (struct bytes){0}, memory);

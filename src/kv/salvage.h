@@ -5,7 +5,7 @@
 #pragma once
 
 #include "backup/format/snapshot.h"
-#include "base/cluster/entry.h"
+#include "cluster/entry.h"
 
 enum { SALVAGED_LEASE_TTL_MS = 60 * 1000 }; /* the TTL for a lease whose record is lost */
 

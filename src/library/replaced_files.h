@@ -15,7 +15,7 @@
 
 #include <openssl/types.h>
 
-#include "base/cluster/cluster_ids.h"
+#include "cluster/cluster_ids.h"
 
 #define REPLACED_DIRECTORY "replaced-clusters"
 

@@ -1,8 +1,8 @@
 /* caller: what a connection proves about its client, whatever protocol it carries. */
 #pragma once
 
-#include "base/cluster/certificate_id.h"
-#include "base/cluster/client_certificate.h"
+#include "cluster/certificate_id.h"
+#include "cluster/client_certificate.h"
 #include "net/connection.h"
 
 /* Whether others on the network can read what the client sends: it is remote and uses no TLS. */

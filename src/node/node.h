@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "base/host.h"
+#include "cluster/host.h"
 #include "node/peers/handshake.h"
 #include "proto/unpack.h"
 #include "service/service.h"

@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "base/host.h"
+#include "cluster/host.h"
 #include "offline/revision.h"
 #include "raft/member.h"
 #include "store/state/backup.h"

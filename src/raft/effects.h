@@ -9,9 +9,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/cluster/log_position.h"
-#include "base/cluster/entry.h"
-#include "base/cluster/mark.h"
+#include "cluster/log_position.h"
+#include "cluster/entry.h"
+#include "cluster/mark.h"
 #include "proto/unpack.h"
 #include "raft/member.h"
 

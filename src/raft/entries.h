@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/cluster/entry.h"
+#include "cluster/entry.h"
 
 enum {
     ENTRY_OVERHEAD = 96,   /* what a cached entry costs beside its data */

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/cluster/entry.h"
+#include "cluster/entry.h"
 #include "base/memory.h"
 
 enum {

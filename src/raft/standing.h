@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/cluster/log_position.h"
+#include "cluster/log_position.h"
 #include "raft/lineage.h"
 #include "raft/member.h"
 

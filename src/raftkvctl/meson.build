@@ -214,6 +214,7 @@ client_libraries = [
   lib_format,
   lib_proto,
   lib_proto_generated,
+  lib_cluster,
   lib_base,
 ]
 client_dependencies = [openssl, libprotobuf_c, libjson_c, libnghttp2, libsystemd, threads]

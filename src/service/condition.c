@@ -24,7 +24,7 @@
  */
 #include "service/condition.h"
 
-#include "base/host.h"
+#include "cluster/host.h"
 #include "proto/health.h"
 
 enum {

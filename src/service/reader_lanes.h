@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/host.h"
+#include "cluster/host.h"
 #include "base/list.h"
 
 struct state;

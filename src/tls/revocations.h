@@ -1,7 +1,7 @@
 /* revocations: summarizes a node's CRLs, and adds the revocations from its cluster. */
 #pragma once
 
-#include "base/cluster/crl_summary.h"
+#include "cluster/crl_summary.h"
 #include "base/memory.h"
 #include "tls/credentials.h"
 

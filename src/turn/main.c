@@ -15,7 +15,7 @@
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
-#include "base/cluster/turn_key.h"
+#include "cluster/turn_key.h"
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "turn/system.h"

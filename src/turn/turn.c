@@ -7,7 +7,7 @@
 #include <sys/param.h>
 
 #include "base/check.h"
-#include "base/cluster/turn_key.h"
+#include "cluster/turn_key.h"
 #include "base/escape.h"
 #include "base/memory.h"
 #include "proto/bytes.h"

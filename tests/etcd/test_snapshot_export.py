@@ -122,7 +122,7 @@ def test_the_guide_leads_back_with_revisions_and_leases(make_cluster, connect, p
 def test_the_memory_does_not_grow_with_the_backup(make_cluster, place, keys):
     endpoints = f"--endpoints={make_cluster(1).leader().client_address}"
     load = ["get", f"--keys={keys}", "--value-size=60000", "--clients=8", "--seconds=1", "--warmup=0"]
-    assert run(BUILD / "bench/raftkv-bench", endpoints, *load, timeout=1800).returncode == 0
+    assert run(BUILD / "src/bench/raftkv-bench", endpoints, *load, timeout=1800).returncode == 0
     assert run(RAFTKVCTL, endpoints, "backup", place / "raftkv.backup", timeout=1800).returncode == 0
     start = time.monotonic()
     said = export(place, wrapper=["time", "--format=%M"], timeout=1800)

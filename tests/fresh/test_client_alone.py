@@ -21,10 +21,10 @@ FOR_TESTS = "dbus-daemon libsystemd0 openssl protobuf-compiler python3-protobuf 
 # raftkv-bench, which these tests do not run.
 LINK_PROGRAMS = """
 tar --extract --file raftkv-*.tar.gz
-mkdir -p build/src/daemon build/src/raftkvctl build/bench
+mkdir -p build/src/daemon build/src/raftkvctl build/src/bench
 ln -sr raftkv-*/files/usr/local/sbin/raftkvd build/src/daemon
 ln -sr raftkv-*/files/usr/local/bin/raftkvctl build/src/raftkvctl
-touch build/bench/raftkv-bench
+touch build/src/bench/raftkv-bench
 """
 
 

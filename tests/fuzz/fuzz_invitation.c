@@ -9,7 +9,7 @@
 #include <endian.h>
 #include <openssl/pem.h>
 
-#include "base/cluster/invitation_token.h"
+#include "cluster/invitation_token.h"
 #include "base/crc32c.h"
 #include "fuzz.h"
 #include "seeds.h"

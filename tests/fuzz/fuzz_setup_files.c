@@ -4,7 +4,7 @@
  *
  * Input: 1 byte (enum setup_file), the content.
  */
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "fuzz.h"
 #include "raftkvctl/setup/marker.h"
 #include "seeds.h"

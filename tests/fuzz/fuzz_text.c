@@ -11,7 +11,7 @@
 #include "backup/format/bcrypt_password.h"
 #include "base/address.h"
 #include "base/base64.h"
-#include "base/cluster/cluster_ids.h"
+#include "cluster/cluster_ids.h"
 #include "base/limits.h"
 #include "base/moment.h"
 #include "base/utf8.h"

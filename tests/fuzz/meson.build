@@ -12,10 +12,10 @@ endif
 
 lib_fuzz = static_library('fuzz', 'fuzz.c', include_directories: includes)
 fuzz_client = [lib_client] + node_libraries
-fuzz_raft = [lib_raft, lib_proto, lib_proto_generated, lib_base]
+fuzz_raft = [lib_raft, lib_proto, lib_proto_generated, lib_cluster, lib_base]
 fuzz_raft_dependencies = [dep_proto, libraft, libprotobuf_c]
 
-fuzz_store = [lib_store, lib_format, lib_proto, lib_proto_generated, lib_base]
+fuzz_store = [lib_store, lib_format, lib_proto, lib_proto_generated, lib_cluster, lib_base]
 fuzz_store_dependencies = [dep_proto, libprotobuf_c, libdb, threads]
 fuzz_fake_mirror = declare_dependency(link_args: '-Wl,--wrap=raftkv_mirror_get,--wrap=raftkv_mirror_next')
 
@@ -23,11 +23,11 @@ fuzz_fake_mirror = declare_dependency(link_args: '-Wl,--wrap=raftkv_mirror_get,-
 # size.
 fuzz_targets = {
   'apply': [[], [lib_kv] + fuzz_store, fuzz_store_dependencies, 200, 512],
-  'archive': [[], [lib_archive, lib_format, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c], 1500, 512],
+  'archive': [[], [lib_archive, lib_format, lib_proto, lib_proto_generated, lib_cluster, lib_base], [dep_proto, libprotobuf_c], 1500, 512],
   'backup': [['chunks.c'], fuzz_store, fuzz_store_dependencies, 5000, 1024],
   'client_frames': [[], [lib_peer] + fuzz_client, fuzz_store_dependencies + [libraft, libuv, openssl], 30000, 4096],
   'client_input': [[], client_libraries, [dep_proto, client_dependencies], 5000, 2048],
-  'command': [[], [lib_kv, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c, libdb], 30000, 4096],
+  'command': [[], [lib_kv, lib_proto, lib_proto_generated, lib_cluster, lib_base], [dep_proto, libprotobuf_c, libdb], 30000, 4096],
   'command_line': [[], client_libraries, [dep_proto, client_dependencies], 5000, 512],
   'configuration': [[], fuzz_raft, fuzz_raft_dependencies, 50000, 2048],
   'dbus': [['bus_values.c'], [lib_dbus_mapping, node_libraries], [dep_proto, node_dependencies, libsystemd], 5000, 1024],
@@ -35,12 +35,12 @@ fuzz_targets = {
   'etcd_snapshot': [[], [lib_etcd_sample, lib_etcd_snapshot] + fuzz_store, fuzz_store_dependencies + [dep_etcd_proto], 5000, 8192],
   'formation': [[], node_libraries, fuzz_store_dependencies + [libraft, openssl], 10000, 256],
   'grpc_client': [[], client_libraries, [dep_etcd_proto, client_dependencies], 5000, 1024],
-  'http': [['../support/net/without_clients.c'], [lib_rpc, lib_proto, lib_base], [dep_etcd_proto, libuv], 15000, 2048],
-  'invitation': [[], [lib_tls, lib_certificates, lib_base], [openssl, threads], 3000, 4096],
-  'link': [[], [lib_peer, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c, libuv], 8000, 4096],
+  'http': [['../support/net/without_clients.c'], [lib_rpc, lib_proto, lib_cluster, lib_base], [dep_etcd_proto, libuv], 15000, 2048],
+  'invitation': [[], [lib_tls, lib_certificates, lib_cluster, lib_base], [openssl, threads], 3000, 4096],
+  'link': [[], [lib_peer, lib_proto, lib_proto_generated, lib_cluster, lib_base], [dep_proto, libprotobuf_c, libuv], 8000, 4096],
   'log': [[], fuzz_store, fuzz_store_dependencies, 800, 1024],
   'member': [['stand.c', 'stand_snapshot.c'], [lib_fake_host] + fuzz_raft, fuzz_raft_dependencies, 8000, 1024],
-  'options': [[], [lib_daemon, lib_base], [libuv], 5000, 4096],
+  'options': [[], [lib_daemon, lib_cluster, lib_base], [libuv], 5000, 4096],
   'peer_message': [[], fuzz_raft, fuzz_raft_dependencies, 50000, 4096],
   'pull': [[], client_libraries, [dep_proto, client_dependencies, fuzz_fake_mirror], 8000, 2048],
   'record': [[], fuzz_store, fuzz_store_dependencies, 50000, 2048],
@@ -50,9 +50,9 @@ fuzz_targets = {
   'snapshot': [['chunks.c'], fuzz_store, fuzz_store_dependencies, 20000, 2048],
   'state_files': [[], fuzz_store, fuzz_store_dependencies, 8000, 1024],
   'text': [[], [lib_dbus_mapping, client_libraries, lib_daemon], [dep_proto, libsystemd, libuv], 30000, 512],
-  'ticket': [[], [lib_service, lib_base], [dep_proto, openssl], 10000, 256],
-  'tls': [[], [lib_tls, lib_certificates, lib_base], [openssl, threads], 3000, 4096],
-  'tls_files': [[], [lib_tls, lib_certificates, lib_base], [openssl, threads], 500, 4096],
+  'ticket': [[], [lib_service, lib_cluster, lib_base], [dep_proto, openssl], 10000, 256],
+  'tls': [[], [lib_tls, lib_certificates, lib_cluster, lib_base], [openssl, threads], 3000, 4096],
+  'tls_files': [[], [lib_tls, lib_certificates, lib_cluster, lib_base], [openssl, threads], 500, 4096],
 }
 if has_both_parsers
   http = fuzz_targets['http']
@@ -65,7 +65,7 @@ fuzz_seeds = executable(
     'make_seeds.c', 'seeds_archive.c', 'seeds_clients.c', 'seeds_etcd_snapshot.c', 'seeds_http.c', 'seeds_invitation.c',
     'seeds_snapshot.c', 'seeds_state_files.c', 'seeds_tls_files.c',
   ],
-  link_with: [lib_fuzz, client_libraries, lib_etcd_sample, lib_etcd_settings, lib_rotation, lib_tls, lib_certificates, lib_peer, lib_kv, lib_raft, lib_store, lib_daemon, lib_format, lib_proto, lib_proto_generated, lib_base],
+  link_with: [lib_fuzz, client_libraries, lib_etcd_sample, lib_etcd_settings, lib_rotation, lib_tls, lib_certificates, lib_peer, lib_kv, lib_raft, lib_store, lib_daemon, lib_format, lib_proto, lib_proto_generated, lib_cluster, lib_base],
   dependencies: [dep_proto, libraft, libprotobuf_c, libdb, libuv, openssl, threads],
   include_directories: includes,
   link_args: ['-fsanitize=fuzzer-no-link'],

@@ -1,5 +1,5 @@
 /* Seeds for what a guest and a node send to each other. */
-#include "base/cluster/invitation_token.h"
+#include "cluster/invitation_token.h"
 #include "fuzz.h"
 #include "net/frame.h"
 #include "proto/bytes.h"

@@ -2,7 +2,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "fuzz.h"
 #include "seeds.h"
 #include "tls/certificates/certificates.h"

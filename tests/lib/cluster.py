@@ -20,7 +20,7 @@ from lib.waiting import BUILD, LIMIT, wait_until
 
 RAFTKVD = BUILD / "src/daemon/raftkvd"
 RAFTKVCTL = BUILD / "src/raftkvctl/raftkvctl"
-RAFTKV_BENCH = BUILD / "bench/raftkv-bench"
+RAFTKV_BENCH = BUILD / "src/bench/raftkv-bench"
 
 EXIT_STATUS_REMOVED = 3
 

@@ -1,5 +1,5 @@
 /*
- * machine: a simulated computer that runs one node: its host (base/host.h) in virtual time, its
+ * machine: a simulated computer that runs one node: its host (cluster/host.h) in virtual time, its
  * lanes, its disk, its life and death.
  */
 #pragma once

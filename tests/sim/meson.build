@@ -220,7 +220,7 @@ if cmocka.found()
       'test_torn_pages',
       'test_torn_pages.c',
       objects: lib_sim.extract_objects('calls.c', 'disk.c', 'symptom.c', 'world.c'),
-      link_with: [support['state'], lib_store, lib_format, lib_base],
+      link_with: [support['state'], lib_store, lib_format, lib_cluster, lib_base],
       dependencies: [cmocka, libdb, threads],
       include_directories: includes,
     ),

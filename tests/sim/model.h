@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/cluster/entry.h"
+#include "cluster/entry.h"
 #include "proto/unpack.h"
 
 enum { MODEL_KEYS_MAX = 64 };

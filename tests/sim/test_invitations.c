@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 #include "admin.h"
-#include "base/cluster/invitation_token.h"
+#include "cluster/invitation_token.h"
 #include "tests/defects/defects.h"
 #include "base/journal.h"
 #include "clients.h"

@@ -1,5 +1,5 @@
 /*
- * fake_host: the host (base/host.h) of unit tests, fuzz targets and the simulator. Time passes only
+ * fake_host: the host (cluster/host.h) of unit tests, fuzz targets and the simulator. Time passes only
  * when the owner moves the clock, and jobs run only when the owner runs them.
  *
  * It has no network: an owner whose code sends messages sets base.send, base.identify and
@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/host.h"
+#include "cluster/host.h"
 #include "base/memory.h"
 
 /* The wall clock, in milliseconds since the epoch, when the clock is 0. */

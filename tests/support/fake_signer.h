@@ -2,7 +2,7 @@
  * "NAME KEY". */
 #pragma once
 
-#include "base/cluster/signer.h"
+#include "cluster/signer.h"
 
 #define FAKE_AUTHORITY_KEY "the CA's key"
 

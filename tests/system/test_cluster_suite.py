@@ -46,10 +46,10 @@ def host(work, installed_root):
     host.run(
         "sh", "-ec",
         f"""
-        mkdir -p {PLACE}/built/src/daemon {PLACE}/built/src/raftkvctl {PLACE}/built/bench {PLACE}/tmp
+        mkdir -p {PLACE}/built/src/daemon {PLACE}/built/src/raftkvctl {PLACE}/built/src/bench {PLACE}/tmp
         ln -s /usr/sbin/raftkvd {PLACE}/built/src/daemon
         ln -s /usr/bin/raftkvctl {PLACE}/built/src/raftkvctl
-        ln -s /usr/bin/raftkv-bench {PLACE}/built/bench
+        ln -s /usr/bin/raftkv-bench {PLACE}/built/src/bench
         """,
     )  # fmt: skip
     yield host

@@ -8,12 +8,12 @@
 #   sources, objects, dependencies, c_args, link_args   as for executable()
 
 root = meson.project_source_root()
-proto_libraries = [lib_proto, lib_proto_generated, lib_base]
+proto_libraries = [lib_proto, lib_proto_generated, lib_cluster, lib_base]
 store_libraries = [lib_store, lib_format, proto_libraries]
 net_libraries = [lib_native, lib_peer, support['links'], proto_libraries]
 service_libraries = [lib_service, support['service_world'], lib_kv, store_libraries]
 service_wraps = ['-Wl,--wrap=kv_get,--wrap=kv_list,--wrap=kv_read_transaction']
-bus_libraries = [support['bus'], lib_bus, lib_proto_generated, lib_base]
+bus_libraries = [support['bus'], lib_bus, lib_proto_generated, lib_cluster, lib_base]
 
 failing_wraps = []
 foreach name : ['malloc', 'calloc', 'realloc', 'vasprintf', 'db_env_create', 'db_create']
@@ -31,9 +31,9 @@ unit_tests = [
     'c_args': ['-DBUS_FILES="@0@/dbus"'.format(root)],
     'on_broker': true,
   },
-  {'folder': 'api', 'names': ['bus-flush'], 'link': [lib_bus, lib_base]},
+  {'folder': 'api', 'names': ['bus-flush'], 'link': [lib_bus, lib_cluster, lib_base]},
   {'folder': 'api', 'names': ['client-door'], 'link': net_libraries},
-  {'folder': 'api', 'names': ['rpc-json'], 'link': [lib_rpc, lib_base], 'dependencies': dep_etcd_proto},
+  {'folder': 'api', 'names': ['rpc-json'], 'link': [lib_rpc, lib_cluster, lib_base], 'dependencies': dep_etcd_proto},
   {
     'folder': 'api',
     'names': ['rpc-pieces'],
@@ -49,9 +49,10 @@ unit_tests = [
     'link': [support['directories'], lib_archive, lib_format, proto_libraries],
   },
 
-  {'folder': 'base', 'names': ['address', 'allocator', 'crc32c', 'invitation-token', 'moment', 'persistent-tree', 'released-phrases', 'sorter'], 'link': lib_base},
+  {'folder': 'base', 'names': ['address', 'allocator', 'crc32c', 'moment', 'persistent-tree', 'released-phrases', 'sorter'], 'link': lib_base},
   {'folder': 'turn', 'names': ['turn'], 'link': [lib_turn, proto_libraries]},
-  {'folder': 'base', 'names': ['file'], 'link': [support['directories'], lib_base]},
+  {'folder': 'cluster', 'names': ['invitation-token'], 'link': [lib_cluster, lib_base]},
+  {'folder': 'base', 'names': ['file'], 'link': [support['directories'], lib_cluster, lib_base]},
 
   {
     'folder': 'client',
@@ -74,11 +75,11 @@ unit_tests = [
   {
     'folder': 'daemon',
     'names': ['option_values', 'options', 'options_files', 'shared_options'],
-    'link': [support['options'], lib_daemon, lib_base],
+    'link': [support['options'], lib_daemon, lib_cluster, lib_base],
     'c_args': '-DEXAMPLE_CONFIGURATION="@0@/systemd/raftkv.conf.example"'.format(root),
   },
-  {'folder': 'daemon', 'names': ['lanes', 'log_sink'], 'link': [lib_daemon, lib_base]},
-  {'folder': 'daemon', 'names': ['start_timeout'], 'link': [lib_whole, lib_base]},
+  {'folder': 'daemon', 'names': ['lanes', 'log_sink'], 'link': [lib_daemon, lib_cluster, lib_base]},
+  {'folder': 'daemon', 'names': ['start_timeout'], 'link': [lib_whole, lib_cluster, lib_base]},
   {'folder': 'daemon', 'names': ['daemon'], 'link': daemon_libraries, 'timeout': 240},
 
   {'folder': 'etcd_command', 'names': ['etcd-settings'], 'link': lib_etcd_settings},
@@ -88,7 +89,7 @@ unit_tests = [
     'names': ['kv', 'kv_access', 'kv_change_page', 'kv_events', 'kv_gaps', 'kv_history', 'kv_invitations', 'kv_lease_model', 'kv_leases', 'kv_range_deletes', 'kv_reader', 'kv_rules', 'kv_salvage', 'kv_transactions'],
     'link': [support['kv'], lib_kv, store_libraries],
   },
-  {'folder': 'kv', 'names': ['kv_interests'], 'link': [lib_kv, lib_base]},
+  {'folder': 'kv', 'names': ['kv_interests'], 'link': [lib_kv, lib_cluster, lib_base]},
 
   {
     'folder': 'library',
@@ -181,7 +182,7 @@ unit_tests = [
     'link': [support['fake_signer'], service_libraries],
     'link_args': service_wraps,
   },
-  {'folder': 'service', 'names': ['watch-index'], 'link': [lib_service, lib_base]},
+  {'folder': 'service', 'names': ['watch-index'], 'link': [lib_service, lib_cluster, lib_base]},
 
   {'folder': 'store', 'names': ['directory', 'log', 'log_cut', 'log_cut_damage', 'log_damage', 'log_full'], 'link': store_libraries},
   {
@@ -204,8 +205,8 @@ unit_tests = [
     'timeout': 1800,
   },
 
-  {'folder': 'tls', 'names': ['tls'], 'link': [support['certificates'], lib_tls, lib_base]},
-  {'folder': 'tls', 'names': ['certificate-kinds'], 'link': [lib_certificates, lib_base]},
+  {'folder': 'tls', 'names': ['tls'], 'link': [support['certificates'], lib_tls, lib_cluster, lib_base]},
+  {'folder': 'tls', 'names': ['certificate-kinds'], 'link': [lib_certificates, lib_cluster, lib_base]},
 ]
 
 unoptimized = ['-O0', '-U_FORTIFY_SOURCE'] # halves the time to compile them

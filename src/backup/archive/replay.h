@@ -7,7 +7,7 @@
 
 #include "backup/archive/archive.h"
 #include "backup/format/backup_context.h"
-#include "base/cluster/cluster_ids.h"
+#include "cluster/cluster_ids.h"
 #include "base/moment.h"
 
 /* Describes the state that a point has selected. */

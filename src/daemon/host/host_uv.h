@@ -1,5 +1,5 @@
 /*
- * daemon/host: the host of a node (base/host.h) on a libuv loop. It never interprets the node's
+ * daemon/host: the host of a node (cluster/host.h) on a libuv loop. It never interprets the node's
  * messages or jobs. May use metrics, net/peer and node.
  *
  * A node uses its host from node_open() on, before the port for peers is open: that port opens only
@@ -13,7 +13,7 @@
 #include <stdint.h>
 #include <uv.h>
 
-#include "base/host.h"
+#include "cluster/host.h"
 #include "daemon/host/lanes.h"
 #include "net/peer/links.h"
 #include "node/node.h"

@@ -15,7 +15,7 @@
 #include <stdint.h>
 #include <uv.h>
 
-#include "base/host.h"
+#include "cluster/host.h"
 
 /* Makes the lanes share one malloc arena. Call it before the process starts any thread. */
 void lanes_share_memory(void);

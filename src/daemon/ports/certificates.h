@@ -1,7 +1,7 @@
 /* certificates: loads and validates a node's TLS files, and warns before they expire. */
 #pragma once
 
-#include "base/cluster/crl_summary.h"
+#include "cluster/crl_summary.h"
 #include "base/wall_clock.h"
 #include "config/options.h"
 #include "daemon/ports/tls_sides.h"

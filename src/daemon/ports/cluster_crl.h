@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/host.h"
+#include "cluster/host.h"
 #include "daemon/ports/ports.h"
 
 struct cluster_crl {

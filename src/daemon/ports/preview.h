@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/host.h"
+#include "cluster/host.h"
 #include "daemon/ports/certificates.h"
 
 /* A preview needs no cleanup. While its job runs, only the background lane may use the fields. */

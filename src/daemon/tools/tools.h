@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/cluster/cluster_ids.h"
+#include "cluster/cluster_ids.h"
 #include "base/moment.h"
 
 struct tool_options {

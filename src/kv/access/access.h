@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/cluster/certificate_id.h"
+#include "cluster/certificate_id.h"
 #include "kv/core/range.h"
 #include "proto/unpack.h"
 

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "base/key_lease_ids.h"
+#include "cluster/key_lease_ids.h"
 #include "kv/mvcc/list.h"
 
 /* A lease as it is stored in the state. The leader keeps track of its remaining time

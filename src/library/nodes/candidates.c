@@ -3,7 +3,7 @@
  * least recently tried one is next. At first, the endpoints that were given are tried in their
  * given order, and then the learned ones in random order.
  */
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "library/nodes/nodes.h"
 
 /* A learned candidate starts with a random `tried` up to this value, which gives such candidates a

@@ -5,7 +5,7 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/environment.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "library/nodes/nodes.h"
 #include "tls/user.h"
 

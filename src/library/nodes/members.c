@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/address.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "library/nodes/nodes.h"
 
 enum { INTERVAL_MS = 1000, QUESTION_MS = 2000 };

@@ -12,7 +12,7 @@
  */
 #include <inttypes.h>
 
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "library/nodes/nodes.h"
 #include "tls/user.h"
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/error.h"
-#include "base/host.h"
+#include "cluster/host.h"
 #include "proto/unpack.h"
 #include "net/connection.h"
 #include "net/peer/resume.h"

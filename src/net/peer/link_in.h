@@ -3,7 +3,7 @@
 
 #include <sys/queue.h>
 
-#include "base/host.h"
+#include "cluster/host.h"
 #include "net/connection.h"
 
 struct links;

@@ -10,7 +10,7 @@
 #include <sys/queue.h>
 
 #include "base/histogram.h"
-#include "base/host.h"
+#include "cluster/host.h"
 #include "net/peer/link_check.h"
 #include "net/peer/link_queue.h"
 #include "net/network.h"

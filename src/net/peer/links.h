@@ -10,7 +10,7 @@
 #include <uv.h>
 
 #include "base/error.h"
-#include "base/host.h"
+#include "cluster/host.h"
 #include "base/journal.h"
 #include "metrics/statistics.h"
 #include "net/secure.h"

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/host.h"
+#include "cluster/host.h"
 
 struct node;
 

@@ -6,8 +6,8 @@
  */
 #pragma once
 
-#include "base/cluster/initial_cluster.h"
-#include "base/host.h"
+#include "cluster/initial_cluster.h"
+#include "cluster/host.h"
 #include "raft/member.h"
 
 struct agreement {

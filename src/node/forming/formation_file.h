@@ -2,7 +2,7 @@
  * run on any lane. */
 #pragma once
 
-#include "base/host.h"
+#include "cluster/host.h"
 
 #define FORMATION_FILE "founding"
 

@@ -21,7 +21,7 @@
 #include <string.h>
 
 #include "base/address.h"
-#include "base/cluster/announce_reply.h"
+#include "cluster/announce_reply.h"
 #include "node/peers/peers.h"
 
 enum { MOVE_MS = 30 * 1000 };

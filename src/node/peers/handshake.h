@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/error.h"
-#include "base/host.h"
+#include "cluster/host.h"
 #include "base/journal.h"
 
 struct node;

@@ -2,7 +2,7 @@
  * raises and clears the alarm file-damaged. */
 #pragma once
 
-#include "base/host.h"
+#include "cluster/host.h"
 #include "store/scrub/scrub.h"
 
 struct node;

@@ -12,7 +12,7 @@
 #include "backup/format/backup.h"
 #include "base/address.h"
 #include "base/allocator.h"
-#include "base/cluster/alarm.h"
+#include "cluster/alarm.h"
 #include "base/memory.h"
 #include "proto/health.h"
 #include "raftkvctl/backup/backup.h"

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/cluster/turn_key.h"
+#include "cluster/turn_key.h"
 
 static bool is_below(struct bytes key, const char *folder) {
     return key.size > strlen(folder) && memcmp(key.data, folder, strlen(folder)) == 0;

@@ -4,7 +4,7 @@
 #include <sys/param.h>
 
 #include "base/arena.h"
-#include "base/key_lease_ids.h"
+#include "cluster/key_lease_ids.h"
 #include "base/limits.h"
 #include "base/temporary.h"
 #include "proto/copy.h"

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/cluster/signer.h"
+#include "cluster/signer.h"
 #include "config/local_nodes.h"
 #include "config/parser.h"
 #include "config/setup_options.h"

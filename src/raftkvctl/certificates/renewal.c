@@ -13,7 +13,7 @@
 #include "base/address.h"
 #include "base/environment.h"
 #include "base/message_ids.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "config/local_nodes.h"
 #include "library/internal.h"
 #include "raftkvctl/certificates/certificate.h"

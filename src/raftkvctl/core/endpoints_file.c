@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "library/internal.h"
 #include "raftkvctl/core/invocation.h"
 #include "tls/certificates/files.h"

@@ -1,5 +1,5 @@
 /* endpoints_file: updates the files in which a client saves the members' addresses
- * (base/saved_endpoints.h), so that it still finds the cluster after machines are replaced. */
+ * (cluster/saved_endpoints.h), so that it still finds the cluster after machines are replaced. */
 #pragma once
 
 #include "raftkvctl/transport/route.h"

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/cluster/alarm.h"
+#include "cluster/alarm.h"
 #include "base/memory.h"
 #include "base/shell.h"
 #include "base/user_name.h"

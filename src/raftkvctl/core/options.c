@@ -12,7 +12,7 @@
 #include "base/inherited.h"
 #include "base/limits.h"
 #include "base/memory.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "base/text_join.h"
 #include "base/time_unit.h"
 #include "raftkvctl/output/notice.h"

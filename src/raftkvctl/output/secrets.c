@@ -5,7 +5,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "base/cluster/invitation_token.h"
+#include "cluster/invitation_token.h"
 #include "base/escape.h"
 #include "base/memory.h"
 #include "base/starts_with.h"

@@ -42,7 +42,7 @@
 #include <poll.h>
 
 #include "base/address.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "library/internal.h"
 #include "raftkvctl/pull/held_version.h"
 #include "raftkvctl/pull/starting_services.h"

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/cluster/signer.h"
+#include "cluster/signer.h"
 #include "base/text_join.h"
 
 enum {

@@ -21,7 +21,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/environment.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "config/parser.h"
 #include "library/internal.h"
 #include "raftkvctl/core/invocation.h"

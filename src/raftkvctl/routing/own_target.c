@@ -6,7 +6,7 @@
 
 #include "base/address.h"
 #include "base/environment.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "base/user_name.h"
 #include "raftkvctl/routing/local_route.h"
 #include "tls/certificates/files.h"

@@ -7,7 +7,7 @@
 #include "base/environment.h"
 #include "base/inherited.h"
 #include "base/memory.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "base/text_join.h"
 #include "config/parser.h"
 #include "tls/certificates/files.h"

@@ -6,7 +6,7 @@
 
 #include "base/environment.h"
 #include "base/memory.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "raftkvctl/core/hints.h"
 #include "raftkvctl/routing/local_admin.h"
 #include "raftkvctl/routing/local_route.h"

@@ -2,7 +2,7 @@
 
 #include <sys/stat.h>
 
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "raftkvctl/routing/local_route.h"
 #include "raftkvctl/routing/routing.h"
 

@@ -1,7 +1,7 @@
 /* credentials: the TLS files of a new node or user. */
 #pragma once
 
-#include "base/cluster/invitation_token.h"
+#include "cluster/invitation_token.h"
 #include "base/user_name.h"
 #include "raftkvctl/setup/marker.h"
 #include "raftkvctl/setup/plan.h"

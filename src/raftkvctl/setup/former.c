@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "base/data_files.h"
 #include "base/file.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "base/store_text.h"
 #include "library/internal.h"
 #include "raftkvctl/core/endpoints_file.h"

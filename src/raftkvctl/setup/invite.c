@@ -2,7 +2,7 @@
 #include <inttypes.h>
 
 #include "base/address.h"
-#include "base/cluster/invitation_token.h"
+#include "cluster/invitation_token.h"
 #include "base/without_const.h"
 #include "raftkvctl/setup/new_node.h"
 #include "raftkvctl/setup/setup.h"

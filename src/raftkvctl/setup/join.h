@@ -2,7 +2,7 @@
  * token. */
 #pragma once
 
-#include "base/cluster/invitation_token.h"
+#include "cluster/invitation_token.h"
 #include "raftkvctl/setup/task.h"
 
 int join_as_node(struct task *task, const struct invitation_token *token);

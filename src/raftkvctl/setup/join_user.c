@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/environment.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "base/shell.h"
 #include "base/user_name.h"
 #include "config/client_options.h"

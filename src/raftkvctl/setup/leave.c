@@ -8,7 +8,7 @@
 
 #include "base/address.h"
 #include "base/cleanup.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "config/local_nodes.h"
 #include "config/parser.h"
 #include "raftkvctl/certificates/new_authority.h"

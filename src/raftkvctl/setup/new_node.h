@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/cluster/cluster_ids.h"
+#include "cluster/cluster_ids.h"
 #include "config/setup_options.h"
 #include "config/shared_options.h"
 #include "raftkvctl/setup/addresses.h"

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "base/environment.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "base/starts_with.h"
 #include "base/utf8.h"
 #include "base/without_const.h"

@@ -16,7 +16,7 @@
  */
 #pragma once
 
-#include "base/cluster/certificate_id.h"
+#include "cluster/certificate_id.h"
 #include "raftkvctl/transport/transport.h"
 #include "tls/certificates/files.h"
 

@@ -19,7 +19,7 @@
 
 #include "backup/origin.h"
 #include "base/address.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "base/store_text.h"
 #include "base/text_join.h"
 #include "raftkvctl/output/json.h"

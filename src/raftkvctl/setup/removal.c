@@ -9,7 +9,7 @@
 
 #include "base/data_files.h"
 #include "base/file.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "base/store_text.h"
 #include "base/text_join.h"
 #include "config/parser.h"

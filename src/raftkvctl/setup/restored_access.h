@@ -13,7 +13,7 @@ struct access_records {
 
 struct restored_access {
     struct access_records users, roles;
-    struct buffer revoked; /* all revocations, as a sorted set of base/cluster/revoked_set.h */
+    struct buffer revoked; /* all revocations, as a sorted set of cluster/revoked_set.h */
     bool is_disabled;
     struct archive_point point;  /* zero unless the source is an archive */
     struct cluster_ids lineage;  /* the source's cluster, and those that it replaces */

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "base/address.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "proto/health.h"
 #include "proto/reason.h"
 #include "raftkvctl/transport/machine.h"

@@ -7,7 +7,7 @@
 
 #include "base/address.h"
 #include "base/check.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "proto/bytes.h"
 #include "proto/requests.h"
 #include "raftkvctl/transport/direct.h"

@@ -2,7 +2,7 @@
  * certificate. */
 #pragma once
 
-#include "base/cluster/invitation_token.h"
+#include "cluster/invitation_token.h"
 #include "proto/unpack.h"
 
 /*

@@ -10,7 +10,7 @@
 #include "base/cleanup.h"
 #include "base/environment.h"
 #include "base/inherited.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "library/internal.h"
 
 /* The value of INHERITED_VARIABLE starts with this if the endpoints come from a client.conf. */

@@ -32,7 +32,7 @@ struct route {
     const char *config; /* the configuration file, in the form that --config= takes */
     struct client_options settings;
     /* raftkvctl saves the members' current addresses either in a client.conf (`endpoints_file`) or
-     * in a file named "members" (`members_file`); see base/saved_endpoints.h. At most one of the
+     * in a file named "members" (`members_file`); see cluster/saved_endpoints.h. At most one of the
      * two paths is set. */
     const char *endpoints_file;
     char *members_file;

@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 #include "library/internal.h"
 #include "proto/copy.h"
 #include "raftkvctl/transport/transport.h"

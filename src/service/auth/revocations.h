@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "base/cluster/revoked_set.h"
+#include "cluster/revoked_set.h"
 
 struct call;
 struct service;

@@ -2,7 +2,7 @@
 
 #include <sys/param.h>
 
-#include "base/cluster/signer.h"
+#include "cluster/signer.h"
 #include "service/auth/revocations.h"
 #include "service/core/core.h"
 #include "service/core/write.h"

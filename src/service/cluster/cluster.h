@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/cluster/crl_summary.h"
+#include "cluster/crl_summary.h"
 #include "base/list.h"
 #include "service/cluster/member_records.h"
 #include "service/core/feature.h"

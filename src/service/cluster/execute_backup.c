@@ -6,7 +6,7 @@
 #include "backup/format/backup.h"
 #include "base/address.h"
 #include "base/check.h"
-#include "base/cluster/signer.h"
+#include "cluster/signer.h"
 #include "base/memory.h"
 #include "proto/bytes.h"
 #include "service/cluster/cluster.h"

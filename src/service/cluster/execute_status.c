@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "base/cluster/old_release.h"
+#include "cluster/old_release.h"
 #include "proto/reason.h"
 #include "base/memory.h"
 #include "base/version.h"

@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/cluster/announce_reply.h"
-#include "base/cluster/attempts.h"
+#include "cluster/announce_reply.h"
+#include "cluster/attempts.h"
 #include "base/journal.h"
 #include "base/memory.h"
 #include "service/cluster/cluster.h"

@@ -1,7 +1,7 @@
 /* How the daemon, which owns the TLS files, reports its CRLs to the service. */
 #pragma once
 
-#include "base/cluster/crl_summary.h"
+#include "cluster/crl_summary.h"
 
 struct service;
 

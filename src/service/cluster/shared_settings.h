@@ -3,5 +3,5 @@
 
 struct service;
 
-/* Sets the text for the status, invitations and backups; see base/cluster/settings_text.h. */
+/* Sets the text for the status, invitations and backups; see cluster/settings_text.h. */
 void service_set_shared_settings(struct service *service, const char *text);

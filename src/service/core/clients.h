@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/cluster/client_certificate.h"
+#include "cluster/client_certificate.h"
 #include "base/list.h"
 #include "service/service.h"
 

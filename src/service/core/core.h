@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/cluster/settings_text.h"
+#include "cluster/settings_text.h"
 #include "service/condition.h"
 #include "service/core/read_queue.h"
 #include "service/core/call.h"

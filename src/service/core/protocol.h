@@ -2,7 +2,7 @@
  * node's copy of the CA. */
 #pragma once
 
-#include "base/cluster/signer.h"
+#include "cluster/signer.h"
 #include "service/core/call.h"
 
 /* Returns whether all members speak the protocol. If not, fails the call with an error that names

@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "base/cluster/invitation_token.h"
-#include "base/cluster/signer.h"
+#include "cluster/invitation_token.h"
+#include "cluster/signer.h"
 #include "base/complaints.h"
 #include "kv/invitations.h"
 #include "raft/configuration.h"

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "base/cluster/certificate_id.h"
+#include "cluster/certificate_id.h"
 #include "service/core/clients.h"
 
 enum { CLIENT_MACHINES_MAX = 10000 };

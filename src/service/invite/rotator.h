@@ -1,7 +1,7 @@
 /* What the service needs from the daemon, which owns the TLS files, to replace the CA. */
 #pragma once
 
-#include "base/cluster/signer.h"
+#include "cluster/signer.h"
 #include "base/list.h"
 #include "proto/unpack.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/address.h"
-#include "base/cluster/turn_key.h"
+#include "cluster/turn_key.h"
 #include "metrics/statistics.h"
 #include "proto/bytes.h"
 #include "service/core/core.h"

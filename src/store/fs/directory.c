@@ -11,7 +11,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
-#include "base/cluster/repair.h"
+#include "cluster/repair.h"
 #include "base/data_files.h"
 #include "base/memory.h"
 #include "store/fs/ballast.h"

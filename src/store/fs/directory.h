@@ -8,9 +8,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/cluster/cluster_ids.h"
+#include "cluster/cluster_ids.h"
 #include "base/error.h"
-#include "base/host.h"
+#include "cluster/host.h"
 #include "base/limits.h"
 
 /* With a directory instead of a name, it also works for a member of raftkv-etcd. */

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/cluster/initial_cluster.h"
+#include "cluster/initial_cluster.h"
 
 #define INITIAL_STATE_DIRECTORY "initial"
 

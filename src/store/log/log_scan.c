@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/cluster/repair.h"
+#include "cluster/repair.h"
 #include "base/limits.h"
 #include "base/without_const.h"
 #include "store/log/log_files.h"

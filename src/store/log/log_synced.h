@@ -12,7 +12,7 @@
  */
 #pragma once
 
-#include "base/cluster/log_position.h"
+#include "cluster/log_position.h"
 #include "store/log/log_files.h"
 
 #define LOG_SYNCED_NAME "synced"

@@ -21,7 +21,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/cluster/entry.h"
+#include "cluster/entry.h"
 #include "base/memory.h"
 #include "store/log/log.h"
 

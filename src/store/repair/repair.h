@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "base/cluster/repair.h"
+#include "cluster/repair.h"
 #include "store/fs/directory.h"
 
 #define REPAIR_DAMAGED_DIRECTORY "damaged"

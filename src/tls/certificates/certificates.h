@@ -151,7 +151,7 @@ struct crl_change {
      * is the current time or `issued_until`, whichever is later. */
     const struct subject *holder;
     int64_t issued_until;
-    const struct buffer *entries; /* a set of base/cluster/revoked_set.h */
+    const struct buffer *entries; /* a set of cluster/revoked_set.h */
     /* The cluster enforces these revocations even without a CRL; see crl_entry_local_date(). */
     bool is_replicated;
 };

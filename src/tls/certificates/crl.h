@@ -1,7 +1,7 @@
 /* crl: questions about certificate revocation lists (RFC 5280, section 5). */
 #pragma once
 
-#include "base/cluster/certificate_id.h"
+#include "cluster/certificate_id.h"
 #include "tls/certificates/certificates.h"
 
 /* Whether the CRL revokes the certificate: both have the same issuer name, and an entry rejects the

@@ -17,7 +17,7 @@
  */
 #pragma once
 
-#include "base/cluster/revoked_set.h"
+#include "cluster/revoked_set.h"
 #include "tls/certificates/certificates.h"
 
 /* A time of first issue that is later than any revocation of a name. */

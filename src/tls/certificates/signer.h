@@ -1,5 +1,5 @@
 /*
- * signer: implements base/cluster/signer.h with the CA in a directory. It keeps no record of what
+ * signer: implements cluster/signer.h with the CA in a directory. It keeps no record of what
  * it issues.
  *
  * The CA is kept in memory, so that signing needs no disk access.
@@ -8,7 +8,7 @@
 
 #include <openssl/types.h>
 
-#include "base/cluster/signer.h"
+#include "cluster/signer.h"
 
 struct authority;
 struct trust;
@@ -43,7 +43,7 @@ int signer_reissue(const struct signer *signer, X509 *certificate, const char *h
  * addresses. */
 bool certificate_is_renewal_of(X509 *renewed, X509 *own);
 
-/* Adds what the signer's CRLs revoke to a set (base/cluster/revoked_set.h), and sorts that. */
+/* Adds what the signer's CRLs revoke to a set (cluster/revoked_set.h), and sorts that. */
 void signer_collect_revoked(const struct signer *signer, struct buffer *set);
 /* Replaces the signer's CRL with one that also has these revocations, unless it has them. */
 int signer_revoke(struct signer *signer, const struct buffer *set, struct failure *failure);

@@ -7,7 +7,7 @@
 
 #include "proto/unpack.h"
 #include "tls/certificates/authority.h"
-#include "base/cluster/signer.h"
+#include "cluster/signer.h"
 
 #define STAGE(name) RAFTKV__V1__ROTATION_STAGE__ROTATION_STAGE_##name
 

@@ -76,7 +76,7 @@ def test_the_documents_match_the_registry_and_the_rules():
     registered = found(r"raftkv_(\w+)", "src/metrics/registry.c")
     assert found(r"\| `raftkv_(\w+)", "docs/reference/alarms.md#metrics") == registered
     assert found(r"raftkv_(\w+?)(?:_bucket)?\b", "prometheus/alerts.yml") < registered
-    assert found(r'alarm="(.*?)"', "prometheus/alerts.yml") == found(r'= "(.*)"', "src/base/cluster/alarm.c")
+    assert found(r'alarm="(.*?)"', "prometheus/alerts.yml") == found(r'= "(.*)"', "src/cluster/alarm.c")
     alerts = found(r"Raftkv\w+", "prometheus/alerts.yml")
     assert found(r"Raftkv\w+", "docs/reference/alarms.md#health-and-alarms") <= alerts
     assert found(r"Raftkv\w+", *REPOSITORY.glob("tests/cluster/docs/alerts/*.yml")) == alerts

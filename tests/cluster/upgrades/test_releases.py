@@ -150,7 +150,7 @@ def is_body(field):
 
 
 def fields_with_a_row(table, protocol):
-    """The fields that this text of proto/versions.c permits for a node that speaks the protocol."""
+    """The fields that this text of src/proto/versions.c permits for a node that speaks the protocol."""
     return {
         (name.title().replace("_", ""), number)
         for name, last, needed in re.findall(r"\{&raftkv__v1__(\w+)__descriptor, (\d+), (\d+)\}", table)
@@ -161,23 +161,23 @@ def fields_with_a_row(table, protocol):
 
 def test_the_table_of_option_versions_matches_the_released_schema(tmp_path):
     upcoming = run(RAFTKVD, "--version").stdout.split()[1]
-    table = (REPOSITORY / "proto/versions.c").read_text().partition(f"/* Since {upcoming}.")[0]
+    table = (REPOSITORY / "src/proto/versions.c").read_text().partition(f"/* Since {upcoming}.")[0]
     assert fields_with_a_row(table, RELEASES[LATEST]) == request_fields(released_messages(LATEST, tmp_path))
 
 
 def unguarded_fields(sources, protocol_max):
-    """The request fields that a release could silently ignore. A field without a row in proto/versions.c
+    """The request fields that a release could silently ignore. A field without a row in src/proto/versions.c
     needs PROTOCOL_MAX, which protects it only if no release speaks that version."""
     if protocol_max > max(RELEASES.values()):
         return set()
-    table = (sources / "proto/versions.c").read_text()
+    table = (sources / "src/proto/versions.c").read_text()
     return request_fields(messages_of(sources)) - fields_with_a_row(table, protocol_max)
 
 
 def test_the_schema_has_no_option_that_a_release_would_ignore_by_accident():
     limits = (REPOSITORY / "src/base/limits.h").read_text()
     protocol_max = int(re.search(r"PROTOCOL_MAX = PROTOCOL_V(\d+)", limits)[1])
-    advice = "Raise PROTOCOL_MAX, or add a row to proto/versions.c if older nodes may ignore the field."
+    advice = "Raise PROTOCOL_MAX, or add a row to src/proto/versions.c if older nodes may ignore the field."
     assert not unguarded_fields(REPOSITORY, protocol_max), advice
 
 

@@ -58,7 +58,7 @@ shared_module('queue-option', 'queue_option.c', name_prefix: '')
 executable(
   'rpc-server',
   ['rpc_server.c', '../../support/net/without_clients.c'],
-  link_with: [lib_rpc, lib_proto, lib_base],
+  link_with: [lib_rpc, lib_proto, lib_cluster, lib_base],
   dependencies: [dep_etcd_proto, libprotobuf_c, libuv],
   include_directories: includes,
 )

@@ -17,7 +17,7 @@ libraftkv_sim = executable(
   ],
   objects: defect_objects['library-sim'],
   link_args: library_sim_wraps,
-  link_with: [lib_library, lib_config, lib_tls, lib_proto, lib_proto_generated, lib_base],
+  link_with: [lib_library, lib_config, lib_tls, lib_proto, lib_proto_generated, lib_cluster, lib_base],
   dependencies: [dep_proto, openssl, threads],
   include_directories: includes,
 )

@@ -1,7 +1,7 @@
 /* What the files of the scenario `repairs` share. */
 #pragma once
 
-#include "base/cluster/alarm.h"
+#include "cluster/alarm.h"
 #include "machine.h"
 
 /* repairs.c */

@@ -4,7 +4,7 @@
  */
 #include <string.h>
 
-#include "base/cluster/turn_key.h"
+#include "cluster/turn_key.h"
 #include "oracle.h"
 #include "proto/bytes.h"
 #include "proto/requests.h"

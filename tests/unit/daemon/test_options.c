@@ -11,7 +11,7 @@
 #include <syslog.h>
 
 #include "base/address.h"
-#include "base/cluster/join_policy.h"
+#include "cluster/join_policy.h"
 #include "tests/support/options_fixture.h"
 
 static void an_empty_file_gives_every_default(void **state) {

@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 PAGE = "docs/internals/architecture.md"
+COMMON = {"proto", "cluster", "base"}  # the folders above these do not list them
 ROW = re.compile(r"^\|[^|]*\| `(\w+)` \|[^|]*\|([\w, ]*)\|$", re.MULTILINE)
 
 
@@ -44,13 +45,11 @@ def faults_of(repository):
         yield f"src has {folders}, but {PAGE} lists {sorted(order)}"
     for number, (name, cell) in enumerate(rows):
         listed = set(re.findall(r"\w+", cell))
-        found = included_by(repository / "src" / name) - {"base", "proto"}
+        found = included_by(repository / "src" / name) - (set() if name in COMMON else COMMON)
         if found != listed:
             yield f"src/{name} includes {sorted(found)}, but {PAGE} lists {sorted(listed)}"
         if above := found.intersection(order[:number]):
             yield f"src/{name} includes folders above it: {sorted(above)}"
-    if included_by(repository / "src/base") or included_by(repository / "proto") - {"base"}:
-        yield "src/base may include no other folder, and proto only src/base"
     for file in (repository / "src/raftkvctl").rglob("*.[ch]"):
         if re.search(r'#include "library/(?!raftkv\.h|internal\.h)', file.read_text()):
             yield f"{file} may include only raftkv.h and internal.h of the library"

@@ -24,7 +24,7 @@ def main():
     assert global_functions(sample) == {"c"}
     repository = Path(sys.argv[1])
     files = defaultdict(list)
-    for file in sorted([*repository.glob("src/**/*.c"), *repository.glob("proto/**/*.c")]):
+    for file in sorted(repository.glob("src/**/*.c")):
         for name in global_functions(file.read_text()):
             files[name].append(str(file.relative_to(repository)))
     assert files.pop("main", None), "no definitions were found"

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "base/cluster/entry.h"
+#include "cluster/entry.h"
 #include "tests/support/worlds/member_world.h"
 
 static struct world_change change;

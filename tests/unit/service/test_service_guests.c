@@ -1,5 +1,5 @@
 /* The use of an invitation takes several steps, and the leader may be lost between any two. */
-#include "base/cluster/invitation_token.h"
+#include "cluster/invitation_token.h"
 #include "kv/invitations.h"
 #include "proto/bytes.h"
 #include "tests/support/fake_signer.h"

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <limits.h>
 
-#include "base/cluster/repair.h"
+#include "cluster/repair.h"
 #include "store/repair/repair.h"
 #include "tests/support/store/system_calls.h"
 

@@ -1,4 +1,4 @@
-#include "base/saved_endpoints.h"
+#include "cluster/saved_endpoints.h"
 
 #include <string.h>
 #include <sys/random.h>

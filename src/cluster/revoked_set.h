@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "base/cluster/certificate_id.h"
+#include "cluster/certificate_id.h"
 #include "base/memory.h"
 
 struct revoked_entry {

@@ -1,7 +1,7 @@
 /* Looks up the certificates in a user's record. */
 #pragma once
 
-#include "base/cluster/revoked_set.h"
+#include "cluster/revoked_set.h"
 #include "proto/unpack.h"
 
 enum { CERTIFICATE_ORIGIN_MAX = 64 }; /* bytes of UserCertificate.host and .address */

@@ -11,9 +11,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/cluster/cluster_ids.h"
-#include "base/cluster/repair.h"
-#include "base/cluster/standing.h"
+#include "cluster/cluster_ids.h"
+#include "cluster/repair.h"
+#include "cluster/standing.h"
 #include "base/error.h"
 #include "base/limits.h"
 

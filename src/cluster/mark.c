@@ -1,4 +1,4 @@
-#include "base/cluster/mark.h"
+#include "cluster/mark.h"
 
 #include "base/memory.h"
 

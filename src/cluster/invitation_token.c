@@ -1,4 +1,4 @@
-#include "base/cluster/invitation_token.h"
+#include "cluster/invitation_token.h"
 
 #include <assert.h>
 #include <endian.h>

@@ -6,7 +6,7 @@
 
 #include <stdbool.h>
 
-#include "base/cluster/alarm.h"
+#include "cluster/alarm.h"
 #include "base/released_phrases.h"
 #include "proto/unpack.h"
 

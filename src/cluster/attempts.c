@@ -1,4 +1,4 @@
-#include "base/cluster/attempts.h"
+#include "cluster/attempts.h"
 
 #include "base/limits.h"
 

@@ -3,7 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/host.h"
+#include "cluster/host.h"
 
 __attribute__((format(printf, 3, 4))) static inline void
 announce_reply_set(struct announce_reply *ret, enum error_code code, const char *format, ...) {

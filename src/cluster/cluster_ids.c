@@ -1,4 +1,4 @@
-#include "base/cluster/cluster_ids.h"
+#include "cluster/cluster_ids.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "base/cluster/alarm.h"
+#include "cluster/alarm.h"
 
 const char *alarm_name(enum alarm alarm) {
     static const char *const names[ALARM_COUNT] = {

@@ -12,7 +12,7 @@
 
 #include <stdbool.h>
 
-#include "base/cluster/cluster_ids.h"
+#include "cluster/cluster_ids.h"
 
 #define SAVED_ENDPOINTS_FILE "client.conf"
 #define SAVED_MEMBERS_FILE "members"

@@ -1,4 +1,4 @@
-#include "base/cluster/revoked_set.h"
+#include "cluster/revoked_set.h"
 
 #include <string.h>
 #include <sys/param.h>

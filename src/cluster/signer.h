@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "base/cluster/certificate_id.h"
+#include "cluster/certificate_id.h"
 #include "base/error.h"
 #include "base/memory.h"
 

@@ -12,12 +12,12 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/cluster/settings_text.h"
+#include "cluster/settings_text.h"
 #include "base/memory.h"
 #include "base/moment.h"
 #include "base/wall_clock.h"
 #include "proto/reason.h"
-#include "base/cluster/turn_key.h"
+#include "cluster/turn_key.h"
 #include "proto/slowness.h"
 
 const char *health_state_name(Raftkv__V1__HealthState state) {

@@ -8,7 +8,7 @@
 
 #include <ctype.h>
 
-#include "base/cluster/invitation_token.h"
+#include "cluster/invitation_token.h"
 #include "base/memory.h"
 
 static const struct invitation_token sample = {

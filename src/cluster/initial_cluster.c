@@ -1,4 +1,4 @@
-#include "base/cluster/initial_cluster.h"
+#include "cluster/initial_cluster.h"
 
 #include <errno.h>
 #include <stdlib.h>

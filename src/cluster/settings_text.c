@@ -1,4 +1,4 @@
-#include "base/cluster/settings_text.h"
+#include "cluster/settings_text.h"
 
 #include <stdio.h>
 #include <string.h>
