@@ -26,6 +26,7 @@ RELEASES = {
     "c808d954": 8,
     "7d466792": 9,
     "ea18798a": 9,
+    "00a60164": 10,
 }
 OLDEST, LAST_0_1, *_, LATEST = RELEASES
 COMPATIBLE = [commit for commit, protocol in RELEASES.items() if protocol >= 9]  # their nodes link with ours
