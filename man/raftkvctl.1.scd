@@ -1761,9 +1761,9 @@ Take a backup and verify it:
 
 ```
 $ raftkvctl backup saved.raftkv
-index 14, 2 keys with 32 bytes, of cluster 8d1b1f06c5a5f10e, written by raftkv 0.13.0, taken 2026-12-01T03:00:00Z
+index 14, 2 keys with 32 bytes, of cluster 8d1b1f06c5a5f10e, written by raftkv 0.14.0, taken 2026-12-01T03:00:00Z
 $ raftkvctl check saved.raftkv
-index 14, 2 keys with 32 bytes, of cluster 8d1b1f06c5a5f10e, written by raftkv 0.13.0, taken 2026-12-01T03:00:00Z
+index 14, 2 keys with 32 bytes, of cluster 8d1b1f06c5a5f10e, written by raftkv 0.14.0, taken 2026-12-01T03:00:00Z
 ```
 
 Create a key only if it does not exist, then delete by prefix:

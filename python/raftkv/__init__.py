@@ -54,7 +54,7 @@ from ._requests import (
 from ._values import Event, Item, Items
 from ._watch import AsyncWatch, Watch
 
-__version__ = "0.13.0"
+__version__ = "0.14.0"
 
 __all__ = [
     "AsyncClient", "AsyncLease", "AsyncLock", "AsyncMirror", "AsyncRegistration", "AsyncWatch", "Busy",
