@@ -111,8 +111,7 @@ static int read_wal(const struct settings *settings, struct etcd_wal *ret) {
     return r == -ENOENT ? etcd_wal_read(ret, inside) : r;
 }
 
-static int stop_at_entry(void *data, const char *name) {
-    (void)data, (void)name;
+static int stop_at_entry(void *, const char *) {
     return 1;
 }
 
@@ -197,8 +196,7 @@ int restored_member_resume(struct restored_member *restored, const struct settin
 
 /* ---- steps 1 and 2 ---- */
 
-static void warn(void *data, const char *sentence) {
-    (void)data;
+static void warn(void *, const char *sentence) {
     journal(LOG_WARNING, "%s", sentence);
 }
 
@@ -254,7 +252,9 @@ int restored_member_convert(const struct restored_member *restored, const struct
         return cannot("replace", directory, -errno, failure);
     journal(LOG_NOTICE, "Converting the restored snapshot in %s, for the members %s.", member,
             restored->translation.values[KEY_INITIAL_CLUSTER]);
-    start_timeout_begin(&timeout, START_LOOK_MS);
+    r = start_timeout_begin(&timeout, START_LOOK_MS);
+    if (r < 0)
+        return cannot("start a thread to convert", member, r, failure);
     r = owner_try_to_become(converted, failure)
             ?: write_directory(restored, member, converted, failure);
     owner_return_to_root();

@@ -334,6 +334,13 @@ def calls(member, directory):
     return found
 
 
+def test_a_conversion_that_gets_no_thread_is_refused_and_can_be_repeated(old, member, connect):
+    status, said = member.fails_to_start(["strace", "-o", os.devnull, "-e", "inject=/^clone:error=EAGAIN"])
+    assert status == 78 and "Cannot start a thread to convert" in said
+    member.start()
+    assert items(connect(member)) == old.items
+
+
 def test_a_kill_at_any_step_loses_nothing(old, member, calls, connect):
     counts = Counter(call for call, _, _ in calls if re.match(CHANGES, call))
     assert counts.total() > 10
