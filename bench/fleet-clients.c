@@ -10,7 +10,6 @@
  */
 #include <err.h>
 #include <raftkv.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
@@ -67,10 +66,9 @@ static void on_changes(void *data, const struct raftkv_answer *answer) {
 }
 
 /* A lock that is in doubt counts as lost, because its holder has to stop working. */
-static void on_lock(void *data, struct raftkv_lock *lock, int state) {
+static void on_lock(void *data, struct raftkv_lock *, int state) {
     struct member *member = data;
 
-    (void)lock;
     starting -= member->awaits_lock;
     member->awaits_lock = false;
     member->lost_lock |= state != RAFTKV_LOCK_HELD;

@@ -17,7 +17,6 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -205,8 +204,7 @@ static double measure(enum kind kind, enum process node, double seconds) {
 }
 
 /* Exits when a node has ended. The node has already printed why it failed. */
-static void exit_with_node(int signal) {
-    (void)signal;
+static void exit_with_node(int) {
     _exit(EXIT_FAILURE);
 }
 

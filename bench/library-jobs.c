@@ -7,6 +7,7 @@
  */
 #include <err.h>
 #include <raftkv.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -265,7 +266,7 @@ int main(int argc, char **argv) {
     prefix = argv[3];
     size = (unsigned)strtoul(argv[4], NULL, 10);
     first_revision = strtoull(argv[5], NULL, 10);
-    for (const struct job *job = jobs; job < jobs + sizeof jobs / sizeof *jobs; job++)
+    for (const struct job *job = jobs; job < jobs + countof(jobs); job++)
         if (strcmp(job->name, argv[1]) == 0) {
             job->run(job->make);
             raftkv_client_free(client);

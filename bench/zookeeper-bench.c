@@ -153,8 +153,7 @@ static int receive(void *data, const uint8_t *received, size_t received_size) {
     return 0;
 }
 
-static const char *name_of(unsigned code) {
-    (void)code;
+static const char *name_of(unsigned) {
     return "Failed";
 }
 

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -167,7 +168,7 @@ static int refuse_unknown(struct bytes head, struct failure *failure) {
 static int refuse_etcd_directory(int fd, const char *path, struct failure *failure) {
     static const char *const files[] = {"member/snap/db", "snap/db"};
 
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+    for (size_t i = 0; i < countof(files); i++)
         if (faccessat(fd, files[i], F_OK, 0) == 0)
             return failure_set(failure, ERROR_INVALID_ARGUMENT,
                                "This is a data directory of etcd. Use a snapshot, or the file "

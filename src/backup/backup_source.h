@@ -57,14 +57,16 @@ bool backup_source_matches(struct bytes head);
 
 /* "-" is standard input, and a directory is an archive. Call backup_source_close() also after an
  * error. */
-int backup_source_open(struct backup_source *source, const char *path,
-                       const struct backup_source_options *options, struct failure *failure);
+[[nodiscard]] int backup_source_open(struct backup_source *source, const char *path,
+                                     const struct backup_source_options *options,
+                                     struct failure *failure);
 /* Like backup_source_open(), for a borrowed file or pipe, from which `head` has been read
  * already. */
-int backup_source_open_fd(struct backup_source *source, int fd, struct bytes head,
-                          const struct backup_source_options *options, struct failure *failure);
+[[nodiscard]] int backup_source_open_fd(struct backup_source *source, int fd, struct bytes head,
+                                        const struct backup_source_options *options,
+                                        struct failure *failure);
 /* Converts a file in etcd's format that `keep_etcd_file` has kept. */
-int backup_source_convert(struct backup_source *source, struct failure *failure);
+[[nodiscard]] int backup_source_convert(struct backup_source *source, struct failure *failure);
 void backup_source_close(struct backup_source *source);
 
 /* Warns if the source's header says that the data may be out of date. */

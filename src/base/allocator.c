@@ -1,7 +1,6 @@
 #include "base/allocator.h"
 
 #include <malloc.h>
-#include <stdbool.h>
 
 #include "base/memory.h"
 

@@ -1,7 +1,7 @@
 #include "base/calendar.h"
 
 #include <ctype.h>
-#include <stdbool.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -374,14 +374,14 @@ static bool find_abbreviation(struct calendar *calendar, int64_t around) {
     };
     static const int days[] = {0, -90, 90, -180, 180};
 
-    for (size_t i = 0; i < sizeof days / sizeof *days; i++) {
+    for (size_t i = 0; i < countof(days); i++) {
         struct tm parts = local_parts(around + (int64_t)days[i] * DAY);
 
         calendar->offset = parts.tm_gmtoff;
         if (parts.tm_zone && strcasecmp(calendar->zone, parts.tm_zone) == 0)
             return true;
     }
-    for (size_t i = 0; i < sizeof zones / sizeof *zones; i++) {
+    for (size_t i = 0; i < countof(zones); i++) {
         calendar->offset = 60L * zones[i].minutes;
         if (strcasecmp(calendar->zone, zones[i].name) == 0)
             return true;

@@ -6,7 +6,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -57,7 +56,7 @@ struct command_line {
  * value or the argument, and points into argv. A negative number is an argument. This uses getopt's
  * global state, so only one command line can be read at a time.
  */
-int command_line_next(struct command_line *line, char **ret_value);
+[[nodiscard]] int command_line_next(struct command_line *line, char **ret_value);
 
 /* Describes an option for --help. */
 void command_line_print_option(FILE *file, const struct command_option *option);

@@ -1,7 +1,6 @@
 #include "base/complaints.h"
 
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "base/journal.h"

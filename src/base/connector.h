@@ -12,7 +12,7 @@
 
 #include "base/resolver.h"
 
-#define CONNECTOR_NEVER UINT64_MAX
+constexpr uint64_t CONNECTOR_NEVER = UINT64_MAX;
 
 struct connector {
     int fd;                         /* an epoll set of the attempts in flight */
@@ -29,7 +29,8 @@ struct connector {
 };
 
 /* Copies the addresses. Returns 0 or a negative errno. */
-int connector_new(const struct host_addresses *found, unsigned port, struct connector **ret);
+[[nodiscard]] int connector_new(const struct host_addresses *found, unsigned port,
+                                struct connector **ret);
 /* Takes NULL; returns NULL. */
 struct connector *connector_free(struct connector *connector);
 
@@ -41,6 +42,6 @@ struct connector *connector_free(struct connector *connector);
  * A successful attempt cancels the others. If the caller does not want that connection, it can call
  * this function again to try the other addresses that have not failed.
  */
-int connector_step(struct connector *connector, uint64_t now);
+[[nodiscard]] int connector_step(struct connector *connector, uint64_t now);
 /* Starts to connect again to the most recently connected address. Call connector_step() next. */
 void connector_repeat(struct connector *connector, uint64_t now);

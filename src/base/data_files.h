@@ -5,7 +5,6 @@
 #pragma once
 
 #include <inttypes.h>
-#include <stdbool.h>
 
 #include "base/error.h"
 
@@ -54,4 +53,4 @@ struct data_survey {
 
 /* Examines a directory. A missing one counts as empty. Returns a negative errno if it cannot be
  * read. */
-int data_files_survey(const char *path, struct data_survey *ret);
+[[nodiscard]] int data_files_survey(const char *path, struct data_survey *ret);

@@ -1,8 +1,6 @@
 /* environment: what a process inherits: its variables and its working directory. */
 #pragma once
 
-#include <stdbool.h>
-
 /* The value of a variable, or NULL if it is unset or empty. */
 const char *environment_value(const char *name);
 

@@ -55,7 +55,7 @@ struct byte_form {
 #define DIGIT(n) ((n) < 10 ? '0' + (n) : 'a' - 10 + (n))
 #define FORM_SIZE(b) (IS_PLAIN(b) ? 1 : LETTER(b) == 'x' ? 4 : 2)
 #define FORM(b) \
-    { {IS_PLAIN(b) ? (char)(b) : '\\', LETTER(b), DIGIT((b) / 16), DIGIT((b) % 16)}, FORM_SIZE(b) }
+    {{IS_PLAIN(b) ? (char)(b) : '\\', LETTER(b), DIGIT((b) / 16), DIGIT((b) % 16)}, FORM_SIZE(b)}
 #define FORMS_4(b) FORM(b), FORM((b) + 1), FORM((b) + 2), FORM((b) + 3)
 #define FORMS_16(b) FORMS_4(b), FORMS_4((b) + 4), FORMS_4((b) + 8), FORMS_4((b) + 12)
 #define FORMS_64(b) FORMS_16(b), FORMS_16((b) + 16), FORMS_16((b) + 32), FORMS_16((b) + 48)

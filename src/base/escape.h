@@ -1,7 +1,6 @@
 /* escape: makes untrusted text safe for a terminal, or for one line of a log. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -19,14 +19,14 @@ bool path_exists(const char *path);
 bool file_is_mounted_secret(const char *path);
 
 /* Appends to the buffer until it has `size` bytes, or the input ends. */
-int fd_read(int fd, struct buffer *buffer, size_t size);
-int fd_write(int fd, struct bytes data);
+[[nodiscard]] int fd_read(int fd, struct buffer *buffer, size_t size);
+[[nodiscard]] int fd_write(int fd, struct bytes data);
 /* Appends a file's contents to the buffer, followed by a NUL that buffer->size does not count.
  * `flags` are additional flags for open(). Returns -EFBIG if the file is too large; the buffer then
  * has `max` + 1 bytes. */
-int file_load(const char *path, int flags, size_t max, struct buffer *buffer);
+[[nodiscard]] int file_load(const char *path, int flags, size_t max, struct buffer *buffer);
 /* Syncs a directory. The arguments are those of openat(). */
-int sync_directory_at(int at, const char *path);
+[[nodiscard]] int sync_directory_at(int at, const char *path);
 
 /* A file that has a temporary name until it is complete. */
 struct new_file {
@@ -36,9 +36,9 @@ struct new_file {
 };
 
 /* Creates PREFIX.XXXXXX with mode 0600. */
-int new_file_open(struct new_file *file, const char *prefix);
+[[nodiscard]] int new_file_open(struct new_file *file, const char *prefix);
 /* Syncs the file, renames it to `path`, which is relative to `at`, and syncs that directory. */
-int new_file_commit(struct new_file *file, int at, const char *path);
+[[nodiscard]] int new_file_commit(struct new_file *file, int at, const char *path);
 /* Removes the file unless it was committed. */
 void new_file_close(struct new_file *file);
 
@@ -49,7 +49,8 @@ struct file_options {
 };
 
 /* Writes a whole file atomically and durably. Calls file_remove_incomplete() for its directory. */
-int file_save(const char *path, struct bytes data, const struct file_options *options);
+[[nodiscard]] int file_save(const char *path, struct bytes data,
+                            const struct file_options *options);
 /* Removes leftover temporary files from the directory `path`, and ignores errors. Such a file
  * remains if a process is killed during file_save(), and may hold a private key. */
 void file_remove_incomplete(const char *path);

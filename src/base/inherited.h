@@ -6,8 +6,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #define INHERITED_VARIABLE "RAFTKV_INHERITED"
 
 enum inheritance {

@@ -2,7 +2,6 @@
  * epoch. Reading a time with a named time zone changes $TZ briefly, so it is not thread-safe. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A point in the history, given as either a revision or a time. A time selects the state that

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <netdb.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/socket.h>
 
@@ -29,6 +28,6 @@ typedef void (*resolver_cb)(void *data, const struct host_addresses *found);
  * so each query gets a detached thread with all signals blocked. `host` is copied. Returns 0, or a
  * negative errno, in which case done() is not called.
  */
-int resolver_start(const char *host, resolver_cb done, void *data);
+[[nodiscard]] int resolver_start(const char *host, resolver_cb done, void *data);
 /* Like resolver_start(), but finds the name of a numeric address, with getnameinfo(3). */
-int resolver_start_reverse(const char *address, resolver_cb done, void *data);
+[[nodiscard]] int resolver_start_reverse(const char *address, resolver_cb done, void *data);

@@ -4,4 +4,4 @@
 #include <stdint.h>
 
 /* JSON numbers are exact up to 2^53. This is half of that, to leave room for later revisions. */
-#define REVISION_MINIMUM_MAX (UINT64_C(1) << 52)
+constexpr uint64_t REVISION_MINIMUM_MAX = UINT64_C(1) << 52;

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <errno.h>
-#include <stdbool.h>
 
 /* Whether a negative errno says that the machine or process is out of file descriptors, processes
  * or memory. */

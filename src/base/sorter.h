@@ -30,11 +30,11 @@ static inline void sorter_freep(struct sorter **sorter) {
 }
 
 /* Adds a copy of an item. `value` must be smaller than 4 GiB. Not allowed after sorter_next(). */
-int sorter_add(struct sorter *sorter, struct bytes key, struct bytes value,
-               struct failure *failure);
+[[nodiscard]] int sorter_add(struct sorter *sorter, struct bytes key, struct bytes value,
+                             struct failure *failure);
 /* Returns the next item, which is valid until the next call, or ERROR_NOT_FOUND after the last. */
-int sorter_next(struct sorter *sorter, struct bytes *ret_key, struct bytes *ret_value,
-                struct failure *failure);
+[[nodiscard]] int sorter_next(struct sorter *sorter, struct bytes *ret_key, struct bytes *ret_value,
+                              struct failure *failure);
 /* Makes sorter_next() start at the first item again. Allowed once, after it has returned the last.
  * This second reading frees the file's space as it goes. */
-int sorter_rewind(struct sorter *sorter, struct failure *failure);
+[[nodiscard]] int sorter_rewind(struct sorter *sorter, struct failure *failure);

@@ -1,7 +1,6 @@
 /* Compares names, to suggest a correction for one that is unknown. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct spelling_match {

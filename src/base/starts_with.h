@@ -1,6 +1,5 @@
 #pragma once
 
-#include <stdbool.h>
 #include <string.h>
 
 /* Returns whether `text` begins with `prefix`. Every text begins with the empty prefix. */

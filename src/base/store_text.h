@@ -8,9 +8,9 @@
 #define DIRECTORY_IDENTITY "identity"
 
 /* Copies the value of a key. Returns -EBADMSG if it is missing or has more than size - 1 bytes. */
-int store_text_get(const char *text, const char *key, char *ret, size_t size);
+[[nodiscard]] int store_text_get(const char *text, const char *key, char *ret, size_t size);
 /* The value of a key as a decimal number. */
-int store_text_get_number(const char *text, const char *key, uint64_t *ret);
+[[nodiscard]] int store_text_get_number(const char *text, const char *key, uint64_t *ret);
 /* Reads the cluster ID from the text of DIRECTORY_IDENTITY. It is 0 until the node belongs to a
  * cluster. */
-int store_text_get_cluster_id(const char *identity, uint64_t *ret);
+[[nodiscard]] int store_text_get_cluster_id(const char *identity, uint64_t *ret);

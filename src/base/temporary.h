@@ -13,6 +13,7 @@ const char *temporary_directory_or_memory(const char *directory, uint64_t size);
 /* On failure, these functions return a negative errno, and set a message that names `directory`. */
 
 /* Creates a temporary file, and returns its descriptor. */
-int temporary_open(const char *directory, struct failure *failure);
+[[nodiscard]] int temporary_open(const char *directory, struct failure *failure);
 /* Writes at the file's position. */
-int temporary_write(int fd, const char *directory, struct bytes data, struct failure *failure);
+[[nodiscard]] int temporary_write(int fd, const char *directory, struct bytes data,
+                                  struct failure *failure);

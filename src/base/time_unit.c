@@ -1,15 +1,16 @@
 #include "base/time_unit.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/memory.h"
 
 #define DIGITS "0123456789"
-#define SECOND UINT64_C(1000000)
-#define DAY (SECOND * 24 * 3600)
-#define YEAR (DAY * 1461 / 4)
+constexpr uint64_t SECOND = 1000000;
+constexpr uint64_t DAY = SECOND * 24 * 3600;
+constexpr uint64_t YEAR = DAY * 1461 / 4;
 
 enum { NAMES_MAX = 6 };
 
@@ -32,7 +33,7 @@ uint64_t time_unit_take(const char **text) {
 
     while (isalpha((unsigned char)(*text)[length]))
         length++;
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
+    for (size_t i = 0; i < countof(units); i++)
         for (size_t j = 0; j < NAMES_MAX && units[i].names[j]; j++)
             if (strlen(units[i].names[j]) == length &&
                 (length > 2 ? strncasecmp : strncmp)(*text, units[i].names[j], length) == 0) {

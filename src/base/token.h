@@ -2,7 +2,6 @@
  * be guessed, so its hash need not be slow. */
 #pragma once
 
-#include <stdbool.h>
 #include <string.h>
 
 #define TOKEN_PREFIX "raftkv-token-"

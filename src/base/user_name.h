@@ -1,7 +1,6 @@
 /* Names of users and roles. */
 #pragma once
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/limits.h"

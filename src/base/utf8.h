@@ -1,7 +1,6 @@
 /* utf8: decoding and validation as defined by RFC 3629. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

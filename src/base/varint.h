@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/memory.h"
 
 enum { VARINT_SIZE_MAX = 10 };

@@ -10,10 +10,9 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
-#define WALL_CLOCK_EARLIEST INT64_C(1735689600) /* 2025-01-01 UTC */
+constexpr int64_t WALL_CLOCK_EARLIEST = 1735689600; /* 2025-01-01 UTC */
 
 enum { WALL_CLOCK_LOOK_S = 5 };
 

@@ -7,5 +7,5 @@
 
 /* Stores a reachable address of the endpoint in *ret. Takes a few seconds at most. Returns 0, or
  * ERROR_UNAVAILABLE with the reason in `failure`. */
-int endpoint_reach(const char *endpoint, struct sockaddr_storage *ret, socklen_t *ret_size,
-                   struct failure *failure);
+[[nodiscard]] int endpoint_reach(const char *endpoint, struct sockaddr_storage *ret,
+                                 socklen_t *ret_size, struct failure *failure);

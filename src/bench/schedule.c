@@ -1,6 +1,6 @@
 #include "bench/schedule.h"
 
-#define SECOND UINT64_C(1000000000)
+constexpr uint64_t SECOND = 1000000000;
 
 /* Returns the time at which the operation with this number is due. The division comes first,
  * because number * SECOND could overflow 64 bits. */

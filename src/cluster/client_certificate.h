@@ -1,7 +1,6 @@
 /* What the service learns of a client's certificate, besides its certificate_id. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct client_certificate {

@@ -1,7 +1,6 @@
 /* cluster_ids: a short list of cluster IDs, such as those that a restored cluster replaces. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

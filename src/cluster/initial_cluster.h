@@ -22,7 +22,7 @@ struct initial_cluster {
 
 /* Parses entries NAME=HOST:PORT, separated by white space or commas. Returns -EINVAL unless there
  * are 1 to INITIAL_MEMBERS_MAX valid ones, with different names and different addresses. */
-int initial_cluster_parse(const char *text, struct initial_cluster *ret);
+[[nodiscard]] int initial_cluster_parse(const char *text, struct initial_cluster *ret);
 /* Mixes the value of InitialClusterToken= into the checksum. An empty token changes nothing. */
 void initial_cluster_add_token(struct initial_cluster *cluster, const char *token);
 /* Returns NULL if the name is not listed. */

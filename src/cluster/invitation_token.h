@@ -33,6 +33,7 @@ struct invitation_token {
 char *invitation_token_format(const struct invitation_token *token);
 /* Parses a token, ignoring white space and case, and validates its name and addresses. Returns 0 or
  * ERROR_INVALID_ARGUMENT. The message in `failure` does not quote `text`. */
-int invitation_token_parse(const char *text, struct invitation_token *ret, struct failure *failure);
+[[nodiscard]] int invitation_token_parse(const char *text, struct invitation_token *ret,
+                                         struct failure *failure);
 /* Erases the secret. For _cleanup_(). */
 void invitation_token_erase(struct invitation_token *token);

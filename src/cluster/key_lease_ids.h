@@ -2,10 +2,9 @@
  * treats them like all other leases. The range has no round number that a program might choose. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
-#define KEY_LEASE_FIRST UINT64_C(8927643575517184)
+constexpr uint64_t KEY_LEASE_FIRST = 8927643575517184;
 
 static inline bool is_key_lease_id(uint64_t id) {
     return id - KEY_LEASE_FIRST <= UINT32_MAX;

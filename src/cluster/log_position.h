@@ -1,7 +1,6 @@
 /* Names one entry of a log. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct log_position {

@@ -2,7 +2,6 @@
  * docs/internals/repair.md. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/error.h"

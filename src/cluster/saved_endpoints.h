@@ -10,8 +10,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "cluster/cluster_ids.h"
 
 #define SAVED_ENDPOINTS_FILE "client.conf"

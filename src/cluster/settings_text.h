@@ -7,8 +7,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 /* The size includes the NUL. The text must fit into a backup's header, where released programs
  * leave about 900 bytes for new fields. */
 enum { SETTINGS_TEXT_SIZE = 768 };

@@ -2,7 +2,6 @@
  * disk was rolled back to an older state; see docs/internals/repair.md#rolled-back-disks. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/limits.h"

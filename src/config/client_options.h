@@ -22,8 +22,8 @@ struct client_options {
  * ERROR_INVALID_ARGUMENT after reporting all errors. If any of the errors was a lack of descriptors
  * or memory, returns ERROR_UNAVAILABLE instead.
  */
-int client_options_load(struct client_options *ret, char *const *environment, const char *file,
-                        option_report report, void *data);
+[[nodiscard]] int client_options_load(struct client_options *ret, char *const *environment,
+                                      const char *file, option_report report, void *data);
 void client_options_deinit(struct client_options *options);
 
 /* Returns the value of TLS=. Returns NULL if it is not set, or if it is overridden by the TLS files
@@ -33,8 +33,9 @@ const char *client_options_tls(const struct client_options *options, char *const
                                const char *file);
 /* Sets *ret to the path in PasswordFile= if that setting applies to `user`, and otherwise to NULL.
  * Fails if other users have access to the file. */
-int client_options_password_file(const struct client_options *options, const char *user,
-                                 const char **ret, struct failure *failure);
+[[nodiscard]] int client_options_password_file(const struct client_options *options,
+                                               const char *user, const char **ret,
+                                               struct failure *failure);
 
 /* Returns the path (malloc'd) of the user's own client.conf, following the XDG Base Directory
  * Specification. Returns NULL if the user has no home directory. */

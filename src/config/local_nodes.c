@@ -21,11 +21,10 @@
 
 enum { IDENTITY_SIZE_MAX = 4096 };
 
-static void note_node_key(void *data, const struct option_key *key, const struct options *options,
-                          const char *file, unsigned line) {
+static void note_node_key(void *data, const struct option_key *key, const struct options *,
+                          const char *file, unsigned) {
     bool *has_node_key = data;
 
-    (void)options, (void)line;
     *has_node_key |=
         file && strcmp(key->section, "Node") == 0 && !starts_with(file, CONFIG_COMMON_DIRECTORY);
 }

@@ -11,7 +11,7 @@
 #include "config/options.h"
 #include "tls/tls.h"
 
-#define MIB (UINT64_C(1024) * 1024)
+constexpr uint64_t MIB = UINT64_C(1024) * 1024;
 #define AT(member) offsetof(struct options, member)
 
 static const char *const policies[] = {
@@ -121,8 +121,8 @@ const struct option_key option_keys[KEY_COUNT] = {
                              0, "Accept unencrypted passwords from other machines.",
                              .reloads = false},
     [KEY_ETCD_TOKEN_LIFETIME] =
-        {"Node", "EtcdTokenLifetimeSec", OPTION_SPAN, AT(etcd_token_lifetime), "5min",
-         0, UINT64_C(365) * 24 * 3600 * 1000,
+        {"Node", "EtcdTokenLifetimeSec", OPTION_SPAN, AT(etcd_token_lifetime), "5min", 0,
+         UINT64_C(365) * 24 * 3600 * 1000,
          "How long the etcd port accepts a token after its last use. 0: no limit.", .reloads = true,
          .shared = true},
     [KEY_ETCD_TOKEN_RENEWAL] = {"Node", "EtcdTokenRenewal", OPTION_BOOLEAN, AT(etcd_token_renewal),

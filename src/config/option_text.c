@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -52,7 +53,7 @@ static const char *doubt_path(char *path) {
         return "it seems to end with a comment";
     if (length && strchr(";,\\\"'", path[length - 1]))
         return "its last character looks like a typo";
-    for (size_t i = 0; i < sizeof unseen / sizeof *unseen; i++)
+    for (size_t i = 0; i < countof(unseen); i++)
         if (strstr(path, unseen[i]))
             return "it contains an invisible character";
     return NULL;

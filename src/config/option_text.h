@@ -1,8 +1,6 @@
 /* Parses the text after KEY=. */
 #pragma once
 
-#include <stdbool.h>
-
 /*
  * Extracts the value from `text` by stripping blanks, quotes and a trailing comment (a blank, then
  * ; or #). Returns NULL on success, or else an error text that can end a sentence.

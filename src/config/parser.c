@@ -16,7 +16,7 @@
 #include "base/utf8.h"
 #include "config/option_text.h"
 
-#define NO_KEY SIZE_MAX
+constexpr size_t NO_KEY = SIZE_MAX;
 #define INVALID_LINE "the line is neither KEY=VALUE, nor [SECTION], nor a comment"
 
 enum { NOT_ALIKE = 100 };
@@ -52,9 +52,7 @@ void config_report(struct config_parser *parser, int priority, const char *file,
     parser->report(parser->report_data, priority, file, line, message);
 }
 
-void config_ignore_report(void *data, int priority, const char *file, unsigned line,
-                          const char *message) {
-    (void)data, (void)priority, (void)file, (void)line, (void)message;
+void config_ignore_report(void *, int, const char *, unsigned, const char *) {
 }
 
 void config_keep_first_error(void *data, int priority, const char *file, unsigned line,

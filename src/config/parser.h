@@ -8,7 +8,6 @@
 #pragma once
 
 #include <dirent.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 #define CONFIG_DIRECTORY "/etc/raftkv"
@@ -86,7 +85,7 @@ bool config_parse_drop_ins(struct config_parser *parser, const char *file);
 void config_parse_assignment(struct config_parser *parser, const char *origin, const char *text);
 /* Like scandir(3), for the names that end in ".conf", sorted. Returns their number, or a negative
  * errno. */
-int config_list_files(const char *directory, struct dirent ***ret);
+[[nodiscard]] int config_list_files(const char *directory, struct dirent ***ret);
 
 /* Reports an error (LOG_ERR) or a warning (LOG_WARNING). Callers use it for checks that involve
  * several keys. Line 0 stands for the whole file. */

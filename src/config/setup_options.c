@@ -1,5 +1,6 @@
 #include "config/setup_options.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 
 #include "base/address.h"
@@ -9,7 +10,7 @@
 #include "config/parser.h"
 #include "tls/tls.h"
 
-static void note_conflict(void *data, const struct option_key *key, const struct options *options,
+static void note_conflict(void *data, const struct option_key *key, const struct options *,
                           const char *file, unsigned line) {
     static const int keys[] = {
         KEY_LISTEN_CLIENTS, KEY_LISTEN_PEERS,  KEY_ADVERTISE_CLIENTS,     KEY_ADVERTISE_PEERS,
@@ -17,8 +18,7 @@ static void note_conflict(void *data, const struct option_key *key, const struct
         KEY_TLS_KEY,        KEY_TLS_AUTHORITY, KEY_TLS_SIGNING_DIRECTORY,
     };
 
-    (void)options;
-    for (size_t i = 0; file && i < sizeof keys / sizeof *keys; i++)
+    for (size_t i = 0; file && i < countof(keys); i++)
         if (key == &option_keys[keys[i]])
             failure_set(data, ERROR_ALREADY_EXISTS,
                         "%s:%u sets %s=, which this command has to choose. Remove that line.", file,

@@ -33,8 +33,8 @@ struct setup_options {
  * a drop-in would override the file's addresses or certificates, or would start a cluster in
  * another way.
  */
-int setup_options_load(struct setup_options *ret, const char *name, const char *file, bool is_new,
-                       struct failure *failure);
+[[nodiscard]] int setup_options_load(struct setup_options *ret, const char *name, const char *file,
+                                     bool is_new, struct failure *failure);
 
 /* Returns 0 if CertificateLifetimeSec= accepts this value, and otherwise ERROR_INVALID_ARGUMENT. */
-int setup_options_check_lifetime(uint64_t lifetime_ms, struct failure *failure);
+[[nodiscard]] int setup_options_check_lifetime(uint64_t lifetime_ms, struct failure *failure);

@@ -64,11 +64,10 @@ struct heir {
     } keys[KEY_COUNT];
 };
 
-static void note_mention(void *data, const struct option_key *key, const struct options *options,
-                         const char *file, unsigned line) {
+static void note_mention(void *data, const struct option_key *key, const struct options *,
+                         const char *, unsigned line) {
     struct heir *heir = data;
 
-    (void)options, (void)file;
     heir->keys[key - option_keys].is_mentioned = line > 0;
 }
 

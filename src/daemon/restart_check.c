@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <netinet/tcp.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -137,7 +138,7 @@ static size_t find_sockets(struct sockaddr_storage *address, unsigned state,
     static const char *const tables[] = {"/proc/self/net/tcp", "/proc/self/net/tcp6"};
     struct buffer found = BUFFER_NULL;
 
-    for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
+    for (size_t i = 0; i < countof(tables); i++) {
         _cleanup_fclose_ FILE *table = fopen(tables[i], "re");
         struct tcp_socket entry;
         char line[256];
@@ -255,7 +256,7 @@ static int check_addresses(struct survey *survey, const struct options *options,
     char url[ADDRESS_MAX + 1];
     int r = 0;
 
-    for (size_t i = 0; i < sizeof ports / sizeof *ports; i++)
+    for (size_t i = 0; i < countof(ports); i++)
         for (const char *rest = ports[i].list; r == 0 && address_list_next(&rest, url);)
             r = check_address(survey, ports[i].key, address_without_scheme(url, NULL), failure);
     return r;

@@ -19,5 +19,5 @@
  *
  * If the calling process runs as root, it switches to the user who owns the data, as at a start.
  */
-int restart_check(const struct options *options, const char *file, pid_t node,
-                  struct failure *failure);
+[[nodiscard]] int restart_check(const struct options *options, const char *file, pid_t node,
+                                struct failure *failure);

@@ -15,8 +15,8 @@
  * nor a record, as with a new data directory or one from an earlier release. In that case, only the
  * node's addresses can reveal that it once had a configuration file.
  */
-int source_record_check(const struct options *options, const char *file, bool *ret_in_doubt,
-                        struct failure *failure);
+[[nodiscard]] int source_record_check(const struct options *options, const char *file,
+                                      bool *ret_in_doubt, struct failure *failure);
 /* Sets `failure` to say that `file` is missing although the node has run with a configuration.
  * Returns ERROR_CONFIGURATION_CONFLICT. */
 int source_record_refuse(const struct options *options, const char *file, struct failure *failure);

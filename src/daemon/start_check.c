@@ -1,5 +1,7 @@
 #include "daemon/start_check.h"
 
+#include <stdcountof.h>
+
 #include "api/dbus/bus.h"
 #include "base/cleanup.h"
 #include "daemon/ports/metrics_port.h"
@@ -17,7 +19,7 @@ static int check_ports(const struct options *options, struct failure *failure) {
         metrics,
     };
 
-    return listen_check(lists, sizeof lists / sizeof *lists, failure);
+    return listen_check(lists, countof(lists), failure);
 }
 
 int start_check(const struct daemon_start *start, struct failure *failure) {

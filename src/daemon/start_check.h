@@ -10,4 +10,4 @@
 /* Checks that the node could open its ports, and use the bus if it must. Holds neither afterwards:
  * while the node loads its data, clients must be refused, so that they go to another member.
  * Returns 0, or an error code with a failure. */
-int start_check(const struct daemon_start *start, struct failure *failure);
+[[nodiscard]] int start_check(const struct daemon_start *start, struct failure *failure);

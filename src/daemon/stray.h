@@ -12,4 +12,5 @@
  * Returns ERROR_CONFIGURATION_CONFLICT if the node has no file and is in no cluster, while this
  * machine has another node. Otherwise returns 0. It changes nothing.
  */
-int stray_check(const struct options *options, const char *file, struct failure *failure);
+[[nodiscard]] int stray_check(const struct options *options, const char *file,
+                              struct failure *failure);

@@ -14,5 +14,5 @@ struct temporary {
 
 /* Creates a directory in $TMPDIR, with the configuration of a node that forms a cluster at once.
  * Call temporary_remove() afterwards, also after a failure. */
-int temporary_create(struct temporary *temporary, struct failure *failure);
+[[nodiscard]] int temporary_create(struct temporary *temporary, struct failure *failure);
 void temporary_remove(struct temporary *temporary);

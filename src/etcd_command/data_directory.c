@@ -25,10 +25,9 @@
  * work too, but backup jobs take that name as a sign of etcd's data. */
 #define ETCD_GUARD "proxy"
 
-static int find_wal(void *data, const char *name) {
+static int find_wal(void *, const char *name) {
     const char *suffix = strrchr(name, '.');
 
-    (void)data;
     return suffix && strcmp(suffix, ".wal") == 0;
 }
 

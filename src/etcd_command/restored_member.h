@@ -24,12 +24,12 @@ struct restored_member {
 void restored_member_deinit(struct restored_member *restored);
 
 /* Keeps other starts from converting, and completes a conversion that has passed step 2. */
-int restored_member_resume(struct restored_member *restored, const struct settings *settings,
-                           struct failure *failure);
+[[nodiscard]] int restored_member_resume(struct restored_member *restored,
+                                         const struct settings *settings, struct failure *failure);
 /* Sets restored->is_found if --data-dir has a restored `member` on which etcd has not run. Refuses
  * one that cannot be converted, or that is next to a node's data. Changes nothing. */
-int restored_member_find(struct restored_member *restored, const struct settings *settings,
-                         struct failure *failure);
+[[nodiscard]] int restored_member_find(struct restored_member *restored,
+                                       const struct settings *settings, struct failure *failure);
 /* Converts the `member` that was found, and logs the result. */
-int restored_member_convert(const struct restored_member *restored, const struct settings *settings,
-                            struct failure *failure);
+[[nodiscard]] int restored_member_convert(const struct restored_member *restored,
+                                          const struct settings *settings, struct failure *failure);

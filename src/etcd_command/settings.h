@@ -38,8 +38,8 @@ struct settings {
 void settings_deinit(struct settings *settings);
 
 /* Parses and stores a value, replacing an earlier one. An empty text selects the default. */
-int settings_set(struct settings *settings, const char *name, const char *text, const char *origin,
-                 struct failure *failure);
+[[nodiscard]] int settings_set(struct settings *settings, const char *name, const char *text,
+                               const char *origin, struct failure *failure);
 
 /* In the following functions, `name` must be a setting in the table (table.h). */
 /* Replaces the value of a text or list setting, but keeps its origin. */
@@ -52,8 +52,9 @@ const char *settings_text(const struct settings *settings, const char *name);
 int64_t settings_number(const struct settings *settings, const char *name);
 /* Sets `failure` to the message "ORIGIN: ...", where ORIGIN says where the setting was given.
  * Returns ERROR_INVALID_ARGUMENT. */
-int settings_refuse(const struct settings *settings, const char *name, struct failure *failure,
-                    const char *format, ...) __attribute__((format(printf, 4, 5)));
+[[nodiscard]] int settings_refuse(const struct settings *settings, const char *name,
+                                  struct failure *failure, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
 /* If the setting is given, adds the log message "ORIGIN has no effect: REASON." */
 void settings_ignore(struct settings *settings, const char *name, const char *reason);
 /* Adds the log message "ORIGIN: ...". */

@@ -1,6 +1,7 @@
 #include "etcd_command/snapshot.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #include "base/command_line.h"
@@ -35,7 +36,7 @@ enum {
 };
 
 #define OPTION(name, argument, help, ...) \
-    { name, argument, help, REPEAT_OVERRIDES, .exact = true, __VA_ARGS__ }
+    {name, argument, help, REPEAT_OVERRIDES, .exact = true, __VA_ARGS__}
 #define UNUSED(name, argument, ...) OPTION(name, argument, NULL, __VA_ARGS__)
 
 static const struct command_option options[] = {
@@ -84,7 +85,7 @@ static const struct command_option options[] = {
     UNUSED("hex", NULL),
 };
 
-enum { OPTIONS_COUNT = sizeof options / sizeof *options, WORDS_MAX = 4 };
+enum { OPTIONS_COUNT = countof(options), WORDS_MAX = 4 };
 
 #define TOO_MANY_WORDS "snapshot takes a subcommand and one file, or two for export."
 
@@ -98,7 +99,7 @@ bool snapshot_is_requested(int argc, char **argv) {
     static const char *const subcommands[] = {"status", "restore", "export", "save"};
 
     for (int i = 1; i + 1 < argc; i++)
-        for (size_t k = 0; k < sizeof subcommands / sizeof *subcommands; k++)
+        for (size_t k = 0; k < countof(subcommands); k++)
             if (strcmp(argv[i], "snapshot") == 0 && strcmp(argv[i + 1], subcommands[k]) == 0)
                 return true;
     return argc > 1 && strcmp(argv[1], "snapshot") == 0;
@@ -185,7 +186,7 @@ static bool parse_format(const char *text, enum status_format *ret) {
                                         [FORMAT_JSON] = "json",
                                         [FORMAT_FIELDS] = "fields"};
 
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         *ret = (enum status_format)i;
         if (!text || strcmp(text, names[i]) == 0)
             return true;
@@ -206,8 +207,7 @@ static void print_line(const char *prefix, const char *sentence) {
     fprintf(stderr, "raftkv-etcd: %s%s\n", prefix, escape_line(text, sizeof text, sentence));
 }
 
-static void warn(void *data, const char *sentence) {
-    (void)data;
+static void warn(void *, const char *sentence) {
     print_line("warning: ", sentence);
 }
 

@@ -2,8 +2,6 @@
  * options of etcdutl and etcdctl. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "backup/backup_source.h"
 
 /* Whether the command line asks for a snapshot subcommand. As with etcdutl, options may precede the
@@ -11,15 +9,15 @@
 bool snapshot_is_requested(int argc, char **argv);
 /* Runs the snapshot subcommand, and returns the exit status. `argv` is the whole command line, and
  * may be reordered. */
-int snapshot_command(int argc, char **argv);
+[[nodiscard]] int snapshot_command(int argc, char **argv);
 
 /* ---- the subcommands ---- */
 
 enum status_format { FORMAT_SIMPLE, FORMAT_TABLE, FORMAT_JSON, FORMAT_FIELDS };
 
 /* snapshot_status.c: prints the status. */
-int snapshot_status(const char *file, enum status_format format,
-                    const struct backup_context *context, struct failure *failure);
+[[nodiscard]] int snapshot_status(const char *file, enum status_format format,
+                                  const struct backup_context *context, struct failure *failure);
 
 struct settings;
 
@@ -31,8 +29,8 @@ struct restore_request {
 };
 
 /* snapshot_restore.c: writes the initial state of a new cluster from a backup. */
-int snapshot_restore(const struct restore_request *request, const struct backup_context *context,
-                     struct failure *failure);
+[[nodiscard]] int snapshot_restore(const struct restore_request *request,
+                                   const struct backup_context *context, struct failure *failure);
 
 struct export_request {
     const char *backup, *file;
@@ -41,5 +39,5 @@ struct export_request {
 
 /* snapshot_export.c: converts a backup to a snapshot for etcd. A negative result is an error in
  * accessing the backup's file. */
-int snapshot_export(const struct export_request *request, const struct backup_context *context,
-                    struct failure *failure);
+[[nodiscard]] int snapshot_export(const struct export_request *request,
+                                  const struct backup_context *context, struct failure *failure);

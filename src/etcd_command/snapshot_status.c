@@ -1,6 +1,7 @@
 /* snapshot status: prints the same output as etcdutl, because scripts parse it. The output includes
  * a version only if the snapshot has one, as those of etcd 3.6 and later do. */
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <sys/param.h>
 
@@ -20,7 +21,7 @@ static void format_size(uint64_t size, char ret[static CELL_SIZE]) {
     uint64_t unit = 1, tenths;
     size_t i = 0;
 
-    for (; size / unit >= 1000 && i + 1 < sizeof units / sizeof *units; i++)
+    for (; size / unit >= 1000 && i + 1 < countof(units); i++)
         unit *= 1000;
     tenths = (size * 10 + unit / 2) / unit;
     snprintf(ret, CELL_SIZE, "%.*f %s", tenths < 100, (double)tenths / 10, units[i]);

@@ -9,8 +9,8 @@ enum { YAML_FILE_MAX = 256 * 1024 }; /* bytes */
 
 /* Parses the command line by the rules of Go's flag package. `arguments` starts after the program's
  * name, and ends with NULL. */
-int flags_parse(struct settings *settings, char *const *arguments, enum action *ret,
-                struct failure *failure);
+[[nodiscard]] int flags_parse(struct settings *settings, char *const *arguments, enum action *ret,
+                              struct failure *failure);
 /* Returns the path of the configuration file, or "" if there is none. */
 const char *sources_file(const struct settings *flags, char *const *environment);
 /*
@@ -18,7 +18,8 @@ const char *sources_file(const struct settings *flags, char *const *environment)
  * ETCD_CONFIG_FILE names a file, the file's settings replace all others. Otherwise the environment
  * variables are added. It is an error if a variable and a flag give the same setting.
  */
-int sources_complete(struct settings *settings, char *const *environment, struct failure *failure);
+[[nodiscard]] int sources_complete(struct settings *settings, char *const *environment,
+                                   struct failure *failure);
 /* Parses the text of a configuration file. `file` is only for messages. */
-int yaml_settings_parse(struct settings *settings, const char *file, struct bytes text,
-                        struct failure *failure);
+[[nodiscard]] int yaml_settings_parse(struct settings *settings, const char *file,
+                                      struct bytes text, struct failure *failure);

@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <netinet/in.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -141,7 +142,7 @@ void substitute_urls(struct settings *settings) {
     };
     unsigned first_port = 0;
 
-    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
+    for (size_t i = 0; i < countof(lists); i++) {
         const char *name = lists[i].name;
         struct url_rewrite rewrite = {.listens = lists[i].listens,
                                       .first_port = lists[i].listens ? 0 : first_port};

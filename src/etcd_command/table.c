@@ -1,5 +1,6 @@
 #include "etcd_command/table.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "base/starts_with.h"
@@ -213,9 +214,9 @@ const struct setting setting_table[] = {
      "raftkv always serves JSON on the client port", 0, NULL},
 };
 
-const size_t setting_count = sizeof setting_table / sizeof *setting_table;
+const size_t setting_count = countof(setting_table);
 
-_Static_assert(sizeof setting_table / sizeof *setting_table <= SETTINGS_MAX, "the values fit");
+_Static_assert(countof(setting_table) <= SETTINGS_MAX, "the values fit");
 
 const struct setting *setting_find(const char *name, bool *ret_is_twin) {
     static const char prefix[] = "experimental-";

@@ -1,7 +1,6 @@
 /* The settings of etcd 3.5 to 3.7, and how raftkv-etcd treats each of them. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum setting_type {

@@ -1,5 +1,7 @@
 /* Timeouts, limits, the history and the log level. */
 #include <inttypes.h>
+#include <stdckdint.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #include "base/starts_with.h"
@@ -9,7 +11,7 @@
 
 enum { NS_PER_MS = 1000000, HOUR_MS = 3600 * 1000, ELECTION_MAX_MS = 50000 };
 
-#define JWT_LIFETIME_NS (INT64_C(300000) * NS_PER_MS)
+constexpr int64_t JWT_LIFETIME_NS = INT64_C(300000) * NS_PER_MS;
 
 /* The numeric settings that map directly to a key. The value 0 selects the setting's default. If
  * that default is 0 too, the key stays unset. */
@@ -64,7 +66,7 @@ static uint64_t milliseconds(int64_t ns) {
 static uint64_t multiply(uint64_t number, uint64_t factor) {
     uint64_t product;
 
-    return __builtin_mul_overflow(number, factor, &product) ? UINT64_MAX : product;
+    return ckd_mul(&product, number, factor) ? UINT64_MAX : product;
 }
 
 static void translate_number(struct settings *settings, const struct number *row,
@@ -204,7 +206,7 @@ int translate_limits(struct settings *settings, struct translation *translation,
 
     if (r != 0)
         return r;
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+    for (size_t i = 0; i < countof(numbers); i++)
         translate_number(settings, &numbers[i], translation);
     if (settings_number(settings, "max-request-bytes") > VALUE_SIZE_MAX)
         settings_remark(settings, "max-request-bytes", "one value still has at most %d bytes.",

@@ -1,4 +1,6 @@
 /* The ports, and their TLS. As in etcd, the scheme of a URL decides whether it uses TLS. */
+#include <stdcountof.h>
+
 #include "base/address.h"
 #include "base/environment.h"
 #include "base/starts_with.h"
@@ -182,11 +184,11 @@ static bool is_cipher_suite(const char *name) {
         "AES_256_GCM_SHA384", "CHACHA20_POLY1305",  "CHACHA20_POLY1305_SHA256",
     };
 
-    for (size_t i = 0; i < sizeof suites / sizeof *suites; i++)
+    for (size_t i = 0; i < countof(suites); i++)
         if (strcmp(name, suites[i]) == 0)
             return true;
-    for (size_t i = 0; i < sizeof exchanges / sizeof *exchanges; i++)
-        for (size_t k = 0; k < sizeof ciphers / sizeof *ciphers; k++)
+    for (size_t i = 0; i < countof(exchanges); i++)
+        for (size_t k = 0; k < countof(ciphers); k++)
             if (starts_with(name, exchanges[i]) &&
                 strcmp(name + strlen(exchanges[i]), ciphers[k]) == 0)
                 return true;

@@ -21,8 +21,8 @@ void translation_deinit(struct translation *translation);
 
 /* Translates all settings, after substitute_names(). `stored` is NULL unless the node already
  * belongs to a cluster. */
-int translate(struct settings *settings, const struct stored_member *stored,
-              struct translation *translation, struct failure *failure);
+[[nodiscard]] int translate(struct settings *settings, const struct stored_member *stored,
+                            struct translation *translation, struct failure *failure);
 /* Returns the translation as the text of a raftkv.conf (malloc'd). */
 char *translation_format(const struct translation *translation);
 
@@ -34,14 +34,14 @@ char *translate_data_directory(const struct settings *settings);
 /* ---- the parts of translate() ---- */
 
 /* The name, the data directory, the peer address, and how the node finds its cluster. */
-int translate_member(struct settings *settings, const struct stored_member *stored,
-                     struct translation *translation, struct failure *failure);
+[[nodiscard]] int translate_member(struct settings *settings, const struct stored_member *stored,
+                                   struct translation *translation, struct failure *failure);
 /* The ports and TLS. */
-int translate_ports(struct settings *settings, struct translation *translation,
-                    struct failure *failure);
+[[nodiscard]] int translate_ports(struct settings *settings, struct translation *translation,
+                                  struct failure *failure);
 /* Timeouts, limits, the history and the log level. */
-int translate_limits(struct settings *settings, struct translation *translation,
-                     struct failure *failure);
+[[nodiscard]] int translate_limits(struct settings *settings, struct translation *translation,
+                                   struct failure *failure);
 
 /* ---- for those parts ---- */
 
@@ -49,6 +49,6 @@ void translation_set(struct translation *translation, int key, const char *value
 /* Whether raftkv.conf can hold this text. */
 bool translation_can_quote(const char *text);
 /* Sets a key to arbitrary text, which comes from the setting `name`. Empty text sets nothing. */
-int translation_set_text(struct translation *translation, int key, const char *text,
-                         const struct settings *settings, const char *name,
-                         struct failure *failure);
+[[nodiscard]] int translation_set_text(struct translation *translation, int key, const char *text,
+                                       const struct settings *settings, const char *name,
+                                       struct failure *failure);

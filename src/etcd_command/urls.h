@@ -15,11 +15,11 @@ struct urls {
 };
 
 /* Parses one URL from the value of the setting `name`. */
-int url_parse(const struct settings *settings, const char *name, const char *text, struct url *ret,
-              struct failure *failure);
+[[nodiscard]] int url_parse(const struct settings *settings, const char *name, const char *text,
+                            struct url *ret, struct failure *failure);
 /* Appends the URLs of the setting `name` to `urls`, skipping those that are already there. */
-int urls_add(struct urls *urls, const struct settings *settings, const char *name,
-             struct failure *failure);
+[[nodiscard]] int urls_add(struct urls *urls, const struct settings *settings, const char *name,
+                           struct failure *failure);
 size_t urls_count_https(const struct urls *urls);
 /* Returns the URLs separated by spaces, in a malloc'd string. */
 char *urls_format(const struct urls *urls);

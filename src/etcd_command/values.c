@@ -1,6 +1,8 @@
 #include "etcd_command/values.h"
 
 #include <ctype.h>
+#include <stdckdint.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -8,7 +10,7 @@ bool go_boolean_parse(const char *text, int64_t *ret) {
     static const char *const words[] = {"0",     "1",    "f",     "t",    "F",     "T",
                                         "false", "true", "FALSE", "TRUE", "False", "True"};
 
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+    for (size_t i = 0; i < countof(words); i++)
         if (strcmp(text, words[i]) == 0) {
             *ret = (int64_t)(i % 2);
             return true;
@@ -52,8 +54,8 @@ bool go_integer_parse(const char *text, int64_t *ret) {
 
         text += *text == '_';
         digit = memchr(digits, tolower((unsigned char)*text), base);
-        if (!digit || __builtin_mul_overflow(value, base, &value) ||
-            __builtin_add_overflow(value, (uint64_t)(digit - digits), &value))
+        if (!digit || ckd_mul(&value, value, base) ||
+            ckd_add(&value, value, (uint64_t)(digit - digits)))
             return false;
     } while (*++text);
     if (value > INT64_MAX)
@@ -73,7 +75,7 @@ static int64_t take_unit(const char **text) {
     };
     size_t length = strcspn(*text, ".0123456789");
 
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
+    for (size_t i = 0; i < countof(units); i++)
         if (strlen(units[i].name) == length && memcmp(units[i].name, *text, length) == 0) {
             *text += length;
             return units[i].ns;
@@ -94,12 +96,11 @@ static bool take_part(const char **text, int64_t *ret_ns) {
     if (whole_digits + fraction_digits == 0 || unit == 0)
         return false;
     for (size_t i = 0; i < whole_digits; i++)
-        if (__builtin_mul_overflow(ns, 10, &ns) ||
-            __builtin_add_overflow(ns, (whole[i] - '0') * unit, &ns))
+        if (ckd_mul(&ns, ns, 10) || ckd_add(&ns, ns, (whole[i] - '0') * unit))
             return false;
     for (size_t i = 0; i < fraction_digits; i++) {
         unit /= 10;
-        if (__builtin_add_overflow(ns, (fraction[i] - '0') * unit, &ns))
+        if (ckd_add(&ns, ns, (fraction[i] - '0') * unit))
             return false;
     }
     *ret_ns = ns;
@@ -115,7 +116,7 @@ bool go_duration_parse(const char *text, int64_t *ret_ns) {
     if (strcmp(text, "0") == 0)
         text++;
     while (*text)
-        if (!take_part(&text, &part) || __builtin_add_overflow(total, part, &total))
+        if (!take_part(&text, &part) || ckd_add(&total, total, part))
             return false;
     *ret_ns = is_negative ? -total : total;
     return true;

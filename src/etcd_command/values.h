@@ -1,7 +1,6 @@
 /* The syntax of values in Go's flag package. Each parser returns false if the text is invalid. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Accepts 1, t, T, true, TRUE and True, and the same forms of false. */

@@ -1,6 +1,7 @@
 /* The configuration file: a mapping with the names of the flags as keys, and a few sections. */
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <strings.h>
 #include <syslog.h>
 #include <yaml.h>
@@ -151,7 +152,7 @@ static char *flag_name(const struct section *section, const char *key) {
     bool has_prefix = strncasecmp(key, section->prefix, strlen(section->prefix)) == 0;
     char *name;
 
-    for (size_t i = 0; i < sizeof renamed / sizeof *renamed; i++)
+    for (size_t i = 0; i < countof(renamed); i++)
         if (strcmp(section->name, renamed[i].section) == 0 && strcasecmp(key, renamed[i].key) == 0)
             return xstrdup(renamed[i].flag);
     name = xasprintf("%s%.100s", has_prefix ? "" : section->prefix, key);
@@ -192,7 +193,7 @@ static int take_setting(struct reader *reader, const struct section *section,
 }
 
 static const struct section *find_section(const char *key) {
-    for (size_t i = 0; i < sizeof sections / sizeof *sections; i++)
+    for (size_t i = 0; i < countof(sections); i++)
         if (strcasecmp(key, sections[i].name) == 0)
             return &sections[i];
     return NULL;

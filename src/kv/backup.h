@@ -7,12 +7,12 @@
  * Opens a snapshot for a backup, and returns the errors of snapshot_open(). The snapshot omits the
  * history and the records about this cluster's members, which a restored cluster cannot use.
  */
-int kv_open_backup(struct snapshot **ret, struct state *state);
+[[nodiscard]] int kv_open_backup(struct snapshot **ret, struct state *state);
 /* Whether a backup omits the shared record of this name. */
 bool kv_backup_omits(struct bytes name);
 
 /* Makes the state the start of a new cluster, and syncs it. The state then looks as if it had been
  * installed from a snapshot that ends at `index` with this encoded configuration. `index` must be
  * above the applied index. The history starts after `index`. */
-int kv_begin_cluster(struct state *state, struct bytes configuration, uint64_t index,
-                     uint64_t term);
+[[nodiscard]] int kv_begin_cluster(struct state *state, struct bytes configuration, uint64_t index,
+                                   uint64_t term);

@@ -18,13 +18,12 @@ struct loading {
     int result;
 };
 
-static bool load(void *data, struct bytes name, struct bytes content) {
+static bool load(void *data, struct bytes, struct bytes content) {
     Raftkv__V1__StoredInvitation *stored =
         raftkv__v1__stored_invitation__unpack(NULL, content.size, content.data);
     struct loading *loading = data;
     struct kv_invitations *list = loading->list;
 
-    (void)name;
     if (!stored || !stored->invitation) {
         raftkv__v1__stored_invitation__free_unpacked(stored, NULL);
         loading->result = -EIO;

@@ -16,7 +16,8 @@ struct kv_invitations {
 
 /* Reads the invitation with this ID, if it exists. If `id` is 0, reads all invitations. Also works
  * on a view. The caller frees the list even after an error. */
-int kv_read_invitations(struct state *state, uint64_t id, struct kv_invitations *list);
+[[nodiscard]] int kv_read_invitations(struct state *state, uint64_t id,
+                                      struct kv_invitations *list);
 void kv_invitations_deinit(struct kv_invitations *list);
 /* The invitation as clients see it, with its roles. The result points into `stored`. */
 Raftkv__V1__Invitation kv_invitation_shown(const Raftkv__V1__StoredInvitation *stored);
@@ -37,5 +38,6 @@ bool kv_invitation_admits(const Raftkv__V1__Invitation *invitation, const char *
  * If the invitation does not allow an update, nothing changes. The caller can see that from
  * result->invitation.
  */
-int kv_apply_invitation(const struct writer *writer, const Raftkv__V1__InvitationCommand *command,
-                        struct kv_result *result);
+[[nodiscard]] int kv_apply_invitation(const struct writer *writer,
+                                      const Raftkv__V1__InvitationCommand *command,
+                                      struct kv_result *result);

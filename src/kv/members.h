@@ -1,8 +1,6 @@
 /* What the state holds about members, apart from the raft configuration. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "proto/unpack.h"
 
 struct log_entry;
@@ -10,12 +8,13 @@ struct state;
 
 /* Reads the stored records of the members. Call it on the state lane. The caller frees *ret, which
  * is NULL if nothing is stored. */
-int kv_read_members(struct state *state, Raftkv__V1__StoredMembers **ret);
+[[nodiscard]] int kv_read_members(struct state *state, Raftkv__V1__StoredMembers **ret);
 /* The protocol version that all members must speak for this command. */
 uint32_t kv_protocol_of_updates(const Raftkv__V1__UpdateMembersCommand *command);
 /* Applies the command, and returns the new records. */
-int kv_update_members(struct state *state, const Raftkv__V1__UpdateMembersCommand *command,
-                      Raftkv__V1__StoredMembers **ret);
+[[nodiscard]] int kv_update_members(struct state *state,
+                                    const Raftkv__V1__UpdateMembersCommand *command,
+                                    Raftkv__V1__StoredMembers **ret);
 /* Returns the value that StoredMember.differs will have for the member `id` after the entry is
  * applied. `differs` is the value before the entry. This function does not apply the entry. */
 bool kv_member_differs_after(const struct log_entry *entry, uint64_t id, bool differs);

@@ -4,8 +4,6 @@
  * not part of the public API. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "library/raftkv.h"
 
 /* Starts a session as raftkv_session_new() does, but lets the leader answer before the grant is

@@ -209,8 +209,7 @@ static void *run(void *data) {
 
 /* ---- the program's side ---- */
 
-static void on_woken(struct source *source, uint32_t events) {
-    (void)events;
+static void on_woken(struct source *source, uint32_t) {
     eventfd_read(source->fd, &(eventfd_t){0});
 }
 

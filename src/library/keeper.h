@@ -16,8 +16,8 @@ struct kept_lock;
 
 /* Starts to look after a held lock, whose key was created at the revision `token`. Returns 0 or a
  * negative errno. */
-int keeper_add(struct raftkv_session *session, const char *key, uint64_t token,
-               struct kept_lock **ret);
+[[nodiscard]] int keeper_add(struct raftkv_session *session, const char *key, uint64_t token,
+                             struct kept_lock **ret);
 /* Call this before the lock's session is freed. Takes NULL; returns NULL. */
 struct kept_lock *keeper_remove(struct kept_lock *lock);
 /* Whether the lock was added in this process. A forked child has no thread yet. */

@@ -98,10 +98,9 @@ static struct raftkv_pending *begin(struct raftkv_lock *lock, const Request *req
 
 /* ---- deleting the key ---- */
 
-static void take_deleted(void *data, Response **response, const struct failure *failure) {
+static void take_deleted(void *data, Response **, const struct failure *failure) {
     struct raftkv_lock *lock = data;
 
-    (void)response;
     (void)failure; /* a failure means that the session has ended, which deletes the key too */
     lock->call = NULL;
     lock->created = 0;

@@ -8,7 +8,7 @@ struct lookup;
 
 /* Starts to resolve a host name. *ret_fd becomes readable when the lookup has finished. Returns 0
  * or a negative errno. */
-int lookup_new(const char *host, struct lookup **ret, int *ret_fd);
+[[nodiscard]] int lookup_new(const char *host, struct lookup **ret, int *ret_fd);
 /* Whether the lookup was started before a fork. It never finishes in the child process. */
 bool lookup_is_inherited(const struct lookup *lookup);
 /* Returns the addresses, which belong to the lookup. The lookup must have finished. */

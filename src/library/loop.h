@@ -9,7 +9,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct source {
@@ -17,7 +16,7 @@ struct source {
     void (*ready)(struct source *source, uint32_t events); /* gets the epoll events */
 };
 
-#define LOOP_NEVER UINT64_MAX
+constexpr uint64_t LOOP_NEVER = UINT64_MAX;
 
 /* How loop_turn() starts: it blocks until an event arrives, checks for an event without blocking,
  * or does not look for events at all. */
@@ -42,7 +41,7 @@ struct loop {
 };
 
 /* Creates the epoll set and the timer. Returns 0 or a negative errno. */
-int loop_init(struct loop *loop);
+[[nodiscard]] int loop_init(struct loop *loop);
 /* Closes the epoll set and the timer. Removing a source or calling loop_wake() is still allowed
  * afterwards, and no longer touches either of them. */
 void loop_deinit(struct loop *loop);
@@ -50,9 +49,9 @@ void loop_deinit(struct loop *loop);
  * leases expire during that time too. */
 uint64_t loop_now(void);
 /* Converts the time `until`, which may be LOOP_NEVER, to a timeout for poll(2). */
-int loop_timeout(uint64_t until);
+[[nodiscard]] int loop_timeout(uint64_t until);
 /* Adds `source` to the epoll set, to be polled for `events`. Returns 0 or a negative errno. */
-int loop_add(struct loop *loop, struct source *source, uint32_t events);
+[[nodiscard]] int loop_add(struct loop *loop, struct source *source, uint32_t events);
 void loop_change(struct loop *loop, struct source *source, uint32_t events);
 /* Both functions remove the source from the loop and set source->fd to -1, unless it is -1 already.
  * Only loop_close() closes the descriptor. */
@@ -69,4 +68,4 @@ void loop_begin_work(struct loop *loop);
 void loop_end_work(struct loop *loop, enum loop_turn_start next_turn);
 /* Waits for one event, for at most `milliseconds` (-1: no limit), and handles it. Returns 0 or a
  * negative errno. */
-int loop_turn(struct loop *loop, int milliseconds);
+[[nodiscard]] int loop_turn(struct loop *loop, int milliseconds);

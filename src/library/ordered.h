@@ -2,7 +2,6 @@
  * alternative to balanced trees, 1990). */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "library/raftkv.h"
@@ -35,7 +34,7 @@ struct ordered_entry *ordered_put(struct ordered *list, struct raftkv_bytes key)
 void ordered_remove(struct ordered *list, struct ordered_entry *entry);
 void ordered_deinit(struct ordered *list);
 
-int keys_compare(struct raftkv_bytes a, struct raftkv_bytes b);
+[[nodiscard]] int keys_compare(struct raftkv_bytes a, struct raftkv_bytes b);
 /* Returns a copy of the item that owns its key and value. Free them with item_deinit(). */
 struct raftkv_item item_duplicate(const struct raftkv_item *item);
 void item_deinit(struct raftkv_item *item);

@@ -1,4 +1,5 @@
 /* Creates requests, and sets their fields. */
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -280,7 +281,7 @@ static unsigned take_flags(struct raftkv_request *request, unsigned flags) {
         {BODY(STATUS), RAFTKV_CLUSTER, &request->body.status.cluster},
     };
 
-    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++)
+    for (size_t i = 0; i < countof(fields); i++)
         if (fields[i].kind == request->message.body_case && (flags & fields[i].flag)) {
             *fields[i].field = true;
             flags &= ~fields[i].flag;

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <libgen.h>
 #include <openssl/evp.h>
+#include <stdcountof.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 
@@ -87,7 +88,7 @@ static bool describe_directory(const struct tls_choice *choice, struct buffer *t
     static const char *const names[] = {"ca.crt", "ca.crl", "tls.crt", "tls.key"};
     _cleanup_free_ char *directory = tls_directory_of_user(choice);
 
-    for (size_t i = 0; directory && i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; directory && i < countof(names); i++) {
         _cleanup_free_ char *path = xasprintf("%s/%s", directory, names[i]);
 
         if (!describe_file(path, text))

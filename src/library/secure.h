@@ -34,8 +34,8 @@ char *secure_files_directory(const struct secure_files *files);
 /* Starts a TLS session with the node at `address`. The files are read each time, so that changes
  * apply to the next connection. *ret is NULL if TLS is not configured. `can_wait` lets the node
  * serve other handshakes first. Returns 0, or an error code if the files are unusable. */
-int secure_begin(struct tls **ret, struct secure_files *files, const char *address, bool can_wait,
-                 struct failure *failure);
+[[nodiscard]] int secure_begin(struct tls **ret, struct secure_files *files, const char *address,
+                               bool can_wait, struct failure *failure);
 
 /* Flushes any buffered TLS output to the socket, then encrypts and sends `pieces`. Bytes that the
  * socket does not accept are buffered for the next call. The handshake must be complete. Returns

@@ -297,11 +297,10 @@ static void take_renewed(void *data, Raftkv__V1__Response **response,
 }
 
 /* A renewal counts from when it was sent, however late its answer is. */
-static void take_late_renewed(struct late_answer *late, struct connection *connection,
+static void take_late_renewed(struct late_answer *late, struct connection *,
                               Raftkv__V1__Response *response) {
     struct raftkv_session *session = container_of(late, struct raftkv_session, late);
 
-    (void)connection;
     if (!response->error &&
         response_fits(RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, false, response) &&
         is_confirmed(session, response))

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <string.h>
 
 /* An IP address and a port. Unused bytes are zero. */

@@ -1,5 +1,6 @@
 /* Statistics in the Prometheus text format. */
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #include "base/memory.h"
@@ -11,7 +12,7 @@ static const uint64_t bounds[] = {
     50000, 100000, 250000, 500000, 1000000, 2500000, 5000000, 10000000,
 };
 
-enum { BOUND_COUNT = sizeof bounds / sizeof bounds[0] };
+enum { BOUND_COUNT = countof(bounds) };
 
 struct number {
     char text[32];

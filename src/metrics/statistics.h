@@ -5,8 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/histogram.h"
 #include "metrics/registry.h"
 #include "proto/unpack.h"

@@ -90,8 +90,8 @@ struct port {
 
 /* Opens a zero-initialised port. Fails like listen_bind(), and then needs no port_close(). With a
  * NULL address, the port does not listen, and gets its connections from another port. */
-int port_open(struct port *port, uv_loop_t *loop, const char *address,
-              const struct port_events *events, struct failure *failure);
+[[nodiscard]] int port_open(struct port *port, uv_loop_t *loop, const char *address,
+                            const struct port_events *events, struct failure *failure);
 /* Counts a new connection, and sets its admission. Call port_release() when it has closed. */
 void port_admit(struct port *port, struct port_slot *slot);
 /* Claims a slot of the reserve for a candidate. Returns false if its admission has become

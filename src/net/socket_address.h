@@ -2,7 +2,6 @@
 #pragma once
 
 #include <netinet/in.h>
-#include <stdbool.h>
 
 static inline in_port_t *port_of(struct sockaddr_storage *address) {
     return address->ss_family == AF_INET6 ? &((struct sockaddr_in6 *)address)->sin6_port

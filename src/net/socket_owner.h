@@ -22,6 +22,6 @@ enum socket_owner socket_owner_of_peer(int fd);
 enum socket_owner socket_owner_between(struct sockaddr_storage *here,
                                        struct sockaddr_storage *there);
 /* Tests whether the kernel answers such questions. Returns 0 or a negative errno. */
-int socket_owner_probe(void);
+[[nodiscard]] int socket_owner_probe(void);
 /* Returns why an owner is not trusted, as a static clause for messages, or NULL if it is. */
 const char *socket_owner_objection(enum socket_owner owner);

@@ -15,18 +15,16 @@ struct reading {
     struct revision_options *options;
 };
 
-static int note_users(void *data, const struct snapshot_chunk *chunk, struct failure *failure) {
+static int note_users(void *data, const struct snapshot_chunk *chunk, struct failure *) {
     const struct reading *reading = data;
 
-    (void)failure;
     offline_note_user_ids(reading->options, chunk);
     return 0;
 }
 
-static int hash_chunk(void *data, const uint8_t *chunk, size_t size, struct failure *failure) {
+static int hash_chunk(void *data, const uint8_t *chunk, size_t size, struct failure *) {
     const struct reading *reading = data;
 
-    (void)failure;
     check(EVP_DigestUpdate(reading->digest, chunk, size) == 1);
     return 0;
 }

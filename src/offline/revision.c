@@ -8,12 +8,14 @@
 
 #include "base/limits.h"
 
-#define SECOND UINT64_C(1000000)
-#define CLOCK_START (1735689600 * SECOND) /* 2025-01-01 UTC */
-#define CLOCK_SLOWS (1814400000 * SECOND) /* 2027-07-01 UTC */
-#define CLOCK_END (3976214400 * SECOND)   /* 2096-01-01 UTC */
-#define CLOCK_SKEW (60 * SECOND)          /* tolerated between two machines */
-#define SLOW_TICK 50                      /* microseconds */
+enum : uint64_t {
+    SECOND = 1000000,
+    CLOCK_START = 1735689600 * SECOND, /* 2025-01-01 UTC */
+    CLOCK_SLOWS = 1814400000 * SECOND, /* 2027-07-01 UTC */
+    CLOCK_END = 3976214400 * SECOND,   /* 2096-01-01 UTC */
+    CLOCK_SKEW = 60 * SECOND,          /* tolerated between two machines */
+    SLOW_TICK = 50,                    /* microseconds */
+};
 
 /* Converts a time to a revision. Returns 0 if the time is out of range. */
 static uint64_t revision_at(uint64_t time_us) {

@@ -26,8 +26,9 @@ struct salvage_source {
 /* salvage_source.c */
 
 /* Opens the source, and reports the revisions that it lacks. Close it even after a failure. */
-int salvage_source_open(struct salvage_source *source, const struct directory *directory,
-                        struct salvage_report *report, struct failure *failure);
+[[nodiscard]] int salvage_source_open(struct salvage_source *source,
+                                      const struct directory *directory,
+                                      struct salvage_report *report, struct failure *failure);
 void salvage_source_close(struct salvage_source *source);
 
 /* salvage_report.c */

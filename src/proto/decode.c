@@ -184,9 +184,7 @@ static void *take_from_arena(void *arena, size_t size) {
     return arena_take(arena, size);
 }
 
-static void leave_in_arena(void *arena, void *part) {
-    (void)arena;
-    (void)part;
+static void leave_in_arena(void *, void *) {
 }
 
 ProtobufCMessage *decode_any(const ProtobufCMessageDescriptor *type, struct bytes bytes,

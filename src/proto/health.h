@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "cluster/alarm.h"
 #include "base/released_phrases.h"
 #include "proto/unpack.h"

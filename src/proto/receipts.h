@@ -13,7 +13,7 @@
 #include <stdint.h>
 
 #define RECEIPT_MARK "\x18\x00"
-#define RECEIPT_ID UINT64_MAX
+constexpr uint64_t RECEIPT_ID = UINT64_MAX;
 
 enum {
     RECEIPT_MARK_SIZE = 2,

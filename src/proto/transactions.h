@@ -1,8 +1,6 @@
 /* Traversing transactions, which may be nested. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "raftkv.pb-c.h"
 
 struct branch {

@@ -13,8 +13,8 @@ Raftkv__V1__UserCertificate user_certificate_of(const struct certificate_id *id)
 Raftkv__V1__UserCertificate
 user_certificate_of_invitation(const Raftkv__V1__Invitation *invitation);
 /* Compares in the order of User.certificates. Returns 0 if both are the same certificate. */
-int user_certificate_compare(const Raftkv__V1__UserCertificate *a,
-                             const Raftkv__V1__UserCertificate *b);
+[[nodiscard]] int user_certificate_compare(const Raftkv__V1__UserCertificate *a,
+                                           const Raftkv__V1__UserCertificate *b);
 /* Returns the user's record of this certificate, or NULL. */
 Raftkv__V1__UserCertificate *user_certificate_find(const Raftkv__V1__User *user,
                                                    const Raftkv__V1__UserCertificate *wanted);

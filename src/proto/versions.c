@@ -1,6 +1,6 @@
 #include "proto/versions.h"
 
-#include <stdbool.h>
+#include <stdcountof.h>
 
 #include "base/limits.h"
 #include "base/memory.h"
@@ -113,7 +113,7 @@ static const struct {
 };
 
 uint32_t field_protocol(const ProtobufCMessageDescriptor *message, uint32_t number) {
-    for (size_t i = 0; i < sizeof released / sizeof released[0]; i++)
+    for (size_t i = 0; i < countof(released); i++)
         if (released[i].message == message && number <= released[i].last_number)
             return released[i].protocol;
     return PROTOCOL_MAX;

@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/entry.h"
@@ -60,4 +59,4 @@ struct lineage_part {
 void lineage_encode(const struct lineage *lineage, struct lineage_part part, struct buffer *to);
 /* Decodes `bytes` into `to`, replacing its contents. `to` is left empty if `bytes` is empty, or if
  * the result is -EBADMSG. */
-int lineage_decode(struct bytes bytes, struct lineage *to);
+[[nodiscard]] int lineage_decode(struct bytes bytes, struct lineage *to);

@@ -1,5 +1,7 @@
 #include "raft/restrictions.h"
 
+#include <stdcountof.h>
+
 #include "raft/member_internal.h"
 
 static const struct {
@@ -14,7 +16,7 @@ static const struct {
     [RESTRICTION_SECOND_CLUSTER] = {MAY_SERVE, true},
 };
 
-_Static_assert(sizeof rules / sizeof *rules == RESTRICTION_COUNT, "each restriction has a rule");
+_Static_assert(countof(rules) == RESTRICTION_COUNT, "each restriction has a rule");
 
 bool member_is_restricted(const struct member *member, enum restriction restriction) {
     return member->restrictions & 1u << restriction;

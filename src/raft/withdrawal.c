@@ -195,13 +195,12 @@ static uint64_t find_successor(struct member *member) {
 
 /* ---- the leader ---- */
 
-static void transfer_done(struct change *change, const struct failure *failure, uint64_t index,
+static void transfer_done(struct change *change, const struct failure *failure, uint64_t,
                           const char *leader) {
     struct member *member = container_of(change, struct member, withdrawal.transfer);
     struct withdrawal *withdrawal = &member->withdrawal;
     uint64_t delay = (withdrawal->disk.stall_ms > 0 ? 1 : RETRY_DELAY) * member->election_timeout;
 
-    (void)index;
     member_say_handed_over(member, failure ? LOG_WARNING : LOG_NOTICE, leader, failure);
     if (!failure) {
         withdrawal->failures = 0;

@@ -51,7 +51,7 @@ static void save_members(const struct route *route, struct transport *transport)
     struct failure ignored; /* the file may be read-only */
 
     transport_set_deadline(transport, transport_now() + MEMBERS_TIMEOUT_MS);
-    endpoints_file_update(route, transport, true, &ignored);
+    (void)endpoints_file_update(route, transport, true, &ignored);
 }
 
 /* Root without a certificate has no renewal service, which would save the members for the next

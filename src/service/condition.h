@@ -11,7 +11,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/error.h"
@@ -106,8 +105,8 @@ const char *condition_refuses(struct node_condition condition, enum use use);
 
 struct identity;
 /* Returns 0 if the use is allowed, or else ERROR_UNAVAILABLE with a message for the client. */
-int condition_check(struct node_condition condition, enum use use, const struct identity *node,
-                    struct failure *failure);
+[[nodiscard]] int condition_check(struct node_condition condition, enum use use,
+                                  const struct identity *node, struct failure *failure);
 
 /* Returns a phrase that explains why the node may not judge the cluster's health. It completes a
  * sentence such as "NAME is in repair". Returns NULL for a current member. */
@@ -132,4 +131,5 @@ static inline const char *service_refuses(const struct service *service, enum us
 }
 
 /* condition_check() for the present condition. */
-int service_check_use(const struct service *service, enum use use, struct failure *failure);
+[[nodiscard]] int service_check_use(const struct service *service, enum use use,
+                                    struct failure *failure);

@@ -3,7 +3,6 @@
  * (docs/internals/load.md). */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/limits.h"

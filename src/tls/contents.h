@@ -13,15 +13,17 @@ struct tls_contents {
 
 /* Appends a file's contents to `text`. If `secret` is set, a world-readable file is refused, unless
  * it is a mounted secret. */
-int tls_read_file(const char *path, bool secret, struct buffer *text, struct failure *failure);
+[[nodiscard]] int tls_read_file(const char *path, bool secret, struct buffer *text,
+                                struct failure *failure);
 
 /* Fills zero-initialized contents, which need tls_contents_deinit() even after a failure.
  * Fails as tls_credentials_load() does. */
-int tls_contents_read(struct tls_contents *contents, const struct tls_files *files,
-                      struct failure *failure);
+[[nodiscard]] int tls_contents_read(struct tls_contents *contents, const struct tls_files *files,
+                                    struct failure *failure);
 void tls_contents_deinit(struct tls_contents *contents);
 
 /* Like tls_credentials_load(), but from `contents`, which the caller still owns. The paths in
  * `files` are used only in messages. */
-int tls_credentials_new(struct tls_credentials **ret, const struct tls_contents *contents,
-                        const struct tls_files *files, struct failure *failure);
+[[nodiscard]] int tls_credentials_new(struct tls_credentials **ret,
+                                      const struct tls_contents *contents,
+                                      const struct tls_files *files, struct failure *failure);

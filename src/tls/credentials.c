@@ -29,8 +29,7 @@ static int refuse(const char *path, int index, const X509 *certificate, const ch
                        certificate_label(X509_get_subject_name(certificate)).text, reason);
 }
 
-static int reject_unverified(X509_STORE_CTX *context) {
-    (void)context;
+static int reject_unverified(X509_STORE_CTX *) {
     return 0;
 }
 

@@ -55,14 +55,15 @@ struct tls_files {
  * every user can read is refused. The more expensive checks are in validate.h, because a client
  * loads its files for each connection.
  */
-int tls_credentials_load(struct tls_credentials **ret, const struct tls_files *files,
-                         struct failure *failure);
+[[nodiscard]] int tls_credentials_load(struct tls_credentials **ret, const struct tls_files *files,
+                                       struct failure *failure);
 /*
  * Like tls_credentials_load(), for TLS_DIALS_ETCD, which follows etcd's rules and announces HTTP/2.
  * Without an authority, the system's CAs are trusted.
  */
-int tls_credentials_load_for_etcd(struct tls_credentials **ret, const struct tls_files *files,
-                                  struct failure *failure);
+[[nodiscard]] int tls_credentials_load_for_etcd(struct tls_credentials **ret,
+                                                const struct tls_files *files,
+                                                struct failure *failure);
 /* Frees the credentials, without affecting sessions that use them. Accepts NULL, and returns
  * NULL. */
 struct tls_credentials *tls_credentials_free(struct tls_credentials *credentials);

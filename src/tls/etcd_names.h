@@ -2,7 +2,6 @@
 #pragma once
 
 #include <openssl/x509v3.h>
-#include <stdbool.h>
 
 /* Returns the certificate's last common name, malloc'd. The result is empty if there is no common
  * name, or if it contains a NUL. */

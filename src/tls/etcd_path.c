@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <openssl/core_names.h>
 #include <openssl/err.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/param.h>
 #include <time.h>
@@ -121,7 +122,7 @@ static int check_extension(X509_EXTENSION *extension) {
     int nid = OBJ_obj2nid(X509_EXTENSION_get_object(extension));
     bool is_critical = X509_EXTENSION_get_critical(extension);
 
-    for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
+    for (size_t i = 0; i < countof(known); i++) {
         void *value;
         int error;
 
@@ -186,7 +187,7 @@ static bool has_supported_key(const X509 *certificate) {
         return false;
     if (EVP_PKEY_is_a(key, "RSA"))
         return EVP_PKEY_get_bits(key) >= RSA_BITS_MIN && EVP_PKEY_get_bits(key) <= RSA_BITS_MAX;
-    for (size_t i = 0; EVP_PKEY_is_a(key, "EC") && i < sizeof curves / sizeof *curves; i++)
+    for (size_t i = 0; EVP_PKEY_is_a(key, "EC") && i < countof(curves); i++)
         if (has_parameter(key, OSSL_PKEY_PARAM_GROUP_NAME, curves[i]))
             return has_parameter(key, OSSL_PKEY_PARAM_EC_ENCODING, "named_curve") &&
                    ASN1_STRING_length(point) > 0 &&

@@ -32,5 +32,6 @@ struct etcd_purpose {
 
 /* Like trust_verify(), but may also return a PATH_ code. `presented` may be NULL. After a failure,
  * *ret_path has only the certificate. */
-int etcd_path_verify(const struct trust *trust, X509 *certificate, STACK_OF(X509) * presented,
-                     struct etcd_purpose purpose, STACK_OF(X509) * *ret_path);
+[[nodiscard]] int etcd_path_verify(const struct trust *trust, X509 *certificate,
+                                   STACK_OF(X509) * presented, struct etcd_purpose purpose,
+                                   STACK_OF(X509) * *ret_path);

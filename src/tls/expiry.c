@@ -38,7 +38,7 @@ void tls_visit_expiries(const struct tls_credentials *credentials, tls_expiry_cb
     struct visitor visitor = {.visit = visit, .data = data};
     X509 *own = sk_X509_value(credentials->chain, 0);
 
-    trust_verify(trust, own, credentials->chain, NULL, &path);
+    (void)trust_verify(trust, own, credentials->chain, NULL, &path);
     if (sk_X509_num(path) > 1)
         visitor.issuer_end = certificate_seconds(X509_get0_notAfter(sk_X509_value(path, 1)));
     report_certificate(visitor, TLS_OWN_CERTIFICATE, own, 0);

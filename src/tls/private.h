@@ -26,12 +26,13 @@ struct tls_checks tls_checks_copy(const struct tls_checks *checks);
 void tls_checks_deinit(struct tls_checks *checks);
 /* Applies a policy's TLS versions, cipher suites, and allowed names and hosts to new
  * credentials. */
-int tls_policy_apply(const struct tls_policy *policy, struct tls_credentials *credentials,
-                     struct failure *failure);
+[[nodiscard]] int tls_policy_apply(const struct tls_policy *policy,
+                                   struct tls_credentials *credentials, struct failure *failure);
 /* Verifies a certificate by etcd's rules. `host` is the one that was dialled, or NULL. Returns a
  * code as etcd_path_verify() does. */
-int tls_checks_apply(const struct tls_checks *checks, const struct trust *trust, X509 *certificate,
-                     STACK_OF(X509) * presented, struct etcd_purpose purpose, const char *host);
+[[nodiscard]] int tls_checks_apply(const struct tls_checks *checks, const struct trust *trust,
+                                   X509 *certificate, STACK_OF(X509) * presented,
+                                   struct etcd_purpose purpose, const char *host);
 
 struct tls_credentials {
     SSL_CTX *context;
@@ -52,11 +53,12 @@ void tls_common_name(X509 *certificate, char ret[static TLS_NAME_MAX + 1]);
 SSL_CTX *tls_context_new(struct failure *failure);
 
 /* The verification callback of every context. */
-int tls_verify_handshake(X509_STORE_CTX *context, void *unused);
+[[nodiscard]] int tls_verify_handshake(X509_STORE_CTX *context, void *unused);
 
 /* The ALPN callback of every context. */
-int tls_select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_size,
-                        const unsigned char *offered, unsigned offered_size, void *unused);
+[[nodiscard]] int tls_select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_size,
+                                      const unsigned char *offered, unsigned offered_size,
+                                      void *unused);
 /* Registers raftkv's own extension of the ClientHello. */
 void tls_add_extensions(SSL_CTX *context);
 

@@ -66,10 +66,7 @@ static int write_output(BIO *bio, const char *data, int size) {
     return size;
 }
 
-static long control(BIO *bio, int command, long number, void *pointer) {
-    (void)bio;
-    (void)number;
-    (void)pointer;
+static long control(BIO *, int command, long, void *) {
     return command == BIO_CTRL_FLUSH;
 }
 
@@ -147,14 +144,13 @@ static int verify_as_guest(const struct tls *tls, X509 *certificate, STACK_OF(X5
     return verify(tls, &trust, certificate, chain);
 }
 
-int tls_verify_handshake(X509_STORE_CTX *context, void *unused) {
+int tls_verify_handshake(X509_STORE_CTX *context, void *) {
     SSL *ssl = X509_STORE_CTX_get_ex_data(context, SSL_get_ex_data_X509_STORE_CTX_idx());
     const struct tls *tls = SSL_get_app_data(ssl); /* NULL in the trial of tls_validate() */
     X509 *certificate = X509_STORE_CTX_get0_cert(context);
     STACK_OF(X509) *chain = X509_STORE_CTX_get0_untrusted(context);
     int error = X509_V_ERR_UNSPECIFIED;
 
-    (void)unused;
     if (tls && tls->role == TLS_DIALS_AS_GUEST)
         error = verify_as_guest(tls, certificate, chain);
     else if (tls)
@@ -184,12 +180,11 @@ const char *tls_recheck(struct tls *tls, const struct tls_credentials *credentia
 /* ---- ALPN ---- */
 
 int tls_select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_size,
-                        const unsigned char *offered, unsigned offered_size, void *unused) {
+                        const unsigned char *offered, unsigned offered_size, void *) {
     static const unsigned char supported[] = "\2h2\10http/1.1";
     struct tls *tls = SSL_get_app_data(ssl);
     unsigned char *selected;
 
-    (void)unused;
     if (tls && tls->admits_guests && offered_size == sizeof guest_protocol - 1 &&
         memcmp(offered, guest_protocol, offered_size) == 0) {
         tls->admitted_guest = true;
@@ -216,16 +211,10 @@ bool tls_has_declined_http(const struct tls *tls) {
 enum { CAN_WAIT_EXTENSION = 0xff72 };
 static const unsigned char can_wait_text[] = "raftkv-can-wait";
 
-static int add_can_wait(SSL *ssl, unsigned type, unsigned context, const unsigned char **ret,
-                        size_t *ret_size, X509 *certificate, size_t index, int *ret_alert,
-                        void *unused) {
+static int add_can_wait(SSL *ssl, unsigned, unsigned, const unsigned char **ret, size_t *ret_size,
+                        X509 *, size_t, int *ret_alert, void *) {
     const struct tls *tls = SSL_get_app_data(ssl);
 
-    (void)type;
-    (void)context;
-    (void)certificate;
-    (void)index;
-    (void)unused;
     *ret = can_wait_text;
     *ret_size = sizeof can_wait_text - 1;
     *ret_alert = SSL_AD_INTERNAL_ERROR;

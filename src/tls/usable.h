@@ -8,7 +8,7 @@
  * Tries a hash and a random number. Returns 0 or ERROR_INVALID_ARGUMENT. After a success, these
  * operations fail only for lack of memory, so their callers may use check().
  */
-int openssl_check_usable(struct failure *failure);
+[[nodiscard]] int openssl_check_usable(struct failure *failure);
 
 /* Reports that OpenSSL cannot do `action`, such as "set up TLS", with the first reason in its queue
  * of errors. Clears that queue, and returns ERROR_INVALID_ARGUMENT. */

@@ -41,5 +41,5 @@ char *tls_directory_of_user(const struct tls_choice *choice);
  * tls_directory_of_user(), with ca.crl, tls.crt and tls.key if they exist there. *ret is NULL if
  * there is no TLS. Returns 0, or ERROR_INVALID_ARGUMENT with a failure that names the file and the
  * cause. */
-int tls_credentials_of_user(const struct tls_choice *choice, struct tls_credentials **ret,
-                            struct failure *failure);
+[[nodiscard]] int tls_credentials_of_user(const struct tls_choice *choice,
+                                          struct tls_credentials **ret, struct failure *failure);

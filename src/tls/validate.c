@@ -213,7 +213,7 @@ static enum tls_verdict check_path_like_etcd(const struct tls_credentials *crede
     if (error == X509_V_OK)
         return TLS_VALID;
     purpose.ignores_time = true;
-    etcd_path_verify(&credentials->trust, own, credentials->chain, purpose, &path);
+    (void)etcd_path_verify(&credentials->trust, own, credentials->chain, purpose, &path);
     if (check_dates(file, path, failure) != 0)
         return TLS_OUT_OF_DATE;
     failure_set(failure, ERROR_INVALID_ARGUMENT,

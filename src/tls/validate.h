@@ -28,11 +28,11 @@ enum tls_verdict tls_validate_server(const struct tls_credentials *credentials,
 /* Whether a client that connects to this host name or IP address accepts the certificate's names.
  * Returns 0 or ERROR_INVALID_ARGUMENT. A certificate without any names passes, because
  * tls_validate() reports it as TLS_NO_ADDRESSES. */
-int tls_validate_host(const struct tls_credentials *credentials, const char *host,
-                      struct failure *failure);
+[[nodiscard]] int tls_validate_host(const struct tls_credentials *credentials, const char *host,
+                                    struct failure *failure);
 
 /* Calls warn() for each CRL whose issuer is unknown. Fails with ERROR_INVALID_ARGUMENT if
  * `credentials` lack a CRL of `previous` (may be NULL), or have only an older version. */
-int tls_review_crls(const struct tls_credentials *credentials,
-                    const struct tls_credentials *previous, void (*warn)(const char *message),
-                    struct failure *failure);
+[[nodiscard]] int tls_review_crls(const struct tls_credentials *credentials,
+                                  const struct tls_credentials *previous,
+                                  void (*warn)(const char *message), struct failure *failure);

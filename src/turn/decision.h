@@ -1,7 +1,6 @@
 /* Decides whether a member may stop now, for a restart of its node or a reboot of its machine. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/unpack.h"

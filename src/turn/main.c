@@ -38,8 +38,7 @@ struct job {
 
 static volatile sig_atomic_t is_cancelled;
 
-static void cancel(int number) {
-    (void)number;
+static void cancel(int) {
     is_cancelled = true;
 }
 

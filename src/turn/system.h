@@ -1,7 +1,6 @@
 /* What systemd, logind and dpkg say about this machine. Nothing here changes anything. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct unit_facts {
@@ -19,7 +18,7 @@ bool unit_is_down(const struct unit_facts *facts);
 
 /* Returns the number of raftkv@.service units that run or start, or else of those that are stopped
  * but enabled or failed, or a negative errno. *ret_first is the name (malloc'd) of one of them. */
-int system_find_nodes(char **ret_first);
+[[nodiscard]] int system_find_nodes(char **ret_first);
 /* Whether the node that is this process is not meant to be on the system bus. */
 bool process_has_no_bus(uint32_t pid);
 /* Returns the name (malloc'd) of the node that this unit has on the system bus, or NULL. */

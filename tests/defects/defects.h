@@ -2,8 +2,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 struct defect {
     const char *name;
     const char *variant; /* the part of the scenario that finds the defect, or "" */

@@ -45,8 +45,8 @@ static void certificate_requests(void) {
 
 static void handshakes(void) {
     /* A ServerHello of TLS 1.3 as far as its extension supported_versions. */
-    static const uint8_t server[] = {
-        22, 3, 3, 0, 50, 2, 0, 0, 46, 3, 3, [44] = 0x13, 1, 0, 0, 6, 0, 43, 0, 2, 3, 4};
+    static const uint8_t server[] = {22,          3, 3, 0, 50, 2, 0,  0, 46, 3, 3,
+                                     [44] = 0x13, 1, 0, 0, 6,  0, 43, 0, 2,  3, 4};
     static const uint8_t fingerprint[TLS_FINGERPRINT_SIZE], admits_guests[] = {5, 255};
     struct tls *guest = tls_guest_new(fingerprint, NULL);
 

@@ -6,7 +6,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* How much one log entry may remove. A key that was put after the delete is kept, but counts

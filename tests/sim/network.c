@@ -392,7 +392,7 @@ static void on_welcome(struct happening *happening) {
     if (connection->failure.code == ERROR_OK && !connection->admitted)
         failure_set(&connection->failure, ERROR_UNAVAILABLE, "The link broke.");
     if (connection->failure.code == ERROR_OK)
-        node_check_welcome(link->machine->node, &connection->identity, link->peer.member_id,
+        (void)node_check_welcome(link->machine->node, &connection->identity, link->peer.member_id,
                            &connection->failure);
     if (connection->failure.code != ERROR_OK) {
         remark("%s: no link to %s: %s", link->machine->name, link->peer.address,

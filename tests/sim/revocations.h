@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Creates the user, which needs a working cluster. Then schedules the revocations at random times

@@ -27,7 +27,7 @@ static struct {
     struct {
         uint64_t revision;
         bool may_read, may_write;
-    } * changes;
+    } *changes;
     size_t count, capacity;
 } all;
 

@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 /* Sets the symptom, an extended regular expression. If the pattern is invalid or matches an empty
  * message, it prints an error and returns false. */
 bool symptom_choose(const char *pattern);

@@ -1,8 +1,6 @@
 /* Generates certificates for tests: a CA, and certificates that it signs. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "tls/credentials.h"
 
 struct authority;

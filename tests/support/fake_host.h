@@ -1,6 +1,6 @@
 /*
- * fake_host: the host (cluster/host.h) of unit tests, fuzz targets and the simulator. Time passes only
- * when the owner moves the clock, and jobs run only when the owner runs them.
+ * fake_host: the host (cluster/host.h) of unit tests, fuzz targets and the simulator. Time passes
+ * only when the owner moves the clock, and jobs run only when the owner runs them.
  *
  * It has no network: an owner whose code sends messages sets base.send, base.identify and
  * base.announce after fake_host_init(). The owner may replace any other function in the same way.

@@ -1,14 +1,10 @@
 #include "api/dbus/flush.h"
 
 #include <poll.h>
-#include <stdbool.h>
 
 #include "base/clock.h"
 
-static int drop(sd_bus_message *message, void *data, sd_bus_error *error) {
-    (void)message;
-    (void)data;
-    (void)error;
+static int drop(sd_bus_message *, void *, sd_bus_error *) {
     return 1;
 }
 

@@ -1,6 +1,7 @@
 #include "api/etcd/etcd.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #include "api/etcd/admin/admin.h"
@@ -41,7 +42,7 @@ struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_serve
     open_timer(etcd, loop, &etcd->tick);
     open_timer(etcd, loop, &etcd->task_timer);
     rpc_server_set_gate(rpc, &etcd_gate);
-    for (size_t i = 0; i < sizeof tables / sizeof *tables; i++)
+    for (size_t i = 0; i < countof(tables); i++)
         for (const struct rpc_method *method = tables[i]; method->path; method++)
             rpc_server_add(rpc, method, 1, etcd);
     etcd_add_health(etcd, rpc, http);

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <protobuf-c/protobuf-c.h>
-#include <stdbool.h>
 
 static inline size_t field_type_size(ProtobufCType type) {
     switch (type) {

@@ -79,8 +79,7 @@ static void send_chunk(struct rpc_call *call, unsigned status, const struct buff
         memcpy(http_append(call->stream, text->size), text->data, text->size);
 }
 
-static void begin_pieces(struct rpc_call *call, size_t size) {
-    (void)size;
+static void begin_pieces(struct rpc_call *call, size_t) {
     call->writer = (struct json_writer){0};
 }
 
@@ -95,10 +94,9 @@ static void send_piece(struct rpc_call *call, const ProtobufCMessage *piece, boo
     send_chunk(call, 200, &text);
 }
 
-static void enter_field(struct rpc_call *call, const ProtobufCFieldDescriptor *field, size_t size) {
+static void enter_field(struct rpc_call *call, const ProtobufCFieldDescriptor *field, size_t) {
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
 
-    (void)size;
     json_enter_field(&text, &call->writer, field);
     send_chunk(call, 200, &text);
 }

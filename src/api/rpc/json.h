@@ -23,11 +23,12 @@ struct json_scanner {
  * spent on it. Consumes white space and a complete object. If *ret is empty, the object is
  * incomplete: append further bytes to the remaining input, and call again.
  */
-int json_scan(struct json_scanner *scanner, struct bytes *input, struct bytes *ret,
-              struct failure *failure);
+[[nodiscard]] int json_scan(struct json_scanner *scanner, struct bytes *input, struct bytes *ret,
+                            struct failure *failure);
 /* Decodes an object from json_scan() into the arena. Unknown members are skipped. */
-int json_to_message(const ProtobufCMessageDescriptor *type, struct bytes text, struct arena *arena,
-                    ProtobufCMessage **ret, struct failure *failure);
+[[nodiscard]] int json_to_message(const ProtobufCMessageDescriptor *type, struct bytes text,
+                                  struct arena *arena, ProtobufCMessage **ret,
+                                  struct failure *failure);
 
 /* Zero-initialised before the first piece. */
 struct json_writer {

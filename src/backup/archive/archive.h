@@ -20,7 +20,7 @@ struct archive_position {
 };
 
 /* Compares two positions of one timeline, like memcmp(). */
-int archive_position_compare(struct archive_position a, struct archive_position b);
+[[nodiscard]] int archive_position_compare(struct archive_position a, struct archive_position b);
 
 enum archive_kind {
     ARCHIVE_BASE,    /* a backup */
@@ -84,10 +84,10 @@ struct archive {
 #define ARCHIVE_NULL ((struct archive){.fd = -1})
 
 /* Opens and lists an existing directory. Other names in it are ignored. */
-int archive_open(struct archive *ret, const char *path, struct failure *failure);
+[[nodiscard]] int archive_open(struct archive *ret, const char *path, struct failure *failure);
 /* Lists the directory again, and keeps what is known of the files that are still there. Writing and
  * removing files does not update the list. */
-int archive_list(struct archive *archive, struct failure *failure);
+[[nodiscard]] int archive_list(struct archive *archive, struct failure *failure);
 void archive_deinit(struct archive *archive);
 
 /* The number for a new timeline that starts at this time. */
@@ -96,8 +96,8 @@ uint64_t archive_next_timeline(const struct archive *archive, uint64_t time);
 size_t archive_timeline_end(const struct archive *archive, size_t index);
 /* Sets a failure which says that `action`, such as "read", has failed with the errno `error`.
  * `name` is the affected file, or NULL for the directory itself. */
-int archive_fail(const struct archive *archive, const char *action, const char *name, int error,
-                 struct failure *failure);
+[[nodiscard]] int archive_fail(const struct archive *archive, const char *action, const char *name,
+                               int error, struct failure *failure);
 
 /* Says that the directory has no sound base. Returns ERROR_NOT_FOUND. */
 int archive_fail_empty(const struct archive *archive, struct failure *failure);

@@ -5,6 +5,7 @@
  * They are removed only if the combined file reads back correctly.
  */
 #include <errno.h>
+#include <stdcountof.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 
@@ -50,7 +51,7 @@ static void count_work(struct combining *combining, uint64_t bytes) {
 static bool share_period(uint64_t a, uint64_t b, uint64_t newest) {
     static const uint64_t periods[] = {24 * 3600, 3600, 60};
 
-    for (size_t i = 0; i < sizeof periods / sizeof *periods; i++)
+    for (size_t i = 0; i < countof(periods); i++)
         if (a / periods[i] == b / periods[i] && b / periods[i] < newest / periods[i])
             return true;
     return false;

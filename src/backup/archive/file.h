@@ -29,22 +29,23 @@ struct file_output {
 
 /* Starts to write a file. file->through need not be set yet. Call file_output_discard() afterwards,
  * even after an error. */
-int file_output_begin(struct file_output *output, const struct archive *archive,
-                      const struct archive_file *file, struct failure *failure);
+[[nodiscard]] int file_output_begin(struct file_output *output, const struct archive *archive,
+                                    const struct archive_file *file, struct failure *failure);
 /* Appends a record, which must have 1 to ARCHIVE_RECORD_MAX bytes. */
-int file_output_add(struct file_output *output, struct bytes record, struct failure *failure);
-int file_output_finish(struct file_output *output, struct archive_position through,
-                       struct failure *failure);
+[[nodiscard]] int file_output_add(struct file_output *output, struct bytes record,
+                                  struct failure *failure);
+[[nodiscard]] int file_output_finish(struct file_output *output, struct archive_position through,
+                                     struct failure *failure);
 /* Removes the file unless it was finished. */
 void file_output_discard(struct file_output *output);
 
 /* Opens a regular file of any kind and sets its size. Errors as for file_read(). */
-int file_open(const struct archive *archive, struct archive_file *file, int *ret,
-              struct failure *failure);
+[[nodiscard]] int file_open(const struct archive *archive, struct archive_file *file, int *ret,
+                            struct failure *failure);
 
 /* Marks the file as ARCHIVE_DAMAGED, sets the failure, and returns ERROR_INVALID_ARGUMENT. */
-int file_damaged(struct archive_file *file, struct failure *failure, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+[[nodiscard]] int file_damaged(struct archive_file *file, struct failure *failure,
+                               const char *format, ...) __attribute__((format(printf, 3, 4)));
 
 /*
  * Calls `visit` for each record of the file. If `visit` returns nonzero, stops and returns that
@@ -52,5 +53,5 @@ int file_damaged(struct archive_file *file, struct failure *failure, const char 
  * health is set accordingly.
  */
 typedef int (*file_visit)(void *data, struct bytes record, struct failure *failure);
-int file_read(const struct archive *archive, struct archive_file *file, file_visit visit,
-              void *data, struct failure *failure);
+[[nodiscard]] int file_read(const struct archive *archive, struct archive_file *file,
+                            file_visit visit, void *data, struct failure *failure);

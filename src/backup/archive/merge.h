@@ -19,9 +19,11 @@ void merge_deinit(struct merge *merge);
 
 /* Add the shared records of the base first, and then the changes in their order. `merge` points to
  * a struct merge. It is declared as void * so that both functions can be used as callbacks. */
-int merge_add_shared(void *merge, const struct snapshot_shared *record, struct failure *failure);
-int merge_add_change(void *merge, const Raftkv__V1__Change *change, struct failure *failure);
+[[nodiscard]] int merge_add_shared(void *merge, const struct snapshot_shared *record,
+                                   struct failure *failure);
+[[nodiscard]] int merge_add_change(void *merge, const Raftkv__V1__Change *change,
+                                   struct failure *failure);
 
 /* Writes the merged backup to `fd`. `base` must have been verified with the same context. */
-int merge_write(struct merge *merge, struct backup_keys *base, const struct backup_header *header,
-                int fd, struct failure *failure);
+[[nodiscard]] int merge_write(struct merge *merge, struct backup_keys *base,
+                              const struct backup_header *header, int fd, struct failure *failure);

@@ -224,10 +224,9 @@ struct interval {
     uint64_t first, last;
 };
 
-static int extend_interval(void *data, const Raftkv__V1__Change *change, struct failure *failure) {
+static int extend_interval(void *data, const Raftkv__V1__Change *change, struct failure *) {
     struct interval *interval = data;
 
-    (void)failure;
     if (change->time < interval->from_time)
         interval->first = change->revision;
     interval->last = change->revision;

@@ -34,13 +34,13 @@ struct archive_point {
  * the cluster's clock was later set back or disagreed with the archiver's. Other errors are as in
  * backup/archive/archive.h and backup/format/backup_builder.h.
  */
-int archive_replay(const char *path, struct point point, int fd,
-                   const struct backup_context *context, struct archive_point *ret,
-                   struct failure *failure);
+[[nodiscard]] int archive_replay(const char *path, struct point point, int fd,
+                                 const struct backup_context *context, struct archive_point *ret,
+                                 struct failure *failure);
 /* Likewise, for the last state of one cluster that can be restored, which is never ambiguous. */
-int archive_replay_end(const char *path, uint64_t cluster_id, int fd,
-                       const struct backup_context *context, struct archive_point *ret,
-                       struct failure *failure);
+[[nodiscard]] int archive_replay_end(const char *path, uint64_t cluster_id, int fd,
+                                     const struct backup_context *context,
+                                     struct archive_point *ret, struct failure *failure);
 
 struct archive_totals {
     uint64_t files, bytes;
@@ -50,8 +50,8 @@ struct archive_totals {
 /* Reads every file, so that archive_spans() then returns what can be restored. Damaged or missing
  * files are counted in ret->faults, and do not make the function fail. ERROR_NOT_FOUND: the
  * directory has no files of an archive. */
-int archive_check(struct archive *archive, const struct backup_context *context,
-                  struct archive_totals *ret, struct failure *failure);
+[[nodiscard]] int archive_check(struct archive *archive, const struct backup_context *context,
+                                struct archive_totals *ret, struct failure *failure);
 
 /* How many times to list the directory before a missing file counts as lost. A single listing can
  * include a new file, but miss the file that was written before it. */

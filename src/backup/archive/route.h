@@ -25,19 +25,21 @@ struct route {
  * the last timeline. ERROR_NOT_FOUND, without a message: there is no route. ERROR_INVALID_ARGUMENT:
  * the point is in two timelines.
  */
-int route_find(const struct archive *archive, struct point point, struct route *ret,
-               struct failure *failure);
+[[nodiscard]] int route_find(const struct archive *archive, struct point point, struct route *ret,
+                             struct failure *failure);
 /* Likewise, to the last revision of one cluster that can be restored. */
-int route_find_end(const struct archive *archive, uint64_t cluster_id, struct route *ret);
+[[nodiscard]] int route_find_end(const struct archive *archive, uint64_t cluster_id,
+                                 struct route *ret);
 
 /* The route's base in the current list, or NULL. */
 struct archive_file *route_base(const struct archive *archive, const struct route *route);
 /* Passes the changes after the base, up to the point, to `visit`. They can be trusted only if the
  * result is 0. With `visit` NULL, it only verifies the files. */
-int route_follow(struct archive *archive, struct route *route, const struct backup_context *context,
-                 archive_visit visit, void *data, struct failure *failure);
+[[nodiscard]] int route_follow(struct archive *archive, struct route *route,
+                               const struct backup_context *context, archive_visit visit,
+                               void *data, struct failure *failure);
 
 /* Says why route_find() found nothing, and names the nearest points whose files it has verified.
  * Returns ERROR_NOT_FOUND, or the error of that verification. */
-int route_refuse(struct archive *archive, struct point point, const struct backup_context *context,
-                 struct failure *failure);
+[[nodiscard]] int route_refuse(struct archive *archive, struct point point,
+                               const struct backup_context *context, struct failure *failure);

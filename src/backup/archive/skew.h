@@ -17,8 +17,8 @@ struct archive_skew {
 };
 
 bool archive_skew_parse(const char *name, struct archive_skew *ret);
-int archive_write_skew(const struct archive *archive, struct archive_skew skew,
-                       struct failure *failure);
+[[nodiscard]] int archive_write_skew(const struct archive *archive, struct archive_skew skew,
+                                     struct failure *failure);
 /* Finds the skew that applies to a time. If there is none, `after` and `seconds` are 0. */
-int archive_find_skew(const struct archive *archive, uint64_t timeline, uint64_t time,
-                      struct archive_skew *ret, struct failure *failure);
+[[nodiscard]] int archive_find_skew(const struct archive *archive, uint64_t timeline, uint64_t time,
+                                    struct archive_skew *ret, struct failure *failure);

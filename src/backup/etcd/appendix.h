@@ -13,16 +13,16 @@
 
 /* Adds a shared record of a backup to `builder`. Skips the records that the builder derives, and
  * those of unfinished range deletes, because a snapshot lacks the keys that these hide. */
-int etcd_appendix_add(struct backup_builder *builder, const struct snapshot_shared *record,
-                      struct failure *failure);
+[[nodiscard]] int etcd_appendix_add(struct backup_builder *builder,
+                                    const struct snapshot_shared *record, struct failure *failure);
 /* Writes the appendix behind the database in `fd`, which is the builder's file. Raises *size from
  * the size of the database to that of both. */
-int etcd_appendix_write(struct backup_builder *builder, int fd, uint64_t *size,
-                        struct failure *failure);
+[[nodiscard]] int etcd_appendix_write(struct backup_builder *builder, int fd, uint64_t *size,
+                                      struct failure *failure);
 
 /* These two need a file with an appendix, and change the position of its descriptor. */
-int etcd_appendix_read_header(const struct etcd_file *file, struct backup_header *ret,
-                              struct failure *failure);
+[[nodiscard]] int etcd_appendix_read_header(const struct etcd_file *file, struct backup_header *ret,
+                                            struct failure *failure);
 /* Adds the appendix to `builder`, and appends the IDs of its leases to `leases`, as uint64_t. */
-int etcd_appendix_read(const struct etcd_file *file, struct backup_builder *builder,
-                       struct buffer *leases, struct failure *failure);
+[[nodiscard]] int etcd_appendix_read(const struct etcd_file *file, struct backup_builder *builder,
+                                     struct buffer *leases, struct failure *failure);

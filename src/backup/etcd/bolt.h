@@ -35,21 +35,22 @@ typedef int bolt_visitor(void *data, const struct bolt_item *item, struct failur
 /* Whether a file that starts with these bytes may be a bbolt file. */
 bool bolt_matches(struct bytes head);
 /* Opens the database in the first `size` bytes of the file. Borrows `fd`. */
-int bolt_open(struct bolt *ret, int fd, uint64_t size, struct failure *failure);
+[[nodiscard]] int bolt_open(struct bolt *ret, int fd, uint64_t size, struct failure *failure);
 
 /* Visits the buckets in the order of their names. Each is passed as an item whose key is its name.
  */
-int bolt_walk_buckets(const struct bolt *bolt, bolt_visitor *visit, void *data,
-                      struct failure *failure);
+[[nodiscard]] int bolt_walk_buckets(const struct bolt *bolt, bolt_visitor *visit, void *data,
+                                    struct failure *failure);
 /* Visits the items of a bucket from bolt_walk_buckets(), in key order. */
-int bolt_walk_bucket(const struct bolt *bolt, const struct bolt_item *bucket, bolt_visitor *visit,
-                     void *data, struct failure *failure);
+[[nodiscard]] int bolt_walk_bucket(const struct bolt *bolt, const struct bolt_item *bucket,
+                                   bolt_visitor *visit, void *data, struct failure *failure);
 /* Visits the items of the named bucket in key order. A bucket that does not exist is empty. */
-int bolt_walk(const struct bolt *bolt, const char *name, bolt_visitor *visit, void *data,
-              struct failure *failure);
+[[nodiscard]] int bolt_walk(const struct bolt *bolt, const char *name, bolt_visitor *visit,
+                            void *data, struct failure *failure);
 
 /* Replaces the contents of the buffer with a part of the file. */
-int bolt_read(int fd, uint64_t offset, size_t size, struct buffer *buffer, struct failure *failure);
+[[nodiscard]] int bolt_read(int fd, uint64_t offset, size_t size, struct buffer *buffer,
+                            struct failure *failure);
 /* Sets the failure "... is damaged at byte N: ", followed by the formatted text. Returns
  * ERROR_INVALID_ARGUMENT. */
 int bolt_damaged(struct failure *failure, uint64_t offset, const char *format, ...)

@@ -17,7 +17,7 @@ enum {
 };
 
 /* With this value, bbolt finds the free pages itself when it opens the file. */
-#define NO_FREE_LIST UINT64_MAX
+constexpr uint64_t NO_FREE_LIST = UINT64_MAX;
 
 struct element {
     size_t offset, key_size, value_size; /* in the data */

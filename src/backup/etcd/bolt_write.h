@@ -27,15 +27,17 @@ struct bolt_writer {
 };
 
 /* Adds an item to the current bucket. */
-int bolt_writer_add(struct bolt_writer *writer, struct bytes key, struct bytes value,
-                    struct failure *failure);
+[[nodiscard]] int bolt_writer_add(struct bolt_writer *writer, struct bytes key, struct bytes value,
+                                  struct failure *failure);
 /* Ends the current bucket, and gives it a name. Buckets may come in any order. */
-int bolt_writer_end_bucket(struct bolt_writer *writer, const char *name, struct failure *failure);
+[[nodiscard]] int bolt_writer_end_bucket(struct bolt_writer *writer, const char *name,
+                                         struct failure *failure);
 /* Completes the file, without syncing it. */
-int bolt_writer_finish(struct bolt_writer *writer, uint64_t *ret_size, struct failure *failure);
+[[nodiscard]] int bolt_writer_finish(struct bolt_writer *writer, uint64_t *ret_size,
+                                     struct failure *failure);
 /* Returns where in the file the next page will start. */
 uint64_t bolt_writer_offset(const struct bolt_writer *writer);
 void bolt_writer_deinit(struct bolt_writer *writer);
 
 /* Writes a part of the file. */
-int bolt_write(int fd, uint64_t offset, struct bytes data, struct failure *failure);
+[[nodiscard]] int bolt_write(int fd, uint64_t offset, struct bytes data, struct failure *failure);

@@ -30,8 +30,8 @@ struct etcd_file {
 /* Opens the database in `fd`, which must be a regular file. Locks the file, so that etcd cannot
  * start on it until `fd` is closed. Returns ERROR_BUSY if etcd is already running on the file.
  * Warns if the file may lack writes or have wrong data. */
-int etcd_file_open(struct etcd_file *ret, int fd, enum digest_policy policy,
-                   const struct backup_context *context, struct failure *failure);
+[[nodiscard]] int etcd_file_open(struct etcd_file *ret, int fd, enum digest_policy policy,
+                                 const struct backup_context *context, struct failure *failure);
 
 /* What a conversion has kept. */
 struct etcd_contents {
@@ -46,9 +46,9 @@ struct etcd_contents {
 /* Writes the latest revision as a backup. Users, roles and permissions that raftkv cannot represent
  * are left out with a warning. Can also return the errors of backup_builder_finish(). With `output`
  * -1, only checks the data. */
-int etcd_file_convert(const struct etcd_file *file, int output,
-                      const struct backup_context *context, struct etcd_contents *ret,
-                      struct failure *failure);
+[[nodiscard]] int etcd_file_convert(const struct etcd_file *file, int output,
+                                    const struct backup_context *context, struct etcd_contents *ret,
+                                    struct failure *failure);
 
 /* The status of a snapshot, as etcdutl reports it in the etcd version that wrote the file. A file
  * with an appendix has the status of a backup: the hash and number of its keys, and its size. */
@@ -57,5 +57,6 @@ struct etcd_status {
     uint64_t revision, keys, size;
 };
 
-int etcd_file_status(const struct etcd_file *file, const struct backup_context *context,
-                     struct etcd_status *ret, struct failure *failure);
+[[nodiscard]] int etcd_file_status(const struct etcd_file *file,
+                                   const struct backup_context *context, struct etcd_status *ret,
+                                   struct failure *failure);

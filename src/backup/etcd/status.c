@@ -29,10 +29,9 @@ static int add_bucket(void *data, const struct bolt_item *bucket, struct failure
     return bolt_walk_bucket(tally->bolt, bucket, add_item, tally, failure);
 }
 
-static int add_key(void *data, const Etcd__KeyValue *item, struct failure *failure) {
+static int add_key(void *data, const Etcd__KeyValue *item, struct failure *) {
     struct etcd_status *status = data;
 
-    (void)failure;
     status->hash = crc32c(status->hash, item->key.data, item->key.len);
     status->hash = crc32c(status->hash, item->value.data, item->value.len);
     status->keys++;

@@ -20,5 +20,5 @@ struct etcd_wal {
 
 /* Reads the log in `directory`. Returns ERROR_NOT_FOUND if it is not exactly as a restore has left
  * it, for example because etcd has run on it. Returns a negative errno if it cannot be read. */
-int etcd_wal_read(struct etcd_wal *ret, const char *directory);
+[[nodiscard]] int etcd_wal_read(struct etcd_wal *ret, const char *directory);
 void etcd_wal_deinit(struct etcd_wal *wal);

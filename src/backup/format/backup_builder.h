@@ -14,8 +14,8 @@
 #include "proto/unpack.h"
 
 /* Encodes `message`, and adds it to `sorter` under `name`. */
-int sorter_add_message(struct sorter *sorter, struct bytes name, const ProtobufCMessage *message,
-                       struct failure *failure);
+[[nodiscard]] int sorter_add_message(struct sorter *sorter, struct bytes name,
+                                     const ProtobufCMessage *message, struct failure *failure);
 
 struct backup_builder;
 
@@ -32,20 +32,22 @@ static inline void backup_builder_freep(struct backup_builder **builder) {
 }
 
 /* Adds a key. Keys must come in ascending order. Those that are not wanted are skipped. */
-int backup_builder_add_key(struct backup_builder *builder, const struct snapshot_record *record,
-                           struct failure *failure);
+[[nodiscard]] int backup_builder_add_key(struct backup_builder *builder,
+                                         const struct snapshot_record *record,
+                                         struct failure *failure);
 
 /* Leases and shared records can be added in any order, also between keys, but each only once. */
 
 /* The lease's `keys` and `bytes` are ignored. */
-int backup_builder_add_lease(struct backup_builder *builder, uint64_t id,
-                             const Raftkv__V1__StoredLease *lease, struct failure *failure);
+[[nodiscard]] int backup_builder_add_lease(struct backup_builder *builder, uint64_t id,
+                                           const Raftkv__V1__StoredLease *lease,
+                                           struct failure *failure);
 /* Adds a lease of etcd, with its TTL in seconds. */
-int backup_builder_add_etcd_lease(struct backup_builder *builder, int64_t id, int64_t ttl,
-                                  struct failure *failure);
+[[nodiscard]] int backup_builder_add_etcd_lease(struct backup_builder *builder, int64_t id,
+                                                int64_t ttl, struct failure *failure);
 /* Adds a shared record of any kind except SHARED_COUNT, SHARED_KEY and SHARED_LEASE. */
-int backup_builder_add_shared(struct backup_builder *builder, struct bytes name, struct bytes data,
-                              struct failure *failure);
+[[nodiscard]] int backup_builder_add_shared(struct backup_builder *builder, struct bytes name,
+                                            struct bytes data, struct failure *failure);
 
 struct backup_totals {
     uint64_t keys;
@@ -59,5 +61,5 @@ struct backup_totals {
 
 /* Ends the file, without syncing it. ERROR_TOO_LARGE: keys, values or leases exceed raftkv's
  * limits, and each was reported as a warning. */
-int backup_builder_finish(struct backup_builder *builder, struct backup_totals *ret,
-                          struct failure *failure);
+[[nodiscard]] int backup_builder_finish(struct backup_builder *builder, struct backup_totals *ret,
+                                        struct failure *failure);

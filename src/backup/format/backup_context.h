@@ -28,10 +28,11 @@ void backup_warn(const struct backup_context *context, const char *format, ...)
 void backup_note_loss(const struct backup_context *context);
 void backup_show_progress(const struct backup_context *context, const char *phase, uint64_t done,
                           uint64_t total);
-int backup_may_continue(const struct backup_context *context, struct failure *failure);
+[[nodiscard]] int backup_may_continue(const struct backup_context *context,
+                                      struct failure *failure);
 /* Whether the context's `prefix` and `with_file_modes` select this key. */
 bool backup_wants(const struct backup_context *context, struct bytes key);
 
 /* Returns 0 if `key` starts with `prefix`. Otherwise the result is negative if `key` sorts before
  * the keys with that prefix, and positive if it sorts after them. */
-int compare_with_prefix(struct bytes key, struct bytes prefix);
+[[nodiscard]] int compare_with_prefix(struct bytes key, struct bytes prefix);

@@ -34,17 +34,17 @@ struct backup_keys {
 };
 
 /* Runs the first pass, which verifies the file and collects the tombstones. */
-int backup_keys_verify(struct backup_keys *keys, struct failure *failure);
+[[nodiscard]] int backup_keys_verify(struct backup_keys *keys, struct failure *failure);
 /* Returns the next key that the context wants, in ascending order, or ERROR_NOT_FOUND after the
  * last. The record is valid until the next call. */
-int backup_keys_next(struct backup_keys *keys, const struct snapshot_record **ret,
-                     struct failure *failure);
+[[nodiscard]] int backup_keys_next(struct backup_keys *keys, const struct snapshot_record **ret,
+                                   struct failure *failure);
 /* Makes backup_keys_next() start again at the first key. */
 void backup_keys_rewind(struct backup_keys *keys);
 void backup_keys_deinit(struct backup_keys *keys);
 
 /* For a backup that is not in a file: does the work of the first pass for its next chunk. */
-int backup_keys_survey(struct backup_keys *keys, const struct snapshot_chunk *chunk,
-                       struct failure *failure);
+[[nodiscard]] int backup_keys_survey(struct backup_keys *keys, const struct snapshot_chunk *chunk,
+                                     struct failure *failure);
 /* After the first pass: whether a range tombstone hides the key with this modify revision. */
 bool backup_keys_hides(const struct backup_keys *keys, struct bytes key, uint64_t revision);

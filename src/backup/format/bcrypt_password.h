@@ -47,4 +47,4 @@ bool bcrypt_derive(const struct bcrypt_hash *setting, const char *password,
 
 /* Hashes a new password as etcd would, with a random salt. The text is malloc'd.
  * ERROR_INVALID_ARGUMENT: the password is too long. */
-int bcrypt_generate(const char *password, char **ret, struct failure *failure);
+[[nodiscard]] int bcrypt_generate(const char *password, char **ret, struct failure *failure);

@@ -1,6 +1,7 @@
 #include "daemon/ports/certificates.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -59,7 +60,7 @@ static void load_signer(const struct options *options, struct certificates *load
     if (!credentials)
         failure_set(&failure, ERROR_INVALID_ARGUMENT, "TLS is disabled.");
     else if (!loaded->can_rotate || load_rotation(options, rotation, &failure) == 0)
-        tls_signer_open(&loaded->signer, options->signing_directory, credentials, &failure);
+        (void)tls_signer_open(&loaded->signer, options->signing_directory, credentials, &failure);
     if (!loaded->signer) {
         journal(LOG_WARNING, "SigningDirectory= is unusable, so this node signs nothing: %s",
                 failure.message);
@@ -361,7 +362,7 @@ void certificates_add_statistics(const struct certificates *certificates,
         [TLS_CRL] = "crl",
     };
 
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)
+    for (size_t i = 0; i < countof(kinds); i++)
         if (certificates->expiries[i] > 0)
             statistics_add(statistics, STATISTIC_CERTIFICATE_EXPIRY, kinds[i],
                            (uint64_t)certificates->expiries[i]);

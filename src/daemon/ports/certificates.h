@@ -42,18 +42,21 @@ bool certificates_can_be_checked(void);
  */
 
 /* Validates the files for --check-config. */
-int certificates_check(const struct options *options, const char *file, struct failure *failure);
+[[nodiscard]] int certificates_check(const struct options *options, const char *file,
+                                     struct failure *failure);
 /* Loads the files at the start. `certificates` must be zeroed. */
-int certificates_open(struct certificates *certificates, const struct options *options,
-                      const char *file, struct failure *failure);
+[[nodiscard]] int certificates_open(struct certificates *certificates,
+                                    const struct options *options, const char *file,
+                                    struct failure *failure);
 /* The first half of a reload: reads the files into `loaded`. It may run on any thread. Call
  * certificates_release() on `loaded`, even after an error. */
-int certificates_read(const struct options *options, const char *file, struct certificates *loaded,
-                      struct failure *failure);
+[[nodiscard]] int certificates_read(const struct options *options, const char *file,
+                                    struct certificates *loaded, struct failure *failure);
 /* The second half of a reload: validates `loaded`, without reading any file. Refuses credentials
  * that have a worse fault than those in use. */
-int certificates_prepare(const struct certificates *certificates, const struct options *options,
-                         struct certificates *loaded, struct failure *failure);
+[[nodiscard]] int certificates_prepare(const struct certificates *certificates,
+                                       const struct options *options, struct certificates *loaded,
+                                       struct failure *failure);
 
 /* Passes the signer to the service, and checks for expiry. A certificate that expires soon causes a
  * warning and an alarm. */
@@ -61,7 +64,7 @@ void certificates_watch(struct certificates *certificates, struct service *servi
 /* Repeats the check for expiry if the clock has left `checked`, which lasts a day at most. */
 void certificates_review(struct certificates *certificates);
 /* Renews the node's certificate for new connections. Returns 0 or a positive error code. */
-int certificates_renew(struct certificates *certificates, struct failure *failure);
+[[nodiscard]] int certificates_renew(struct certificates *certificates, struct failure *failure);
 void certificates_add_statistics(const struct certificates *certificates,
                                  struct statistics *statistics);
 /* The TLS rules for the peer port, the client port and the etcd port. */

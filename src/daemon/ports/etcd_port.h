@@ -24,8 +24,8 @@ struct etcd_port_options {
 };
 
 /* Returns 0, or an error code with a failure. */
-int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
-                   struct failure *failure);
+[[nodiscard]] int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
+                                 struct failure *failure);
 /* Makes the port serve or refuse clients, according to condition_port_mode() for `condition`. */
 void etcd_port_follow(struct etcd_port *port, struct node_condition condition);
 void etcd_port_reload(struct etcd_port *port, const struct options *options,

@@ -20,8 +20,9 @@ struct metrics_port {
 char *metrics_port_urls(const char *addresses);
 /* Listens on `addresses`, or does nothing if that list is empty. `rules` apply to the https://
  * addresses. Returns 0, or an error code with a failure. */
-int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *addresses,
-                      const struct secure_rules *rules, struct failure *failure);
+[[nodiscard]] int metrics_port_open(struct metrics_port *port, uv_loop_t *loop,
+                                    const char *addresses, const struct secure_rules *rules,
+                                    struct failure *failure);
 /* Serves the same pages on `server` too. Close that server before the service. */
 void metrics_port_add_pages(struct metrics_port *port, struct http_server *server);
 /* Starts closing the port. port->http becomes NULL once all connections have closed. */

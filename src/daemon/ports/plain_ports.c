@@ -1,5 +1,6 @@
 #include "daemon/ports/plain_ports.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "base/address.h"
@@ -13,8 +14,7 @@ struct guarded {
     char url[ADDRESS_MAX + 1];
 };
 
-static bool is_anywhere(const char *url) {
-    (void)url;
+static bool is_anywhere(const char *) {
     return true;
 }
 
@@ -52,7 +52,7 @@ static bool find_guarded(const struct certificates *certificates, const struct o
         {"ListenEtcd", options->listen_etcd, certificates_etcd_rules(certificates, options)},
     };
 
-    for (size_t i = 0; i < sizeof ports / sizeof *ports; i++) {
+    for (size_t i = 0; i < countof(ports); i++) {
         struct guarded address = {.key = ports[i].key};
 
         for (const char *rest = ports[i].list; address_list_next(&rest, address.url);) {

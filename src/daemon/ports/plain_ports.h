@@ -8,12 +8,12 @@
 
 /* Fails with ERROR_INVALID_ARGUMENT if the client, peer or etcd port would break the rule. It looks
  * up host names, which blocks. An address that cannot be resolved passes, and fails at the bind. */
-int plain_ports_check(const struct certificates *certificates, const struct options *options,
-                      struct failure *failure);
+[[nodiscard]] int plain_ports_check(const struct certificates *certificates,
+                                    const struct options *options, struct failure *failure);
 /* Fails with ERROR_UNAVAILABLE if a port has to know the owners of its connections, and the kernel
  * does not tell them. The node would start, but serve neither root nor its peers. */
-int plain_ports_check_kernel(const struct certificates *certificates, const struct options *options,
-                             struct failure *failure);
+[[nodiscard]] int plain_ports_check_kernel(const struct certificates *certificates,
+                                           const struct options *options, struct failure *failure);
 /* Whether the rule applies at every address of the peer port. */
 bool plain_ports_guards_peers(const struct certificates *certificates,
                               const struct options *options);

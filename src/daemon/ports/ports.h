@@ -27,8 +27,8 @@ struct ports {
 
 /* Opens the ports. Returns 0, or an error code with a failure. Some ports may be open even after an
  * error. */
-int ports_open(struct ports *ports, struct node *node, struct descriptor_shares descriptors,
-               struct failure *failure);
+[[nodiscard]] int ports_open(struct ports *ports, struct node *node,
+                             struct descriptor_shares descriptors, struct failure *failure);
 /* Logs a warning if the client or peer port is unprotected or unreachable. */
 void ports_warn_of_listeners(const struct ports *ports);
 /* Gives the ports the TLS rules of these certificates. Call it before the old ones are freed. */

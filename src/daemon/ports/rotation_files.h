@@ -18,7 +18,8 @@ bool rotation_socket_exists(void);
 bool rotation_files_are_obsolete(const char *node);
 /* Installs a stage of a rotation or, if `packed` is empty, deletes an obsolete rotation. This
  * function blocks. Returns 0 on success. Otherwise it returns nonzero and sets `failure`. */
-int rotation_files_change(const char *node, struct bytes packed, struct failure *failure);
+[[nodiscard]] int rotation_files_change(const char *node, struct bytes packed,
+                                        struct failure *failure);
 /* Answers one request on a connected socket, for raftkv-rotate@.service. Returns 0 or a negative
  * errno. */
-int rotation_files_serve(int fd);
+[[nodiscard]] int rotation_files_serve(int fd);

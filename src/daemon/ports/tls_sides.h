@@ -19,9 +19,9 @@ enum tls_side {
  *
  * *ret is NULL if the side has no certificate. Returns 0, or ERROR_INVALID_ARGUMENT with a failure.
  */
-int tls_side_load(const struct options *options, const char *file, enum tls_side side,
-                  const struct tls_credentials *previous, struct tls_credentials **ret,
-                  struct failure *failure);
+[[nodiscard]] int tls_side_load(const struct options *options, const char *file, enum tls_side side,
+                                const struct tls_credentials *previous,
+                                struct tls_credentials **ret, struct failure *failure);
 /* Returns a number that changes whenever the files that tls_side_load() would read change. With
  * EtcdRules=yes, the CA files are left out (refresh.h). Like tls_side_load(), it may run on any
  * thread. */

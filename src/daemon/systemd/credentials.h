@@ -1,8 +1,6 @@
 /* A unit's credentials, as its ExecReload= sees them. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/arena.h"
 
 /* Whether this process checks a unit's running node, and the configuration file is a credential

@@ -5,12 +5,11 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Opens a socket to journald at `path`. Returns a descriptor that the caller closes, or a negative
  * errno. */
-int journal_socket_open(const char *path);
+[[nodiscard]] int journal_socket_open(const char *path);
 /* Sends one message of "NAME=value" lines. Returns false and sets errno if the
  * socket is full (EAGAIN) or journald has closed it. */
 bool journal_socket_send(int descriptor, const void *fields, size_t size);

@@ -25,6 +25,6 @@ struct start_timeout {
 
 /* Watches the calling thread, looking every `interval` ms and beginning with one request for more
  * time. Negative errno: no thread can be started. */
-int start_timeout_begin(struct start_timeout *timeout, unsigned interval);
+[[nodiscard]] int start_timeout_begin(struct start_timeout *timeout, unsigned interval);
 /* The start is over. */
 void start_timeout_end(struct start_timeout *timeout);

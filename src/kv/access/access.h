@@ -8,7 +8,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/certificate_id.h"
@@ -24,7 +23,7 @@ struct kv_access *kv_access_ref(struct kv_access *access);
 struct kv_access *kv_access_unref(struct kv_access *access);
 
 /* Returns a new reference to the state's users and roles. Also works on a view. */
-int kv_get_access(struct state *state, struct kv_access **ret);
+[[nodiscard]] int kv_get_access(struct state *state, struct kv_access **ret);
 
 /* The last revision that changed users or roles, or 0. */
 uint64_t kv_access_version(const struct kv_access *access);

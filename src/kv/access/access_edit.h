@@ -6,5 +6,6 @@
 /* Applies the request, and sets result->access. Sets result->existed if the request has revoked
  * something. Returns the errors of access_write() and those described at EditAccessRequest. After
  * an error, the caller undoes the command. */
-int access_edit(const struct writer *writer, const Raftkv__V1__EditAccessRequest *request,
-                struct kv_result *result);
+[[nodiscard]] int access_edit(const struct writer *writer,
+                              const Raftkv__V1__EditAccessRequest *request,
+                              struct kv_result *result);

@@ -11,22 +11,23 @@
  * ERROR_ALREADY_EXISTS: the name or account is in use. ERROR_TOO_LARGE: a limit is exceeded.
  * ERROR_COMPARE_FAILED: roles would be enforced without an administrator who can authenticate.
  */
-int access_write(const struct writer *writer, const Raftkv__V1__Command *command,
-                 struct kv_access **ret);
+[[nodiscard]] int access_write(const struct writer *writer, const Raftkv__V1__Command *command,
+                               struct kv_access **ret);
 
 /* Returns ERROR_PERMISSION_DENIED if users or roles have changed since `version` (Command.access).
  * Version 0 skips the check. */
-int access_check_unchanged(struct state *state, uint64_t version);
+[[nodiscard]] int access_check_unchanged(struct state *state, uint64_t version);
 
 /* ---- the steps of access_write(), for access_edit.c ---- */
 
-int access_put(const struct writer *writer, enum shared_kind kind, const char *name,
-               const ProtobufCMessage *message);
-int access_remove(const struct writer *writer, enum shared_kind kind, const char *name);
-int access_put_disabled(const struct writer *writer, bool disabled);
+[[nodiscard]] int access_put(const struct writer *writer, enum shared_kind kind, const char *name,
+                             const ProtobufCMessage *message);
+[[nodiscard]] int access_remove(const struct writer *writer, enum shared_kind kind,
+                                const char *name);
+[[nodiscard]] int access_put_disabled(const struct writer *writer, bool disabled);
 /* Reloads users and roles after the changes, and checks them. The result and *ret are as for
  * access_write(). */
-int access_finish(const struct writer *writer, struct kv_access **ret);
+[[nodiscard]] int access_finish(const struct writer *writer, struct kv_access **ret);
 
 /* ---- building a kv_access from the stored records ---- */
 
@@ -45,5 +46,5 @@ void access_replace_user(struct kv_access *access, const char *name,
                          Raftkv__V1__StoredUser *stored);
 /* Checks the users and roles as a whole. Returns 0, or ERROR_TOO_LARGE, ERROR_ALREADY_EXISTS or
  * ERROR_COMPARE_FAILED, as described at access_write(). */
-int access_check(const struct kv_access *access, struct kv_access_limits limits);
+[[nodiscard]] int access_check(const struct kv_access *access, struct kv_access_limits limits);
 bool access_is_within(const struct kv_access *access, struct kv_access_limits limits);

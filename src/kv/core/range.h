@@ -1,7 +1,6 @@
 /* Ranges of keys in byte order, in which a key sorts before all keys that it is a prefix of. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -21,10 +21,9 @@ struct taking {
 };
 
 /* Deleting a record needs no lookup while the walk is visiting it. */
-static bool take_name(void *data, struct bytes name, struct bytes content) {
+static bool take_name(void *data, struct bytes name, struct bytes) {
     struct taking *taking = data;
 
-    (void)content;
     if (taking->names)
         shared_add_name(taking->names, name);
     taking->result = state_delete_shared(taking->state, name);

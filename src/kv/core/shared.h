@@ -8,12 +8,14 @@
 
 /* Deletes the lease's shared records of this kind. Appends their names to `names`, unless that is
  * NULL. Use shared_next_name() to iterate over them. */
-int shared_take(struct state *state, enum shared_kind kind, uint64_t lease, struct buffer *names);
+[[nodiscard]] int shared_take(struct state *state, enum shared_kind kind, uint64_t lease,
+                              struct buffer *names);
 void shared_add_name(struct buffer *names, struct bytes name);
 bool shared_next_name(struct bytes *names, struct bytes *ret);
 
-int shared_put_message(struct state *state, struct bytes name, const ProtobufCMessage *message);
+[[nodiscard]] int shared_put_message(struct state *state, struct bytes name,
+                                     const ProtobufCMessage *message);
 
 /* These write and read a record that holds a single number. */
-int shared_put_number(struct state *state, struct bytes name, uint64_t number);
-int shared_get_number(struct state *state, struct bytes name, uint64_t *ret);
+[[nodiscard]] int shared_put_number(struct state *state, struct bytes name, uint64_t number);
+[[nodiscard]] int shared_get_number(struct state *state, struct bytes name, uint64_t *ret);

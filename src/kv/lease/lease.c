@@ -290,10 +290,9 @@ struct walking_keys {
     void *data;
 };
 
-static bool visit_key(void *data, struct bytes name, struct bytes content) {
+static bool visit_key(void *data, struct bytes name, struct bytes) {
     const struct walking_keys *walking = data;
 
-    (void)content;
     return walking->visit(walking->data, shared_key_of(name));
 }
 
@@ -311,12 +310,11 @@ struct reading_keys {
     struct kv_list list;
 };
 
-static bool add_key(void *data, struct bytes name, struct bytes content) {
+static bool add_key(void *data, struct bytes name, struct bytes) {
     struct reading_keys *reading = data;
     struct kv_list *list = &reading->list;
     struct bytes key;
 
-    (void)content;
     if (name.data[0] != SHARED_KEY || shared_lease_of(name) != reading->lease)
         return false;
     key = shared_key_of(name);

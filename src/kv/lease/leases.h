@@ -20,16 +20,17 @@ struct kv_lease {
     bool is_key_lease; /* false if a leader before 0.11.0 has generated such an ID by chance */
 };
 /* Reads the value that the lease clock had at the last checkpoint, or 0 if there was none. */
-int kv_read_lease_clock(struct state *state, uint64_t *ret);
+[[nodiscard]] int kv_read_lease_clock(struct state *state, uint64_t *ret);
 /* Visits the keys of a lease in order, until the callback returns false. It may visit keys that a
  * range delete has deleted but not yet removed. */
 typedef bool (*kv_visit_key)(void *data, struct bytes key);
-int kv_walk_lease_keys(struct state *state, uint64_t lease, kv_visit_key visit, void *data);
+[[nodiscard]] int kv_walk_lease_keys(struct state *state, uint64_t lease, kv_visit_key visit,
+                                     void *data);
 /* Reads at most `count` leases into the caller's array `ret`, in the order of their IDs, starting
  * at the ID `from`. *ret_count is their number. */
-int kv_read_leases(struct state *state, uint64_t from, size_t count, struct kv_lease *ret,
-                   size_t *ret_count);
+[[nodiscard]] int kv_read_leases(struct state *state, uint64_t from, size_t count,
+                                 struct kv_lease *ret, size_t *ret_count);
 /* Lists at most `count` keys of a lease, starting at `from`. The items have only their keys. The
  * list is empty if the lease does not exist. */
-int kv_read_lease_keys(struct state *state, uint64_t lease, struct bytes from, size_t count,
-                       struct kv_list *ret);
+[[nodiscard]] int kv_read_lease_keys(struct state *state, uint64_t lease, struct bytes from,
+                                     size_t count, struct kv_list *ret);

@@ -176,12 +176,11 @@ static bool is_full(struct reading *reading, const struct kv_change *next) {
     return true;
 }
 
-static bool add_piece(void *data, struct change_place last, const uint8_t *changes, size_t size) {
+static bool add_piece(void *data, struct change_place, const uint8_t *changes, size_t size) {
     struct reading *reading = data;
     struct bytes rest = {changes, size};
     struct kv_change change;
 
-    (void)last;
     while (kv_next_change(&rest, &change)) {
         if (change.revision < reading->from.revision ||
             (change.revision == reading->from.revision && change.number < reading->from.number))

@@ -30,5 +30,5 @@ enum { KV_PAGE_WORK_MAX = 2 * 1024 * 1024 };
  * revision. The caller zeroes the page beforehand, and frees page->changes even after a negative
  * errno.
  */
-int kv_read_change_page(struct state *state, const Raftkv__V1__ChangePosition *after, size_t work,
-                        struct kv_change_page *page);
+[[nodiscard]] int kv_read_change_page(struct state *state, const Raftkv__V1__ChangePosition *after,
+                                      size_t work, struct kv_change_page *page);

@@ -197,10 +197,9 @@ struct search {
     bool found;
 };
 
-static bool take_first(void *data, struct bytes name, struct bytes content) {
+static bool take_first(void *data, struct bytes name, struct bytes) {
     struct search *search = data;
 
-    (void)content;
     search->found = key_of(search->stored, name, search->ret);
     return false;
 }

@@ -344,12 +344,11 @@ static int add_change(struct slice *slice, const struct kv_change *change) {
     return change->is_range ? add_range(slice, change) : add_key(slice, change);
 }
 
-static bool add_piece(void *data, struct change_place last, const uint8_t *changes, size_t size) {
+static bool add_piece(void *data, struct change_place, const uint8_t *changes, size_t size) {
     struct slice *slice = data;
     struct bytes rest = {changes, size};
     struct kv_change change;
 
-    (void)last;
     while (rest.size > 0) {
         slice->result = kv_next_change(&rest, &change) ? add_change(slice, &change) : -EIO;
         if (slice->result != 0 || slice->ended)

@@ -28,9 +28,9 @@ struct kv_event_slice {
  * The caller zeroes the slice beforehand, and frees its events. Returns ERROR_COMPACTED if the
  * history starts after `from`; result->next is then the start of the history.
  */
-int kv_read_events(struct state *state, struct kv_position from,
-                   const struct kv_interest *interests, size_t count,
-                   struct kv_event_slice *result);
+[[nodiscard]] int kv_read_events(struct state *state, struct kv_position from,
+                                 const struct kv_interest *interests, size_t count,
+                                 struct kv_event_slice *result);
 /* Selects the events with first <= key < end, and returns their number. An empty `end` means no
  * upper bound. `selected` is a bitmap: for event i, this sets bit i % 64 of selected[i / 64]. */
 size_t kv_select_events(const struct kv_event_slice *slice, struct bytes first, struct bytes end,
@@ -42,5 +42,5 @@ struct kv_versions {
 };
 /* Reads one page of a key's versions, newest first, for a validated request. The caller frees
  * versions->changes, even after an error. */
-int kv_read_versions(struct state *state, const Raftkv__V1__HistoryRequest *request,
-                     struct kv_versions *versions);
+[[nodiscard]] int kv_read_versions(struct state *state, const Raftkv__V1__HistoryRequest *request,
+                                   struct kv_versions *versions);

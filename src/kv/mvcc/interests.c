@@ -4,7 +4,7 @@
 
 #include "kv/core/range.h"
 
-#define NOT_WANTED UINT64_MAX /* a value of from_revision */
+constexpr uint64_t NOT_WANTED = UINT64_MAX; /* a value of from_revision */
 
 static int compare_first_keys(const void *a, const void *b) {
     return bytes_compare(((const struct kv_interest *)a)->first,
@@ -92,7 +92,7 @@ bool kv_interests_include(struct kv_interests interests, const struct kv_interes
                           size_t *budget) {
     struct bytes key = wanted->first;
 
-    for (size_t i = kv_interests_find(interests, key); i<interests.count && * budget> 0; i++) {
+    for (size_t i = kv_interests_find(interests, key); i < interests.count && *budget > 0; i++) {
         const struct kv_interest *interest = &interests.items[i];
 
         --*budget;

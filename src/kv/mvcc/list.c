@@ -190,9 +190,7 @@ static bool add_in_order(void *data, const uint8_t *key, size_t key_size,
     return true;
 }
 
-static bool add_to_total(void *data, const uint8_t *key, size_t key_size,
-                         const struct state_record *record) {
-    (void)key, (void)key_size, (void)record;
+static bool add_to_total(void *data, const uint8_t *, size_t, const struct state_record *) {
     ++*(uint64_t *)data;
     return true;
 }

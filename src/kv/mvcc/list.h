@@ -27,7 +27,7 @@ struct kv_item {
 void kv_item_deinit(struct kv_item *item);
 
 /* Reads a copy of a key and its value. Returns ERROR_NOT_FOUND if the key does not exist. */
-int kv_get(struct kv_slice *slice, struct bytes key, struct kv_item *ret);
+[[nodiscard]] int kv_get(struct kv_slice *slice, struct bytes key, struct kv_item *ret);
 
 struct kv_list_options {
     struct kv_range range;
@@ -82,11 +82,12 @@ struct kv_list {
  * Returns the results of kv_scan(). Also returns ERROR_INVALID_ARGUMENT if a sorted list is to
  * continue after a key that is not in the list. Needs no more memory than the page and two items.
  */
-int kv_list(struct kv_slice *slice, const struct kv_list_options *options, struct kv_list *list);
+[[nodiscard]] int kv_list(struct kv_slice *slice, const struct kv_list_options *options,
+                          struct kv_list *list);
 /* Like kv_list(), but without a scan: takes the page from the items of `ahead`, starting at index
  * `first`. */
-int kv_list_take(struct kv_slice *slice, const struct kv_list_options *options,
-                 const struct kv_list *ahead, size_t first, struct kv_list *list);
+[[nodiscard]] int kv_list_take(struct kv_slice *slice, const struct kv_list_options *options,
+                               const struct kv_list *ahead, size_t first, struct kv_list *list);
 /* Frees the items at the indexes [first, end) early. Does nothing if the items are allocated in the
  * list's arena. */
 void kv_list_release(struct kv_list *list, size_t first, size_t end);

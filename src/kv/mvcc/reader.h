@@ -64,8 +64,8 @@ struct kv_page {
  * list that is not in key order gets both from the pass for its first page, unless the limit may
  * omit items. Such a list needs another pass whenever the items in reader->ahead are used up.
  */
-int kv_reader_read(const struct kv_reader *reader, struct kv_slice *slice,
-                   const struct kv_list_options *options, struct kv_page *page);
+[[nodiscard]] int kv_reader_read(const struct kv_reader *reader, struct kv_slice *slice,
+                                 const struct kv_list_options *options, struct kv_page *page);
 void kv_page_deinit(struct kv_page *page);
 
 /* Moves the reader past a page that is not the last. Call this function and kv_reader_close() on

@@ -88,13 +88,11 @@ struct search {
     bool found;
 };
 
-static bool search_piece(void *data, struct change_place last, const uint8_t *changes,
-                         size_t size) {
+static bool search_piece(void *data, struct change_place, const uint8_t *changes, size_t size) {
     struct search *search = data;
     struct bytes rest = {changes, size};
     struct kv_change change;
 
-    (void)last;
     while (!search->found && kv_next_change(&rest, &change))
         search->found =
             change.revision == search->revision && range_holds(search->range, change.key);

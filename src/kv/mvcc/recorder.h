@@ -34,10 +34,11 @@ void recorder_add(struct recorder *recorder, const struct kv_change *change, str
                   const struct state_record *previous);
 /* Records the present content of a shared record, or its removal. Does nothing until commands carry
  * a time, so that all members start at the same entry. */
-int recorder_add_record(struct recorder *recorder, uint64_t revision, struct bytes name);
+[[nodiscard]] int recorder_add_record(struct recorder *recorder, uint64_t revision,
+                                      struct bytes name);
 /* Whether this revision has already changed a key in the range. */
-int recorder_has_changed(struct recorder *recorder, uint64_t revision, const struct kv_range *range,
-                         bool *ret);
+[[nodiscard]] int recorder_has_changed(struct recorder *recorder, uint64_t revision,
+                                       const struct kv_range *range, bool *ret);
 void recorder_begin_part(struct recorder *recorder);
 void recorder_end_part(struct recorder *recorder, bool keep);
 /* Ends the batch, and stores its last piece. */

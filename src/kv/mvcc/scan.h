@@ -40,7 +40,7 @@ struct kv_slice kv_slice_latest(struct state *state);
  * means that the slice belongs to the command being applied, whose own revision then counts as a
  * future one.
  */
-int kv_slice_rewind(struct kv_slice *slice, uint64_t revision, bool logged);
+[[nodiscard]] int kv_slice_rewind(struct kv_slice *slice, uint64_t revision, bool logged);
 
 /* Pins `revision`: it and all later revisions stay readable even after history compaction has
  * passed them. Only slices with `pinned` and event reads with `with_pinned` see such revisions. The
@@ -52,11 +52,12 @@ uint64_t kv_generation(const struct state *state);
 
 /* Reads one key, or returns ERROR_NOT_FOUND if it does not exist. The value is valid until the next
  * read. With `headers_only`, only the size of the value is valid. */
-int kv_lookup(struct kv_slice *slice, struct bytes key, bool headers_only,
-              struct state_record *ret);
+[[nodiscard]] int kv_lookup(struct kv_slice *slice, struct bytes key, bool headers_only,
+                            struct state_record *ret);
 /* Like kv_lookup(), but does not read the value. It still counts the value against the slice's
  * limits. */
-int kv_lookup_size(struct kv_slice *slice, struct bytes key, struct state_record *ret);
+[[nodiscard]] int kv_lookup_size(struct kv_slice *slice, struct bytes key,
+                                 struct state_record *ret);
 
 struct kv_scan {
     struct kv_range range;
@@ -73,4 +74,5 @@ void kv_scan_skip(struct kv_scan *scan, struct bytes key);
 /* Calls visit() for each key. Returns 0 once the range has ended or visit() has returned false, and
  * KV_AGAIN if the slice's work is used up first. May also return ERROR_COMPACTED, or a kv_limit if
  * the slice is limited. */
-int kv_scan(struct kv_slice *slice, struct kv_scan *scan, state_visit visit, void *data);
+[[nodiscard]] int kv_scan(struct kv_slice *slice, struct kv_scan *scan, state_visit visit,
+                          void *data);

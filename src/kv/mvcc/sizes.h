@@ -14,5 +14,5 @@ struct kv_size_scan {
  * size that counts towards HistoryBytes=. */
 typedef void (*kv_visit_size)(void *data, struct bytes key, bool is_current, uint64_t bytes);
 /* Visits, in key order, the versions written up to the slice's revision. Returns as kv_scan(). */
-int kv_scan_sizes(struct kv_slice *slice, struct kv_size_scan *scan, kv_visit_size visit,
-                  void *data);
+[[nodiscard]] int kv_scan_sizes(struct kv_slice *slice, struct kv_size_scan *scan,
+                                kv_visit_size visit, void *data);

@@ -16,27 +16,28 @@ struct kv_moment {
 };
 
 /* Reads the time of the last command, or 0 if no command has had a time. */
-int kv_current_time(struct state *state, uint64_t *ret);
+[[nodiscard]] int kv_current_time(struct state *state, uint64_t *ret);
 /* Reads the revision of the first command with a time, or 0 if no command has had a time. */
-int kv_first_timed_revision(struct state *state, uint64_t *ret);
+[[nodiscard]] int kv_first_timed_revision(struct state *state, uint64_t *ret);
 /* The revision of the last command with Command.clock_step; 0 if there was none. */
-int kv_last_clock_step(struct state *state, uint64_t *ret);
+[[nodiscard]] int kv_last_clock_step(struct state *state, uint64_t *ret);
 /* In an open transaction: applies Command.time, and returns the time that the command gets. */
-int kv_advance_time(struct state *state, struct kv_moment command, bool clock_step, uint64_t *ret);
+[[nodiscard]] int kv_advance_time(struct state *state, struct kv_moment command, bool clock_step,
+                                  uint64_t *ret);
 /* In an open transaction: forgets the time, for a new cluster. */
-int kv_restart_time(struct state *state);
+[[nodiscard]] int kv_restart_time(struct state *state);
 
 /* Finds the first retained change that is after `revision` and has a time. *ret is all zero if
  * there is none. */
-int kv_moment_after(struct state *state, uint64_t revision, struct kv_moment *ret);
+[[nodiscard]] int kv_moment_after(struct state *state, uint64_t revision, struct kv_moment *ret);
 struct kv_changes;
 /* Sets the time of each of these retained changes, or 0 if it has none. */
-int kv_add_times(struct state *state, struct kv_changes *changes);
+[[nodiscard]] int kv_add_times(struct state *state, struct kv_changes *changes);
 /* Finds the revision of the last retained change at or before `time`, or 0 if there is none. */
-int kv_revision_at(struct state *state, uint64_t time, uint64_t *ret);
+[[nodiscard]] int kv_revision_at(struct state *state, uint64_t time, uint64_t *ret);
 /* Finds the last retained change that has a time and is not after `revision`. *ret is all zero if
  * there is none. */
-int kv_moment_until(struct state *state, uint64_t revision, struct kv_moment *ret);
+[[nodiscard]] int kv_moment_until(struct state *state, uint64_t revision, struct kv_moment *ret);
 
 struct kv_found_moment {
     struct kv_moment moment; /* as in RevisionTimeResponse */
@@ -46,6 +47,7 @@ struct kv_found_moment {
 };
 /* Finds the revision that includes all changes made before `time`. Returns ERROR_NOT_FOUND if it is
  * not known. */
-int kv_find_time(struct state *state, uint64_t time, struct kv_found_moment *ret);
+[[nodiscard]] int kv_find_time(struct state *state, uint64_t time, struct kv_found_moment *ret);
 /* Finds the time of a readable revision. Pass 0 as `revision` for the latest revision. */
-int kv_find_revision(struct state *state, uint64_t revision, struct kv_found_moment *ret);
+[[nodiscard]] int kv_find_revision(struct state *state, uint64_t revision,
+                                   struct kv_found_moment *ret);

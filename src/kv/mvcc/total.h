@@ -21,5 +21,5 @@ struct kv_total_update {
  * or if the history does not have them. The caller must then count the keys itself, and set the
  * count. Returns 0, KV_AGAIN or a negative errno. Once it has returned 0, further calls do nothing.
  */
-int kv_update_total(struct kv_slice *slice, const struct kv_range *range,
-                    struct kv_total_update *update);
+[[nodiscard]] int kv_update_total(struct kv_slice *slice, const struct kv_range *range,
+                                  struct kv_total_update *update);

@@ -5,7 +5,7 @@
 #include "kv/transaction/execution.h"
 #include "store/state/history.h"
 
-#define SIGN_BIT (UINT64_C(1) << 63)
+constexpr uint64_t SIGN_BIT = UINT64_C(1) << 63;
 
 static bool stands(int order, Raftkv__V1__Relation relation) {
     switch (relation) {
@@ -52,11 +52,9 @@ struct range_compare {
     bool any, all_hold;
 };
 
-static bool compare_key(void *data, const uint8_t *key, size_t key_size,
-                        const struct state_record *record) {
+static bool compare_key(void *data, const uint8_t *, size_t, const struct state_record *record) {
     struct range_compare *range = data;
 
-    (void)key, (void)key_size;
     range->any = true;
     range->all_hold = holds(range->compare, true, record);
     return range->all_hold;
@@ -92,10 +90,9 @@ struct search {
 /* Checks whether the key existed between search->first and search->last. It is called for the
  * versions that end after `first`, oldest first. Every member retains those versions. */
 static bool check_version(void *data, struct bytes key, const struct state_record *record,
-                          uint64_t end) {
+                          [[maybe_unused]] uint64_t end) {
     struct search *search = data;
 
-    (void)end;
     if (deletes_find(search->deletes, key, record->modify_revision, search->first + 1))
         return true;
     search->existed = record->modify_revision <= search->last;

@@ -29,9 +29,9 @@ static inline void *execution_allocate(const struct execution *execution, size_t
 
 /* Evaluates a comparison. Like operation_execute(), it returns KV_AGAIN if it must be called again
  * in the next slice. */
-int compare_evaluate(struct execution *execution, const Raftkv__V1__Compare *compare,
-                     bool *ret_holds);
+[[nodiscard]] int compare_evaluate(struct execution *execution, const Raftkv__V1__Compare *compare,
+                                   bool *ret_holds);
 /* Executes a get, list, put or delete. The result has a body once it is complete. */
-int operation_execute(struct execution *execution,
-                      const Raftkv__V1__TransactionOperation *operation,
-                      Raftkv__V1__TransactionResult *result);
+[[nodiscard]] int operation_execute(struct execution *execution,
+                                    const Raftkv__V1__TransactionOperation *operation,
+                                    Raftkv__V1__TransactionResult *result);

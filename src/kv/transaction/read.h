@@ -18,6 +18,7 @@ struct kv_transaction {
 };
 /* Executes one slice of a transaction without writes. Returns 0 when it is complete, and KV_AGAIN
  * if it needs another slice. The errors are KV_FUTURE_REVISION, ERROR_COMPACTED or a kv_limit. */
-int kv_read_transaction(struct kv_slice *slice, const Raftkv__V1__TransactionRequest *request,
-                        struct kv_transaction *transaction);
+[[nodiscard]] int kv_read_transaction(struct kv_slice *slice,
+                                      const Raftkv__V1__TransactionRequest *request,
+                                      struct kv_transaction *transaction);
 void kv_transaction_deinit(struct kv_transaction *transaction);

@@ -9,5 +9,6 @@
  * kv_limit if a limit is exceeded, or ERROR_NOT_FOUND if a put names a lease that does not exist.
  * After an error, the caller undoes the request's writes. If `ret` is NULL, no response is built.
  */
-int transaction_execute(const struct writer *writer, const Raftkv__V1__TransactionRequest *request,
-                        Raftkv__V1__TransactionResponse **ret);
+[[nodiscard]] int transaction_execute(const struct writer *writer,
+                                      const Raftkv__V1__TransactionRequest *request,
+                                      Raftkv__V1__TransactionResponse **ret);

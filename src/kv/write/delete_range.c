@@ -278,11 +278,9 @@ static bool take_allowed(void *data, const uint8_t *key_data, size_t key_size,
     return removal->result == 0;
 }
 
-static bool count_key(void *data, const uint8_t *key, size_t key_size,
-                      const struct state_record *record) {
+static bool count_key(void *data, const uint8_t *, size_t, const struct state_record *) {
     Raftkv__V1__DeleteResponse *response = data;
 
-    (void)key, (void)key_size, (void)record;
     response->at_least = response->deleted == COUNT_KEYS_MAX;
     response->deleted += !response->at_least;
     return !response->at_least;

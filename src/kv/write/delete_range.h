@@ -12,13 +12,13 @@
 
 /* Starts a range delete, and removes its first keys. Returns ERROR_BUSY if RANGE_DELETES_MAX range
  * deletes are already unfinished. */
-int delete_range_begin(const struct writer *writer, const Raftkv__V1__Command *command,
-                       struct kv_result *result);
-int delete_range_continue(const struct writer *writer,
-                          const Raftkv__V1__ContinueDeleteCommand *command,
-                          struct kv_result *result);
+[[nodiscard]] int delete_range_begin(const struct writer *writer,
+                                     const Raftkv__V1__Command *command, struct kv_result *result);
+[[nodiscard]] int delete_range_continue(const struct writer *writer,
+                                        const Raftkv__V1__ContinueDeleteCommand *command,
+                                        struct kv_result *result);
 /* If the result's revision has an unfinished range delete, adds its progress to the result. */
-int delete_range_find(struct state *state, struct kv_result *result);
+[[nodiscard]] int delete_range_find(struct state *state, struct kv_result *result);
 
 /* How many more keys and bytes the range deletes of a transaction may remove immediately. */
 struct allowance {
@@ -31,5 +31,7 @@ struct allowance {
  * are left to later entries. In any other case, exceeding the allowance returns a kv_limit, and the
  * transaction has to be undone.
  */
-int delete_range_in_transaction(const struct writer *writer, const Raftkv__V1__KeyRange *range,
-                                struct allowance *allowance, Raftkv__V1__DeleteResponse *response);
+[[nodiscard]] int delete_range_in_transaction(const struct writer *writer,
+                                              const Raftkv__V1__KeyRange *range,
+                                              struct allowance *allowance,
+                                              Raftkv__V1__DeleteResponse *response);

@@ -19,8 +19,9 @@
  * - ERROR_INVALID_ARGUMENT: the client has acknowledged this number or a later one
  * - ERROR_BUSY: the number is more than SESSION_WRITES_MAX above the last acknowledged one
  */
-int session_begin_write(struct state *state, uint64_t user, const struct kv_session_write *write,
-                        struct kv_result *result, bool *ret_answered);
+[[nodiscard]] int session_begin_write(struct state *state, uint64_t user,
+                                      const struct kv_session_write *write,
+                                      struct kv_result *result, bool *ret_answered);
 /* Whether a stored answer matches the command. Its results must be of the same kinds as the
  * command's operations. They may contain only keys that the command names, because the client is
  * authorized to read those. A mismatch means that the client has reused the number of another
@@ -29,8 +30,8 @@ bool session_answer_fits(const struct kv_result *result, const Raftkv__V1__Comma
 /* Whether an answer is small enough to be stored: at most SESSION_ANSWER_MAX. */
 bool session_can_remember(const struct kv_result *result);
 /* Stores the answer, after the write. */
-int session_end_write(struct state *state, const struct kv_session_write *write,
-                      const struct kv_result *result);
+[[nodiscard]] int session_end_write(struct state *state, const struct kv_session_write *write,
+                                    const struct kv_result *result);
 /* Sets the final count of a range delete in its answer, if that is still stored. */
-int session_correct_answer(struct state *state, const struct kv_session_write *write,
-                           uint64_t deleted);
+[[nodiscard]] int session_correct_answer(struct state *state, const struct kv_session_write *write,
+                                         uint64_t deleted);

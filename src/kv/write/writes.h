@@ -15,7 +15,7 @@ struct kv_step {
 };
 
 /* Finds the revision of the oldest range delete that still has keys to remove, or 0 if none has. */
-int kv_next_range_delete(struct state *state, uint64_t *ret_revision);
+[[nodiscard]] int kv_next_range_delete(struct state *state, uint64_t *ret_revision);
 
 /* Identifies a write of a session. */
 struct kv_session_write {

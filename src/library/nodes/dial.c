@@ -30,10 +30,9 @@ static void finish(struct dial *dial, int result) {
     done(dial, result);
 }
 
-static void on_ready(struct source *source, uint32_t events) {
+static void on_ready(struct source *source, uint32_t) {
     int error = 0;
 
-    (void)events;
     if (getsockopt(source->fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof error}) < 0)
         error = errno;
     finish(container_of(source, struct dial, source), error ? -error : source->fd);

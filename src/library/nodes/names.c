@@ -29,11 +29,10 @@ static void fail(struct endpoint *endpoint, const char *reason) {
     client_dial_failed(candidate, STAGE_DIAL, &failure);
 }
 
-static void on_resolved(struct source *source, uint32_t events) {
+static void on_resolved(struct source *source, uint32_t) {
     struct endpoint *endpoint = container_of(source, struct endpoint, source);
     struct host_addresses found;
 
-    (void)events;
     if (lookup_is_inherited(endpoint->lookup)) {
         name_look_up(endpoint);
         return;

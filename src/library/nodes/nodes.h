@@ -99,7 +99,7 @@ void candidate_stop_dials(struct candidate *candidate);
 /* ---- endpoints.c ---- */
 
 /* Parses the list of endpoints, or uses the default if it is NULL. Returns 0 or -EINVAL. */
-int endpoints_init(struct raftkv_client *client, const char *text);
+[[nodiscard]] int endpoints_init(struct raftkv_client *client, const char *text);
 /* Replaces the endpoints of a client that has not started. The list must be valid. */
 void endpoints_replace(struct raftkv_client *client, const char *text);
 /* Copies the endpoints of `other` to `client`. */

@@ -18,8 +18,7 @@ enum { INTERVAL_MS = 5, WAIT_MAX_MS = 250 };
 enum { KEPT_TTLS = 3 }; /* so that a line whose delay varies causes few handshakes */
 enum { PAUSE_MAX_TTLS = 16 };
 
-static void on_ready(struct source *source, uint32_t events) {
-    (void)events;
+static void on_ready(struct source *source, uint32_t) {
     struct raftkv_client *spare = container_of(source, struct spare, source)->client;
 
     spare->inner->turn(spare, 0);

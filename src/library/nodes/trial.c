@@ -63,11 +63,9 @@ static void adopt(struct connection *connection, bool is_good) {
     connection_log_in(connection);
 }
 
-static void take_leader(void *data, Raftkv__V1__Response **response,
-                        const struct failure *failure) {
+static void take_leader(void *data, Raftkv__V1__Response **, const struct failure *failure) {
     struct connection *connection = data;
 
-    (void)response;
     connection->trial.leader = NULL;
     if (!connection->on_trial || !connection->trial.is_accepted)
         return;

@@ -285,10 +285,9 @@ static uint8_t *append(struct http_stream *stream, size_t size) {
     return data;
 }
 
-static void end(struct http_stream *stream, const struct http_field *trailers) {
+static void end(struct http_stream *stream, const struct http_field *) {
     struct http1 *h = stream->client->state;
 
-    (void)trailers;
     if (h->chunked)
         put(h, "0\r\n\r\n");
 }

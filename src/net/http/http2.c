@@ -7,6 +7,7 @@
  */
 #include <dlfcn.h>
 #include <nghttp2/nghttp2.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <sys/param.h>
 
@@ -129,13 +130,12 @@ static size_t make_pairs(const struct http_field *fields, nghttp2_nv *ret) {
 }
 
 /* Decides the size of the next DATA frame. The data itself is copied later, by send_data(). */
-static ssize_t offer_data(nghttp2_session *session, int32_t id, uint8_t *unused, size_t size_max,
-                          uint32_t *flags, nghttp2_data_source *source, void *data) {
+static ssize_t offer_data(nghttp2_session *session, int32_t id, uint8_t *, size_t size_max,
+                          uint32_t *flags, nghttp2_data_source *source, void *) {
     struct http_stream *stream = source->ptr;
     size_t size = http_queued(stream);
     nghttp2_nv pairs[HTTP_FIELDS_MAX];
 
-    (void)unused, (void)data;
     if (stream->reset || (size == 0 && !stream->ended))
         return NGHTTP2_ERR_DEFERRED;
     *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
@@ -151,14 +151,13 @@ static ssize_t offer_data(nghttp2_session *session, int32_t id, uint8_t *unused,
     return (ssize_t)size;
 }
 
-static int send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8_t *header,
-                     size_t size, nghttp2_data_source *source, void *data) {
+static int send_data(nghttp2_session *, nghttp2_frame *, const uint8_t *header, size_t size,
+                     nghttp2_data_source *source, void *data) {
     struct http_stream *stream = source->ptr;
     struct http2 *h = data;
     struct connection *connection = &h->client->connection;
     uint8_t *to;
 
-    (void)session, (void)frame;
     /* Reserve space for all frames at once, because growing the buffer frame by frame would copy
      * the earlier frames. */
     if (http_queued(stream) > size && connection->output.size < size)
@@ -233,11 +232,10 @@ static bool has_small_body(const struct http_stream *stream) {
  * of the request is not needed (RFC 9113, section 8.1). But curl 7.88 discards the response if the
  * stream is reset. So if the body is small, the server waits for it and discards it instead.
  */
-static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *data) {
+static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *) {
     int32_t id = frame->hd.stream_id;
     struct http_stream *stream;
 
-    (void)data;
     if (id == 0 || !(frame->hd.flags & NGHTTP2_FLAG_END_STREAM) ||
         nghttp2_session_get_stream_remote_close(session, id) != 0)
         return 0;
@@ -330,11 +328,9 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
 }
 
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
-                     size_t name_size, const uint8_t *value, size_t value_size, uint8_t flags,
-                     void *data) {
+                     size_t name_size, const uint8_t *value, size_t value_size, uint8_t, void *) {
     struct http_stream *stream = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
 
-    (void)flags, (void)data;
     if (!stream || stream->dispatched)
         return 0;
     if (!nghttp2_check_header_name(name, name_size) ||
@@ -379,10 +375,9 @@ static void open_window(struct http_stream *stream, size_t size) {
 }
 
 static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const uint8_t *piece,
-                   size_t size, void *data) {
+                   size_t size, void *) {
     struct http_stream *stream = nghttp2_session_get_stream_user_data(session, id);
 
-    (void)data;
     if (stream) {
         http_stream_receive(stream, (struct bytes){piece, size});
         stream->received += size;
@@ -398,10 +393,9 @@ static void close_stream(struct http_stream *stream) {
     http_stream_free(stream);
 }
 
-static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t error, void *data) {
+static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t, void *) {
     struct http_stream *stream = nghttp2_session_get_stream_user_data(session, id);
 
-    (void)error, (void)data;
     if (stream)
         close_stream(stream);
     return 0;
@@ -490,8 +484,7 @@ static void start(struct http_client *client) {
     h->client = client;
     client->state = h;
     new_session(h);
-    check(nghttp2_submit_settings(h->session, 0, settings, sizeof settings / sizeof *settings) ==
-          0);
+    check(nghttp2_submit_settings(h->session, 0, settings, countof(settings)) == 0);
     check(nghttp2_session_set_local_window_size(h->session, 0, 0, CONNECTION_WINDOW) == 0);
     if (client->refusal)
         refuse_more(client);

@@ -19,9 +19,8 @@ static inline void parser_init(request_parser *parser, const request_callbacks *
 }
 
 /* Parses input, which must not be empty. Returns NULL, or a static description of the error. */
-static inline const char *parser_feed(request_parser *parser, const request_callbacks *callbacks,
+static inline const char *parser_feed(request_parser *parser, const request_callbacks *,
                                       struct bytes input) {
-    (void)callbacks;
     if (llhttp_execute(parser, (const char *)input.data, input.size) == HPE_OK)
         return NULL;
     return llhttp_get_error_reason(parser);
@@ -44,8 +43,7 @@ static inline bool parser_keeps_alive(const request_parser *parser) {
 typedef http_parser request_parser;
 typedef http_parser_settings request_callbacks;
 
-static inline void parser_init(request_parser *parser, const request_callbacks *callbacks) {
-    (void)callbacks;
+static inline void parser_init(request_parser *parser, const request_callbacks *) {
     http_parser_init(parser, HTTP_REQUEST);
 }
 

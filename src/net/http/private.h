@@ -101,7 +101,7 @@ struct http_stream {
 };
 
 enum { HTTP_FIELDS_MAX = 6 }; /* in the headers or the trailers of a response */
-#define HTTP_LENGTH_UNKNOWN SIZE_MAX
+constexpr size_t HTTP_LENGTH_UNKNOWN = SIZE_MAX;
 
 /* The operations of one version of HTTP. Only receive() and flush() cause stream events. */
 struct http_protocol {

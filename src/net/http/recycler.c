@@ -1,5 +1,6 @@
 #include "net/http/recycler.h"
 
+#include <stdckdint.h>
 #include <sys/mman.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -99,7 +100,7 @@ static void give_back(void *memory, void *data) {
 }
 
 static void *take_zeroed(size_t count, size_t size, void *data) {
-    check(!__builtin_mul_overflow(count, size, &size));
+    check(!ckd_mul(&size, count, size));
     return memset(take(size, data), 0, size);
 }
 

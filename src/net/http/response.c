@@ -1,4 +1,6 @@
 /* The response of a stream, and its backpressure. */
+#include <stdcountof.h>
+
 #include "base/check.h"
 #include "base/limits.h"
 #include "net/http/private.h"
@@ -27,7 +29,7 @@ const char *http_status_text(unsigned status) {
         {505, "HTTP Version Not Supported"},
     };
 
-    for (size_t i = 0; i < sizeof phrases / sizeof *phrases; i++)
+    for (size_t i = 0; i < countof(phrases); i++)
         if (phrases[i].status == status)
             return phrases[i].text;
     return ""; /* the phrase is optional (RFC 9112, section 4) */

@@ -37,8 +37,9 @@ typedef void (*http_handler)(void *data, struct http_stream *stream);
 typedef void (*http_refuser)(struct http_stream *stream, unsigned status, const char *text);
 
 /* Returns 0, or an error code with a failure that names the address and the reason. */
-int http_server_open(struct http_server **ret, const struct http_server_options *options,
-                     struct failure *failure);
+[[nodiscard]] int http_server_open(struct http_server **ret,
+                                   const struct http_server_options *options,
+                                   struct failure *failure);
 /* Adds a page: `handler` serves GET, HEAD and OPTIONS for exactly `path`, which must be a static
  * string. A request body is discarded. */
 void http_server_add_page(struct http_server *server, const char *path, http_handler handler,

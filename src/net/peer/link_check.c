@@ -30,11 +30,10 @@ static void note_reaction(struct link_out *link) {
 
 /* ---- the long probe ---- */
 
-static void on_long_probe_answered(void *data, const struct identity *identity,
-                                   const struct announce_reply *announced) {
+static void on_long_probe_answered(void *data, const struct identity *,
+                                   const struct announce_reply *) {
     struct link_out *link = data;
 
-    (void)identity, (void)announced;
     link->check.long_probe = dial_close(link->check.long_probe);
 }
 
@@ -52,10 +51,9 @@ static void on_long_probe_unreachable(void *data) {
     links_close_silent_incoming(link->links, link->peer.member_id);
 }
 
-static void on_long_probe_failed(void *data, const struct failure *failure) {
+static void on_long_probe_failed(void *data, const struct failure *) {
     struct link_out *link = data;
 
-    (void)failure;
     link->check.long_probe = NULL;
 }
 
@@ -90,9 +88,7 @@ void link_check_incoming(struct link_out *link) {
 
 /* ---- the short probe ---- */
 
-static void on_probe_answered(void *data, const struct identity *identity,
-                              const struct announce_reply *announced) {
-    (void)identity, (void)announced;
+static void on_probe_answered(void *data, const struct identity *, const struct announce_reply *) {
     note_reaction(data);
 }
 
@@ -102,10 +98,9 @@ static void on_probe_rejected(void *data) {
     liveness_note_reaction(&link->check.liveness, now_of(link));
 }
 
-static void on_probe_failed(void *data, const struct failure *failure) {
+static void on_probe_failed(void *data, const struct failure *) {
     struct link_out *link = data;
 
-    (void)failure;
     link->check.probe = NULL;
     liveness_end_probe(&link->check.liveness, now_of(link));
     if (link->check.liveness.state == LIVENESS_PINGED)

@@ -43,18 +43,15 @@ static void keep_newest(struct links *links, size_t count) {
     }
 }
 
-static void on_answered(void *data, const struct identity *identity,
-                        const struct announce_reply *announced) {
+static void on_answered(void *data, const struct identity *, const struct announce_reply *) {
     struct slow_address *slow = data;
 
-    (void)identity, (void)announced;
     slow->probe = dial_close(slow->probe);
 }
 
-static void on_failed(void *data, const struct failure *failure) {
+static void on_failed(void *data, const struct failure *) {
     struct slow_address *slow = data;
 
-    (void)failure;
     slow->probe = NULL;
     forget(slow);
 }

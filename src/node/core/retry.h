@@ -2,7 +2,6 @@
  * succeeds. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A zeroed timer means that nothing waits for space. */

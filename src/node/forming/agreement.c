@@ -8,8 +8,10 @@
 #include "node/peers/peers.h"
 #include "raft/configuration.h"
 
-#define BALLOT_MAX (UINT64_C(1) << 62)
-#define FIRST_INDEX_LIMIT (UINT64_C(1) << 62)
+enum : uint64_t {
+    BALLOT_MAX = UINT64_C(1) << 62,
+    FIRST_INDEX_LIMIT = UINT64_C(1) << 62,
+};
 
 static bool is_majority(const struct initial_cluster *list, size_t count) {
     return count > list->count / 2;

@@ -8,6 +8,6 @@
 
 /* Returns -ENOENT if the file does not exist, -EBADMSG if it is damaged, or another negative
  * errno. */
-int formation_file_read(const char *directory, struct formation *ret);
+[[nodiscard]] int formation_file_read(const char *directory, struct formation *ret);
 /* Writes the file durably. Returns 0 or a negative errno. */
-int formation_file_write(const char *directory, const struct formation *formation);
+[[nodiscard]] int formation_file_write(const char *directory, const struct formation *formation);

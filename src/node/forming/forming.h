@@ -73,10 +73,10 @@ struct forming {
 /* creation.c */
 /* Creates a single-node cluster if the directory is empty and `bootstrap` is set, or completes an
  * interrupted creation. Updates `recovery`. Call it before node->member is created. */
-int creation_at_start(struct node *node, bool bootstrap, struct log_recovery *recovery,
-                      struct failure *failure);
+[[nodiscard]] int creation_at_start(struct node *node, bool bootstrap,
+                                    struct log_recovery *recovery, struct failure *failure);
 /* Implements service_node.create_cluster(). */
-int creation_request(void *data, struct failure *failure);
+[[nodiscard]] int creation_request(void *data, struct failure *failure);
 /* Whether this node has the chosen proposal, and is a member in its configuration. */
 bool creation_is_initial_member(const struct node *node);
 /* Starts to write the chosen proposal as the first entry. If the disk is full, the node stays
@@ -92,15 +92,17 @@ void creation_announce(const struct node *node, const char *content);
  * state, they do nothing. */
 /* Loads the initial state, before the directory is opened. Overrides the options that say how the
  * node finds a cluster. */
-int restored_load(struct node *node, struct node_options *options, struct failure *failure);
-int restored_adapt_list(const struct node *node, const struct node_options *options,
-                        struct initial_cluster *list, struct failure *failure);
+[[nodiscard]] int restored_load(struct node *node, struct node_options *options,
+                                struct failure *failure);
+[[nodiscard]] int restored_adapt_list(const struct node *node, const struct node_options *options,
+                                      struct initial_cluster *list, struct failure *failure);
 /* These three functions make the initial state the starting point of the new cluster. Call
  * restored_activate() before opening the state, restored_begin_state() after opening it, and
  * restored_begin_log() after opening the log. */
-int restored_activate(struct node *node, struct failure *failure);
-int restored_begin_state(struct node *node, struct failure *failure);
-int restored_begin_log(struct node *node, struct log_recovery *recovery, struct failure *failure);
+[[nodiscard]] int restored_activate(struct node *node, struct failure *failure);
+[[nodiscard]] int restored_begin_state(struct node *node, struct failure *failure);
+[[nodiscard]] int restored_begin_log(struct node *node, struct log_recovery *recovery,
+                                     struct failure *failure);
 /* These two functions remove the initial state once the node has received the cluster's state. */
 void restored_tick(struct node *node);
 uint64_t restored_deadline(const struct node *node);
@@ -108,8 +110,8 @@ uint64_t restored_deadline(const struct node *node);
 /* formation.c */
 /* Reads the node's formation state from disk into its identity. `list` is NULL without
  * InitialCluster=. */
-int formation_open(struct node *node, const struct initial_cluster *list,
-                   const struct node_options *options, struct failure *failure);
+[[nodiscard]] int formation_open(struct node *node, const struct initial_cluster *list,
+                                 const struct node_options *options, struct failure *failure);
 void formation_tick(struct node *node);
 uint64_t formation_deadline(const struct node *node);
 void formation_deinit(struct node *node);

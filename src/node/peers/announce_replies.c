@@ -76,13 +76,11 @@ static void move_failed(struct node *node, const struct change *change,
     say_not_moved(node, change, failure);
 }
 
-static void move_done(struct change *change, const struct failure *failure, uint64_t index,
-                      const char *leader) {
+static void move_done(struct change *change, const struct failure *failure, uint64_t,
+                      const char *) {
     struct node *node = container_of(change, struct peers, replies.move)->node;
     struct failed_move *failed = find_failed(node, change->member_id);
 
-    (void)index;
-    (void)leader;
     node->peers->replies.moving = false;
     if (failure)
         move_failed(node, change, failure);
@@ -130,12 +128,11 @@ static void answer_moved(struct node *node, const struct identity *from,
 
 /* ---- members that were removed ---- */
 
-static void confirmed(struct proposal *barrier, const struct failure *failure, const void *result) {
+static void confirmed(struct proposal *barrier, const struct failure *failure, const void *) {
     struct node *node = container_of(barrier, struct peers, replies.barrier)->node;
     struct announce_replies *replies = &node->peers->replies;
     struct member_view view;
 
-    (void)result;
     replies->confirming = false;
     member_get_view(node->member, &view);
     /* Rely on the barrier only if the term is unchanged. Otherwise a later leader may have

@@ -10,8 +10,8 @@ struct node;
 /* Decides whether to accept a link whose hello claims the identity `from`. Returns 0 to accept it,
  * or a positive code with the failure to send back. `expected` is the member id that the dialler
  * wants to reach, or 0 for any member. */
-int node_admit(struct node *node, const struct identity *from, uint64_t expected,
-               struct failure *failure);
+[[nodiscard]] int node_admit(struct node *node, const struct identity *from, uint64_t expected,
+                             struct failure *failure);
 /* Called before node_admit() if the dialler expects another member at this node's address. The
  * expected name and address are empty if the dialler did not send them. */
 void node_misdialled(struct node *node, const struct identity *from, const struct peer *expected);
@@ -19,8 +19,8 @@ void node_misdialled(struct node *node, const struct identity *from, const struc
  * a member, and treats the announcement of any other node as a request to join. */
 void node_announced(struct node *node, const struct identity *from, struct announce_reply *ret);
 /* Checks the welcome of a node that was dialled as member `expected`, like node_admit(). */
-int node_check_welcome(struct node *node, const struct identity *from, uint64_t expected,
-                       struct failure *failure);
+[[nodiscard]] int node_check_welcome(struct node *node, const struct identity *from,
+                                     uint64_t expected, struct failure *failure);
 /* Records another node's standing. The links call it when the other node refuses a link from this
  * node; the other functions of this header call it themselves. */
 void node_meet(struct node *node, const struct identity *other);

@@ -180,13 +180,12 @@ static bool is_member(const struct node *node, const struct identity *there, uin
     return there && there->member_id == id && there->cluster_id == node->identity.cluster_id;
 }
 
-static void reviewed(void *data, const struct identity *there, const struct failure *failure) {
+static void reviewed(void *data, const struct identity *there, const struct failure *) {
     const struct address_review *review = data;
     struct node *node = review->node;
     struct configuration members;
     const struct server *server;
 
-    (void)failure;
     if (node->stopping || !is_member(node, there, review->member_id) ||
         !standing_lists_address(&there->standing, &node->identity))
         return;
@@ -271,13 +270,12 @@ static bool keeps_link(struct node *node, const struct server *server) {
 /* Handles the reply from the member's configured address. If the member answers there too, the
  * address from Join= or InitialCluster= is only an alias, or a copy of the member runs there. */
 static void answered_at_configured(void *data, const struct identity *there,
-                                   const struct failure *failure) {
+                                   const struct failure *) {
     struct node *node = data;
     const struct redirection *found = &node->peers->relocation.found;
     struct configuration members;
     const struct server *server;
 
-    (void)failure;
     end_question(node);
     member_peers(node->member, &members);
     server = configuration_find(&members, found->id);
@@ -290,15 +288,13 @@ static void answered_at_configured(void *data, const struct identity *there,
         abandon_unlisted(node, &members);
 }
 
-static void answered_at_hint(void *data, const struct identity *there,
-                             const struct failure *failure) {
+static void answered_at_hint(void *data, const struct identity *there, const struct failure *) {
     struct node *node = data;
     struct relocation *relocation = &node->peers->relocation;
     struct redirection *found = &relocation->found;
     struct configuration members;
     const struct server *server;
 
-    (void)failure;
     end_question(node);
     member_peers(node->member, &members);
     server = there ? configuration_find(&members, there->member_id) : NULL;

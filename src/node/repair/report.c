@@ -1,5 +1,6 @@
 /* Reports a repair in the alarms, the journal and the metrics, and to the leader. */
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
@@ -130,7 +131,7 @@ void repair_report(struct node *node) {
 
     node->repair->reason = find_reason(node);
     node->repair->has_alarm = raised != ALARM_COUNT;
-    for (size_t i = 0; i < sizeof alarms / sizeof *alarms; i++)
+    for (size_t i = 0; i < countof(alarms); i++)
         service_set_alarm(node->service, alarms[i], alarms[i] == raised ? message : NULL);
     /* Report the impairment only while the repair is under way. A member that is damaged again thus
      * gives up its turn. Otherwise two members could wait for each other. */

@@ -268,8 +268,8 @@ void compaction_deinit(struct node *node);
 /* lineage_file.c */
 /* Reads the saved lineage of this cluster and member into `ret`. An id of 0 matches any id. Returns
  * 0, or a negative errno and leaves `ret` empty. */
-int lineage_file_read(const char *directory, uint64_t cluster_id, uint64_t member_id,
-                      struct buffer *ret);
+[[nodiscard]] int lineage_file_read(const char *directory, uint64_t cluster_id, uint64_t member_id,
+                                    struct buffer *ret);
 /* Implements member_effects.save_lineage(). */
 void lineage_file_save(void *data, struct bytes lineage);
 

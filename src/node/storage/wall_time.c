@@ -15,7 +15,7 @@ enum {
 };
 
 /* Limits the time in a command, so that the arithmetic cannot overflow. */
-#define TIME_MAX (UINT64_C(1) << 40)
+constexpr uint64_t TIME_MAX = UINT64_C(1) << 40;
 
 static int64_t end_of(uint64_t time) {
     return (int64_t)(MIN(time, TIME_MAX) + 1) * SECOND_MS;

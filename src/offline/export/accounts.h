@@ -16,9 +16,11 @@ struct exported_accounts {
 
 /* Reads one shared record of a backup. Call it for each record, in the backup's order. Records that
  * are not about access control are skipped. */
-int exported_accounts_read(struct exported_accounts *accounts, const struct snapshot_shared *record,
-                           struct failure *failure);
+[[nodiscard]] int exported_accounts_read(struct exported_accounts *accounts,
+                                         const struct snapshot_shared *record,
+                                         struct failure *failure);
 /* Writes the three buckets of authentication, and counts the users and roles in `totals`. */
-int exported_accounts_write(const struct exported_accounts *accounts, struct bolt_writer *writer,
-                            struct etcd_exported *totals, struct failure *failure);
+[[nodiscard]] int exported_accounts_write(const struct exported_accounts *accounts,
+                                          struct bolt_writer *writer, struct etcd_exported *totals,
+                                          struct failure *failure);
 void exported_accounts_deinit(struct exported_accounts *accounts);

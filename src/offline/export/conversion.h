@@ -20,14 +20,14 @@ struct conversion {
 void conversion_deinit(struct conversion *conversion);
 
 /* Each shared record, and then the end of them. `data` is the conversion. */
-int conversion_add_shared(void *data, const struct snapshot_shared *record,
-                          struct failure *failure);
-int conversion_end_shared(struct conversion *conversion, struct failure *failure);
+[[nodiscard]] int conversion_add_shared(void *data, const struct snapshot_shared *record,
+                                        struct failure *failure);
+[[nodiscard]] int conversion_end_shared(struct conversion *conversion, struct failure *failure);
 /* Collects a key, which may be one that a range tombstone hides. */
-int conversion_add_key(struct conversion *conversion, const struct snapshot_record *item,
-                       struct failure *failure);
+[[nodiscard]] int conversion_add_key(struct conversion *conversion,
+                                     const struct snapshot_record *item, struct failure *failure);
 /* After all of the above: writes the next part of the keys, about 1 MiB. Returns ERROR_NOT_FOUND
  * if that part was the last. */
-int conversion_write_keys(struct conversion *conversion, struct failure *failure);
+[[nodiscard]] int conversion_write_keys(struct conversion *conversion, struct failure *failure);
 /* Completes the database, and sets totals.size. */
-int conversion_finish(struct conversion *conversion, struct failure *failure);
+[[nodiscard]] int conversion_finish(struct conversion *conversion, struct failure *failure);

@@ -11,6 +11,7 @@
 
 #include <endian.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <sys/param.h>
 
 #include "backup/format/stored_lease.h"
@@ -20,7 +21,7 @@
 #include "proto/bytes.h"
 
 /* etcd's defaults */
-#define ETCD_QUOTA (UINT64_C(2) << 30)
+constexpr uint64_t ETCD_QUOTA = UINT64_C(2) << 30;
 enum { ETCD_REQUEST_SIZE = 1536 * 1024 };
 
 enum { PART_SIZE = 1024 * 1024 };
@@ -194,7 +195,7 @@ static int write_metadata(struct bolt_writer *writer, const struct snapshot_head
         r = bucket_add_number(writer, "term", header->term, failure);
     if (r == 0)
         r = bolt_writer_end_bucket(writer, "meta", failure);
-    for (size_t i = 0; r == 0 && i < sizeof empty / sizeof *empty; i++)
+    for (size_t i = 0; r == 0 && i < countof(empty); i++)
         r = bolt_writer_end_bucket(writer, empty[i], failure);
     return r;
 }

@@ -27,8 +27,8 @@ struct etcd_exported {
 /* Converts `backup`, a file that has not been read yet, and writes the snapshot to options->output.
  * The temporary directory needs space for the backup's keys and values. Errors come with a message;
  * ERROR_INVALID_ARGUMENT means that the backup is damaged. */
-int etcd_export(struct backup_keys *backup, const struct etcd_export_options *options,
-                struct etcd_exported *ret, struct failure *failure);
+[[nodiscard]] int etcd_export(struct backup_keys *backup, const struct etcd_export_options *options,
+                              struct etcd_exported *ret, struct failure *failure);
 
 /*
  * The same conversion for a running node, which writes each key to the disk only once. The snapshot
@@ -43,10 +43,12 @@ struct etcd_stream *etcd_stream_new(const struct backup_header *header, int keys
                                     const struct backup_context *context);
 struct etcd_stream *etcd_stream_free(struct etcd_stream *stream);
 /* Adds the backup's next chunk. ERROR_UNSUPPORTED: it has users or roles. */
-int etcd_stream_add(struct etcd_stream *stream, struct bytes chunk, struct failure *failure);
+[[nodiscard]] int etcd_stream_add(struct etcd_stream *stream, struct bytes chunk,
+                                  struct failure *failure);
 /* Call it after the last chunk. */
-int etcd_stream_finish(struct etcd_stream *stream, struct failure *failure);
+[[nodiscard]] int etcd_stream_finish(struct etcd_stream *stream, struct failure *failure);
 /* The size of the snapshot, once it is finished. */
 uint64_t etcd_stream_size(const struct etcd_stream *stream);
 /* Replaces the buffer's contents with the next part of the snapshot. It is empty at the end. */
-int etcd_stream_read(struct etcd_stream *stream, struct buffer *buffer, struct failure *failure);
+[[nodiscard]] int etcd_stream_read(struct etcd_stream *stream, struct buffer *buffer,
+                                   struct failure *failure);

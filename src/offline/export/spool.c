@@ -1,6 +1,7 @@
 #include "offline/export/spool.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 
@@ -59,7 +60,7 @@ static int begin(struct spool *spool, struct failure *failure) {
 
     if (r != 0)
         return r;
-    while (spool->files_count < sizeof spool->files / sizeof *spool->files) {
+    while (spool->files_count < countof(spool->files)) {
         int fd = temporary_open(spool->context.temporary, failure);
 
         if (fd < 0)

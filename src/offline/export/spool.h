@@ -31,11 +31,11 @@ struct spool {
 void spool_init(struct spool *spool, const char *directory, uint64_t reserve, unsigned count,
                 struct backup_header *header);
 /* Adds the next chunk of the backup. */
-int spool_append(struct spool *spool, struct bytes chunk, struct failure *failure);
-int spool_convert(struct spool *spool, struct failure *failure);
+[[nodiscard]] int spool_append(struct spool *spool, struct bytes chunk, struct failure *failure);
+[[nodiscard]] int spool_convert(struct spool *spool, struct failure *failure);
 /* Replaces the buffer's contents with the next part of the snapshot, which lacks its SHA-256. The
  * buffer is empty at the end. */
-int spool_read(struct spool *spool, struct buffer *buffer, struct failure *failure);
+[[nodiscard]] int spool_read(struct spool *spool, struct buffer *buffer, struct failure *failure);
 /* Call it often between the other calls. If the disk is short of space, it frees the files, and the
  * next call fails with ERROR_NO_SPACE. */
 void spool_guard(struct spool *spool);

@@ -72,8 +72,7 @@ static int count_key(void *data, struct bytes key, const struct state_record *re
     return count_shared(data, key, (struct bytes){record->value, record->value_size});
 }
 
-static int count_changes(void *data, struct change_place last, struct bytes changes) {
-    (void)last;
+static int count_changes(void *data, struct change_place, struct bytes changes) {
     *(uint64_t *)data += CHANGES_FACTOR * changes.size;
     return 0;
 }

@@ -9,4 +9,5 @@
  * one of these changes wrote and a later one replaced or deleted. `log` must contain the entries of
  * these changes. A negative result is the errno of a failed write.
  */
-int old_history_load(struct old_state *old, struct log_store *log, struct loader *loader);
+[[nodiscard]] int old_history_load(struct old_state *old, struct log_store *log,
+                                   struct loader *loader);

@@ -3,4 +3,4 @@
 
 /* Copies to the overlay the journal's pages that may not have been written to their B-trees.
  * Returns 0 or a negative errno. */
-int old_journal_replay(const char *directory);
+[[nodiscard]] int old_journal_replay(const char *directory);

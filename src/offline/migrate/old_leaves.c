@@ -1,6 +1,7 @@
 #include "offline/migrate/old_leaves.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -48,8 +49,7 @@ static bool read_page(DB *tree, uint32_t number, uint8_t type, union page *ret) 
         return false;
     memcpy(ret, cached, sizeof *ret);
     file->put(file, cached, DB_PRIORITY_UNCHANGED, 0);
-    return ret->number == number && ret->type == type &&
-           ret->items <= sizeof ret->offsets / sizeof *ret->offsets;
+    return ret->number == number && ret->type == type && ret->items <= countof(ret->offsets);
 }
 
 static bool read_overflow(DB *tree, struct item item, struct buffer *ret) {

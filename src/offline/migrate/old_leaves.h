@@ -18,4 +18,4 @@ struct leaf_visitor {
 };
 
 /* Visits the leaves in the order of their first keys. */
-int old_leaves_walk(DB *tree, const struct leaf_visitor *visitor);
+[[nodiscard]] int old_leaves_walk(DB *tree, const struct leaf_visitor *visitor);

@@ -1,13 +1,15 @@
 #include "offline/migrate/old_records.h"
 
 #include <endian.h>
+#include <stdcountof.h>
 #include <sys/param.h>
 
 #include "base/without_const.h"
 #include "offline/migrate/old_leaves.h"
 
 enum { OLD_FORMAT_MAX = 4 };
-#define HAS_LEASE (UINT64_C(1) << 63) /* set in a record's version field if a lease ID follows */
+constexpr uint64_t HAS_LEASE = UINT64_C(1)
+                               << 63; /* set in a record's version field if a lease ID follows */
 
 static bool take(struct bytes *data, void *ret, size_t size) {
     if (data->size < size)
@@ -75,7 +77,7 @@ int old_records_read_summary(struct old_state *old) {
         {"history", &history_first, &history_last, NULL},
     };
 
-    for (size_t i = 0; i < sizeof records / sizeof *records; i++) {
+    for (size_t i = 0; i < countof(records); i++) {
         int r = read_meta(old, &records[i]);
 
         if (r != 0)

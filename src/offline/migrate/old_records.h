@@ -4,7 +4,7 @@
 #include "offline/migrate/old_state.h"
 
 /* Fills old->summary and old->keys. Call it first. */
-int old_records_read_summary(struct old_state *old);
+[[nodiscard]] int old_records_read_summary(struct old_state *old);
 
 /* Callbacks may be NULL. One that returns other than 0 ends the walk with that result. */
 struct old_visitor {
@@ -19,4 +19,4 @@ struct old_visitor {
 };
 
 /* Visits the keys, the shared records, and the pieces of changes above old->summary.floor. */
-int old_records_walk(struct old_state *old, const struct old_visitor *visitor);
+[[nodiscard]] int old_records_walk(struct old_state *old, const struct old_visitor *visitor);

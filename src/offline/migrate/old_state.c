@@ -37,10 +37,9 @@ int old_errno(int result) {
     return result >= 0 ? -result : -EIO;
 }
 
-static void keep_message(const DB_ENV *environment, const char *prefix, const char *message) {
+static void keep_message(const DB_ENV *environment, const char *, const char *message) {
     struct old_state *old = environment->app_private;
 
-    (void)prefix;
     if (!old->message[0])
         snprintf(old->message, sizeof old->message, "%s", message);
 }

@@ -28,11 +28,13 @@ struct old_state {
  * even after a failure. If the caller sets old->scratch, nothing is written to `directory`. When
  * this function, or any other that takes an old state, returns a positive error code, *failure has
  * the message. */
-int old_state_open(struct old_state *old, const char *directory, struct failure *failure);
+[[nodiscard]] int old_state_open(struct old_state *old, const char *directory,
+                                 struct failure *failure);
 /* Removes the temporary files. */
 void old_state_close(struct old_state *old);
 
 /* Reports a damaged file of the environment. Returns ERROR_INTERNAL. */
-int old_state_damaged(const struct old_state *old, const char *file, const char *reason);
+[[nodiscard]] int old_state_damaged(const struct old_state *old, const char *file,
+                                    const char *reason);
 /* Converts a result of Berkeley DB to 0 or a negative errno. */
-int old_errno(int result);
+[[nodiscard]] int old_errno(int result);

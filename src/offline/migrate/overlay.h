@@ -17,12 +17,12 @@ enum old_tree { OLD_KEYS, OLD_META, OLD_TREES };
 const char *old_tree_name(enum old_tree tree);
 
 /* Creates the tree's sparse file in `scratch`. Negative errno. */
-int overlay_add(enum old_tree tree, const char *directory, const char *scratch);
-int overlay_write_page(enum old_tree tree, uint32_t number, const void *page);
+[[nodiscard]] int overlay_add(enum old_tree tree, const char *directory, const char *scratch);
+[[nodiscard]] int overlay_write_page(enum old_tree tree, uint32_t number, const void *page);
 /* Makes later reads treat a page of zeros as damage. Berkeley DB would otherwise mistake such a
  * page for the end of the tree. */
 void overlay_end_recovery(void);
 /* Returns the negative errno of a failed read, or 0 if none has failed. Berkeley DB may have
  * ignored the failure. */
-int overlay_error(void);
+[[nodiscard]] int overlay_error(void);
 void overlay_close(void);

@@ -15,8 +15,8 @@
 bool upgrade_is_needed(const char *directory);
 
 /* state_verify() for an old state. */
-int upgrade_verify(const char *directory, state_progress progress, void *data,
-                   struct state_summary *ret, struct failure *failure);
+[[nodiscard]] int upgrade_verify(const char *directory, state_progress progress, void *data,
+                                 struct state_summary *ret, struct failure *failure);
 
 /*
  * Replaces an old state atomically, and logs its progress. The directory's incarnation must be
@@ -24,8 +24,8 @@ int upgrade_verify(const char *directory, state_progress progress, void *data,
  * manager. The message of ERROR_NO_SPACE states how much space is needed, and that of
  * ERROR_INTERNAL names the file that failed.
  */
-int upgrade_migrate(const struct directory *directory, void (*status)(const char *text),
-                    struct failure *failure);
+[[nodiscard]] int upgrade_migrate(const struct directory *directory,
+                                  void (*status)(const char *text), struct failure *failure);
 
 /* Like upgrade_is_needed(), but also recognizes an old state whose `current` is damaged. */
 bool upgrade_can_salvage(const char *directory);
@@ -37,5 +37,5 @@ bool upgrade_can_salvage(const char *directory);
  * UINT64_MAX if that record is lost. In that case the applied index is lost too, and the newest
  * revision of any key is used instead.
  */
-int upgrade_salvage(const char *directory, const char *target, struct gaps *gaps,
-                    uint64_t *ret_keys, struct failure *failure);
+[[nodiscard]] int upgrade_salvage(const char *directory, const char *target, struct gaps *gaps,
+                                  uint64_t *ret_keys, struct failure *failure);

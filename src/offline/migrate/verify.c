@@ -31,10 +31,7 @@ static int add_shared(void *data, struct bytes name, struct bytes content) {
 }
 
 /* Ignores the changes: reading them has already checked their pages. */
-static int skip_changes(void *data, struct change_place last, struct bytes changes) {
-    (void)data;
-    (void)last;
-    (void)changes;
+static int skip_changes(void *, struct change_place, struct bytes) {
     return 0;
 }
 

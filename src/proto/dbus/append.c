@@ -267,12 +267,11 @@ int mapping_append_field(sd_bus_message *message, const ProtobufCMessage *from, 
     return append_fields(message, from, NAMES(name), STYLE_CLEANED);
 }
 
-int append_statuses(sd_bus_message *reply, const struct mapped_method *method,
-                    const Raftkv__V1__Response *response, struct failure *failure) {
+int append_statuses(sd_bus_message *reply, const struct mapped_method *,
+                    const Raftkv__V1__Response *response, struct failure *) {
     const Raftkv__V1__StatusResponse *status = response->status;
     int r = sd_bus_message_open_container(reply, SD_BUS_TYPE_ARRAY, member_status_tuple.type);
 
-    (void)method, (void)failure;
     if (r >= 0 && status->n_members == 0 && status->self)
         r = append_tuple(reply, &member_status_tuple, &status->self->base, STYLE_CLEANED);
     for (size_t i = 0; r >= 0 && i < status->n_members; i++)

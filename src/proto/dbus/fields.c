@@ -1,6 +1,7 @@
 #include "proto/dbus/fields.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -21,7 +22,7 @@ const struct awaited_result awaited_results[] = {
 };
 
 #define TUPLE(message, members, ...) \
-    { &raftkv__v1__##message##__descriptor, members, "(" members ")", NAMES(__VA_ARGS__) }
+    {&raftkv__v1__##message##__descriptor, members, "(" members ")", NAMES(__VA_ARGS__)}
 
 static const struct tuple tuples[] = {
     TUPLE(key_value, "ayayttt", "key", "value", "create_revision", "modify_revision", "version"),
@@ -40,7 +41,7 @@ const struct tuple member_status_tuple =
           "snapshot_index", "snapshot_milliseconds", "snapshot_bytes", "receiving", "sending");
 
 const struct tuple *tuple_of(const ProtobufCMessageDescriptor *type) {
-    for (size_t i = 0; i < sizeof tuples / sizeof tuples[0]; i++)
+    for (size_t i = 0; i < countof(tuples); i++)
         if (tuples[i].message == type)
             return &tuples[i];
     return NULL;

@@ -102,12 +102,10 @@ static int append_statistic(sd_bus_message *reply, const Raftkv__V1__Statistic *
                                  histogram->p90, histogram->p99, histogram->p999);
 }
 
-int append_statistics(sd_bus_message *reply, const struct mapped_method *method,
-                      const Raftkv__V1__Response *response, struct failure *failure) {
+int append_statistics(sd_bus_message *reply, const struct mapped_method *,
+                      const Raftkv__V1__Response *response, struct failure *) {
     int r = sd_bus_message_open_container(reply, SD_BUS_TYPE_ARRAY, "{sv}");
 
-    (void)method;
-    (void)failure;
     for (size_t i = 0; r >= 0 && i < response->stats->n_statistics; i++)
         r = append_statistic(reply, response->stats->statistics[i]);
     if (r >= 0)

@@ -77,28 +77,34 @@ char *mapping_names(const struct mapped_method *method);
 
 /* Reads a method call into `request`, on the node. Returns ERROR_INVALID_ARGUMENT if an option is
  * unknown or has the wrong type; the failure then lists what is allowed. */
-int mapping_read_request(sd_bus_message *message, const struct mapped_method *method,
-                         Raftkv__V1__Request *request, struct failure *failure);
+[[nodiscard]] int mapping_read_request(sd_bus_message *message, const struct mapped_method *method,
+                                       Raftkv__V1__Request *request, struct failure *failure);
 /* Returns 0, or ERROR_INVALID_ARGUMENT if a text method would have to return binary data. */
-int mapping_append_response(sd_bus_message *message, const struct mapped_method *method,
-                            const Raftkv__V1__Response *response, struct failure *failure);
+[[nodiscard]] int mapping_append_response(sd_bus_message *message,
+                                          const struct mapped_method *method,
+                                          const Raftkv__V1__Response *response,
+                                          struct failure *failure);
 /* Appends one field, or one enum value, as a method without options would. For properties. */
-int mapping_append_field(sd_bus_message *message, const ProtobufCMessage *from, const char *name);
-int mapping_append_enum(sd_bus_message *message, const ProtobufCEnumDescriptor *type, int value);
+[[nodiscard]] int mapping_append_field(sd_bus_message *message, const ProtobufCMessage *from,
+                                       const char *name);
+[[nodiscard]] int mapping_append_enum(sd_bus_message *message, const ProtobufCEnumDescriptor *type,
+                                      int value);
 
 /* Appends a request to a client's method call. Options that are 0, false or empty are omitted. */
-int mapping_append_request(sd_bus_message *message, const struct mapped_method *method,
-                           const Raftkv__V1__Request *request);
+[[nodiscard]] int mapping_append_request(sd_bus_message *message,
+                                         const struct mapped_method *method,
+                                         const Raftkv__V1__Request *request);
 /* Reads a reply into `response`. Skips unknown results, which a newer node may send. */
-int mapping_read_response(sd_bus_message *message, const struct mapped_method *method,
-                          Raftkv__V1__Response *response);
+[[nodiscard]] int mapping_read_response(sd_bus_message *message, const struct mapped_method *method,
+                                        Raftkv__V1__Response *response);
 
 /* The reply to Await: the results of an operation, as an a{sv}. */
-int mapping_append_awaited(sd_bus_message *message, const Raftkv__V1__Response *result);
-int mapping_read_awaited(sd_bus_message *message, Raftkv__V1__Response *result);
+[[nodiscard]] int mapping_append_awaited(sd_bus_message *message,
+                                         const Raftkv__V1__Response *result);
+[[nodiscard]] int mapping_read_awaited(sd_bus_message *message, Raftkv__V1__Response *result);
 
 /* These convert the arguments of a watch's signal Changed, whose types are aa{sv}, t and b. With
  * `as_text`, an item is sent as (ssttt) if both its key and its value are text. */
-int mapping_append_changes(sd_bus_message *signal, const Raftkv__V1__WatchResponse *changes,
-                           bool as_text);
-int mapping_read_changes(sd_bus_message *signal, Raftkv__V1__WatchResponse *ret);
+[[nodiscard]] int mapping_append_changes(sd_bus_message *signal,
+                                         const Raftkv__V1__WatchResponse *changes, bool as_text);
+[[nodiscard]] int mapping_read_changes(sd_bus_message *signal, Raftkv__V1__WatchResponse *ret);

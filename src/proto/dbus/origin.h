@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <string.h>
 #include <systemd/sd-bus.h>
 
@@ -23,9 +22,7 @@ static inline bool message_is_from(sd_bus_message *message, const char *name) {
 /* A filter for sd_bus_add_filter() that drops every signal with a destination. Only broadcast
  * signals remain, and the bus has checked their senders against the connection's match rules.
  * Filters that are added later run before this one. */
-static inline int drop_unicast_signal(sd_bus_message *message, void *data, sd_bus_error *error) {
-    (void)data;
-    (void)error;
+static inline int drop_unicast_signal(sd_bus_message *message, void *, sd_bus_error *) {
     return sd_bus_message_is_signal(message, NULL, NULL) > 0 &&
            sd_bus_message_get_destination(message);
 }

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <systemd/sd-daemon.h>
@@ -172,7 +173,7 @@ static void block_signals(sigset_t *ret) {
     static const int numbers[] = {SIGTERM, SIGINT, SIGHUP, SIGCHLD};
 
     sigemptyset(ret);
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+    for (size_t i = 0; i < countof(numbers); i++)
         if (!signal_is_ignored_hangup(numbers[i]))
             sigaddset(ret, numbers[i]);
     sigprocmask(SIG_BLOCK, ret, NULL);

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -211,7 +212,7 @@ static int remove_before(const struct archive *archive, const struct archive_fil
     static const enum archive_kind order[] = {ARCHIVE_BASE, ARCHIVE_CHANGES, ARCHIVE_GAP};
     size_t count = count_old_files(archive, base, horizon), removed = 0;
 
-    for (size_t k = 0; k < sizeof order / sizeof *order; k++) {
+    for (size_t k = 0; k < countof(order); k++) {
         for (size_t i = 0; i < count; i++) {
             int r;
 

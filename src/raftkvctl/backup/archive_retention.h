@@ -7,8 +7,8 @@
 /* Records that no archiver ran between the times `from` and `to`, so that this pause does not count
  * toward the age at which files expire. `timeline` is that of the files around the pause (struct
  * archive_file). */
-int archive_write_pause(const struct archive *archive, uint64_t timeline, uint64_t from,
-                        uint64_t to, struct failure *failure);
+[[nodiscard]] int archive_write_pause(const struct archive *archive, uint64_t timeline,
+                                      uint64_t from, uint64_t to, struct failure *failure);
 
 /*
  * Removes the archive's expired files. `seconds` is the retention period, counted back from the end
@@ -21,7 +21,8 @@ int archive_write_pause(const struct archive *archive, uint64_t timeline, uint64
  * Files of changes whose base is missing stay until they are older than the retention period,
  * because that base may be put back.
  */
-int archive_expire(struct archive *archive, uint64_t seconds, struct failure *failure);
+[[nodiscard]] int archive_expire(struct archive *archive, uint64_t seconds,
+                                 struct failure *failure);
 
 /* Returns the newest base backup at or before `time` within `span`, a period that the archive can
  * restore without a gap. If all its bases are later, returns the first one. */

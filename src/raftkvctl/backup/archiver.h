@@ -41,8 +41,9 @@ void archiver_reconnect(struct archiver *archiver);
  * file is found, the span is shortened first. */
 void archiver_resume(struct archiver *archiver);
 /* Fetches one page of changes. `deadline` is a time of transport_now(). */
-int archiver_poll(struct archiver *archiver, uint64_t deadline, struct failure *failure);
+[[nodiscard]] int archiver_poll(struct archiver *archiver, uint64_t deadline,
+                                struct failure *failure);
 /* Stores the fetched changes, unless they end within a revision. `writer` must not be NULL. */
-int archiver_store(struct archiver *archiver, struct failure *failure);
+[[nodiscard]] int archiver_store(struct archiver *archiver, struct failure *failure);
 /* Fetches one page, and stores the fetched changes if that is due. */
-int archiver_step(struct archiver *archiver, struct failure *failure);
+[[nodiscard]] int archiver_step(struct archiver *archiver, struct failure *failure);

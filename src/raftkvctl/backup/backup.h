@@ -3,14 +3,14 @@
 
 #include "raftkvctl/core/invocation.h"
 
-int run_backup(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_backup(struct invocation *invocation, const struct arguments *arguments);
 /* Returns whether a message on standard error would end up inside the backup. That happens if
  * "backup -" writes to standard output, and both streams go to the same file or pipe, as under
  * nohup(1). */
 bool backup_receives_messages(const struct arguments *arguments);
-int run_check(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_check(struct invocation *invocation, const struct arguments *arguments);
 /* Saves a current backup, and reads it back. Returns an exit status. */
-int backup_save_verified(struct invocation *invocation, const char *path, uint64_t *ret_cluster_id,
-                         uint64_t *ret_revision);
-int run_archive(struct invocation *invocation, const struct arguments *arguments);
-int run_backup_etcd(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int backup_save_verified(struct invocation *invocation, const char *path,
+                                       uint64_t *ret_cluster_id, uint64_t *ret_revision);
+[[nodiscard]] int run_archive(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_backup_etcd(struct invocation *invocation, const struct arguments *arguments);

@@ -30,8 +30,7 @@ struct copy {
     struct backup_builder *builder;
 };
 
-static void print_warning(void *unused, const char *sentence) {
-    (void)unused;
+static void print_warning(void *, const char *sentence) {
     notice("%s", sentence);
 }
 
@@ -149,8 +148,7 @@ static int hash_key(void *context, const struct snapshot_record *item) {
     return 0;
 }
 
-static int hash_chunk(void *context, const struct snapshot_chunk *chunk, struct failure *failure) {
-    (void)failure;
+static int hash_chunk(void *context, const struct snapshot_chunk *chunk, struct failure *) {
     for (size_t i = 0; i < chunk->count; i++)
         hash_key(context, &chunk->records[i]);
     return 0;

@@ -21,13 +21,14 @@ struct backup_rotation {
 
 /* Creates the backup directory if necessary, locks it, and removes the temporary files of an
  * interrupted backup. Returns -EWOULDBLOCK if another process has the lock. */
-int backup_rotation_open(struct backup_rotation *rotation, const char *directory);
+[[nodiscard]] int backup_rotation_open(struct backup_rotation *rotation, const char *directory);
 /* Removes the directory's temporary files that match an fnmatch(3) pattern. All their names start
  * with ARCHIVE_INCOMPLETE, so `pattern` describes only the rest of the name. */
-int backup_rotation_remove_incomplete(const struct backup_rotation *rotation, const char *pattern);
+[[nodiscard]] int backup_rotation_remove_incomplete(const struct backup_rotation *rotation,
+                                                    const char *pattern);
 /* Chooses the name of the new backup, and returns its path (malloc'd). */
 char *backup_rotation_new_path(struct backup_rotation *rotation, uint64_t cluster_id);
 /* Removes the oldest backups of the new backup's cluster, so that `keep` remain. Their revisions
  * tell which are the oldest, whatever the clock showed. The new backup always stays. */
-int backup_rotation_prune(const struct backup_rotation *rotation, uint64_t keep);
+[[nodiscard]] int backup_rotation_prune(const struct backup_rotation *rotation, uint64_t keep);
 void backup_rotation_close(struct backup_rotation *rotation);

@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -41,7 +42,7 @@ bool signal_is_ignored_hangup(int number) {
 static void catch_signals(void) {
     struct sigaction action = {.sa_handler = remove_and_die};
 
-    for (size_t i = 0; i < sizeof ending / sizeof ending[0]; i++)
+    for (size_t i = 0; i < countof(ending); i++)
         if (!signal_is_ignored_hangup(ending[i]))
             sigaction(ending[i], &action, NULL);
     signal(SIGXFSZ, SIG_IGN); /* fail as on a full disk */

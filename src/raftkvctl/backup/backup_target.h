@@ -17,23 +17,23 @@ bool signal_is_ignored_hangup(int number);
 
 /* Opens the target; "-" is standard output. Returns -ENOTSUP if standard output is a terminal, and
  * -EEXIST if the path exists but is not a regular file. */
-int target_open(struct target *target, const char *path);
+[[nodiscard]] int target_open(struct target *target, const char *path);
 /* Writes and empties the buffer. */
-int target_write(struct target *target, struct buffer *buffer);
+[[nodiscard]] int target_write(struct target *target, struct buffer *buffer);
 /* Verifies the backup by reading it from the disk, not the page cache. The return values are those
  * of backup_read(). */
-int target_read_back(struct target *target, const struct backup_visitor *visitor,
-                     struct failure *failure);
+[[nodiscard]] int target_read_back(struct target *target, const struct backup_visitor *visitor,
+                                   struct failure *failure);
 /* Keeps the new backup from overwriting a backup of another cluster. If the target FILE holds such
  * a backup, it is renamed to FILE.ID, where ID identifies that other cluster. */
-int target_keep_foreign(const struct target *target, uint64_t cluster_id);
+[[nodiscard]] int target_keep_foreign(const struct target *target, uint64_t cluster_id);
 bool target_is_file(const struct target *target);
 /* Waits for the reader of a pipe or socket. Returns true if the reader has taken all data in time,
  * and has not closed its end. Returns false for any other kind of target. The reader may still fail
  * later. */
 bool target_wait_for_reader(const struct target *target, uint32_t timeout_ms);
 /* Syncs the file, and renames it to `final`. */
-int target_finish(struct target *target);
+[[nodiscard]] int target_finish(struct target *target);
 /* Removes the file unless it was finished. */
 void target_close(struct target *target);
 /* Describes a negative result of these functions. */

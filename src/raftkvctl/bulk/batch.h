@@ -80,9 +80,9 @@ void batch_append(struct batch *batch, const struct batch_item *item);
 
 /* Writes the items in one transaction. Afterwards, each item's `outcome` says whether it was
  * written, or why it was skipped. */
-int batch_write(struct batch *batch);
+[[nodiscard]] int batch_write(struct batch *batch);
 /* Compares the items with the keys in the cluster, and sets each `state`. Writes nothing. */
-int batch_compare(struct batch *batch);
+[[nodiscard]] int batch_compare(struct batch *batch);
 
 /* The protobuf messages of one put or delete, for a caller that builds its own transaction from a
  * batch's items. */
@@ -99,4 +99,5 @@ Raftkv__V1__TransactionOperation *batch_operation_set(struct batch_operation *wr
 Raftkv__V1__TransactionOperation *batch_operation_set_mode(struct batch_operation *write,
                                                            const struct batch_item *item);
 /* Sends a request with writes_try(), returns that function's result, and sets `outcome_unknown`. */
-int batch_send(struct batch *batch, Request *request, Response **ret, struct failure *failure);
+[[nodiscard]] int batch_send(struct batch *batch, Request *request, Response **ret,
+                             struct failure *failure);

@@ -7,6 +7,6 @@
 
 #include "raftkvctl/core/invocation.h"
 
-int run_import(struct invocation *invocation, const struct arguments *arguments);
-int run_push(struct invocation *invocation, const struct arguments *arguments);
-int run_revert(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_import(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_push(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_revert(struct invocation *invocation, const struct arguments *arguments);

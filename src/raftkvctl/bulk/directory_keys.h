@@ -18,6 +18,7 @@ struct directory_keys {
 
 /* Reads the files of the directory to push, which is the command's first argument, into `keys`.
  * `prefix` is borrowed. Returns 0, or nonzero with a failure that names the file. */
-int directory_keys_read(struct directory_keys *keys, const struct arguments *arguments,
-                        const char *prefix, struct failure *failure);
+[[nodiscard]] int directory_keys_read(struct directory_keys *keys,
+                                      const struct arguments *arguments, const char *prefix,
+                                      struct failure *failure);
 void directory_keys_deinit(struct directory_keys *keys);

@@ -30,5 +30,5 @@ bool exclusions_match(struct exclusions *exclusions, const char *key);
 /* Names the keys of the selected prefix that each pattern keeps in the cluster, because a file that
  * was pushed earlier stays published. Warns of each pattern that matches no file and no key.
  * Returns an exit status. */
-int exclusions_report(struct exclusions *exclusions, struct invocation *invocation);
+[[nodiscard]] int exclusions_report(struct exclusions *exclusions, struct invocation *invocation);
 void exclusions_deinit(struct exclusions *exclusions);

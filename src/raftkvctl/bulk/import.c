@@ -172,10 +172,9 @@ static int take_key(struct import *import, struct bytes key, struct bytes value,
     return 0;
 }
 
-static int take_item(void *data, const struct export_item *item, struct failure *failure) {
+static int take_item(void *data, const struct export_item *item, struct failure *) {
     struct import *import = data;
 
-    (void)failure;
     if (!import->only_checks)
         return take_key(import, (struct bytes){item->key.data, item->key.len},
                         (struct bytes){item->value.data, item->value.len}, item->leased);
@@ -208,8 +207,7 @@ static int import_export(struct import *import, off_t start, struct failure *fai
     return read_export(import, failure);
 }
 
-static void show_backup_progress(void *data, const char *phase, uint64_t done, uint64_t total) {
-    (void)data;
+static void show_backup_progress(void *, const char *phase, uint64_t done, uint64_t total) {
     progress_count(phase, done, total, "bytes");
 }
 

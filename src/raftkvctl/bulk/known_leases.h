@@ -16,7 +16,7 @@ struct known_leases {
 /* Adds a lease for known_leases_look_up(). Ignores 0, and a lease that has been added before. */
 void known_leases_add(struct known_leases *known, uint64_t lease);
 /* Returns an exit status. */
-int known_leases_look_up(struct known_leases *known, struct invocation *invocation);
+[[nodiscard]] int known_leases_look_up(struct known_leases *known, struct invocation *invocation);
 /* Returns a lease that has been added and looked up, or NULL if it does not exist or is not visible
  * to the user. */
 const struct lease_identity *known_leases_find(const struct known_leases *known, uint64_t lease);

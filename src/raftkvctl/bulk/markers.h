@@ -18,12 +18,13 @@ struct markers {
 /* Call it before the plan's first write. If the plan needs markers, writes the marker key for the
  * whole prefix. It also sets writes->guard, so that later batches fail if another writer takes that
  * marker over. Fails with CompareFailed if the keys have changed since the plan was made. */
-int markers_begin(struct markers *markers, struct write_plan *plan, struct batch *writes);
+[[nodiscard]] int markers_begin(struct markers *markers, struct write_plan *plan,
+                                struct batch *writes);
 /* Call it before writing each batch except the last. `last` is this batch's last key, and `next` is
  * the next batch's first key. If both are in one subfolder, that folder will be half written
  * between the batches. This function then writes a marker key into the deepest such folder, so that
  * pulls of that folder wait. */
-int markers_split(struct markers *markers, struct bytes last, struct bytes next);
+[[nodiscard]] int markers_split(struct markers *markers, struct bytes last, struct bytes next);
 /* Deletes all marker keys, including those that an interrupted push or revert has left. */
-int markers_end(struct markers *markers);
+[[nodiscard]] int markers_end(struct markers *markers);
 void markers_deinit(struct markers *markers);

@@ -13,7 +13,7 @@ struct plan_options {
 };
 
 /* Fails if the command would have to ask for confirmation, but standard input is not a terminal. */
-int plan_check_terminal(struct invocation *invocation);
+[[nodiscard]] int plan_check_terminal(struct invocation *invocation);
 /* Shows the plan for --dry-run, or asks for confirmation and writes it. `status` is the result of
  * making the plan; if it is nonzero, nothing is written. */
-int plan_run(struct write_plan *plan, int status, const struct plan_options *options);
+[[nodiscard]] int plan_run(struct write_plan *plan, int status, const struct plan_options *options);

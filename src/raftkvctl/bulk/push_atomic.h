@@ -8,4 +8,4 @@
 /* Like batch_write(), but writes all items or none. Fails with CompareFailed if any selected key
  * has changed since the plan was made, even a key that is not in the batch. Keys with a lease are
  * exempt from that check. */
-int push_write_atomically(struct batch *batch, const struct write_plan *plan);
+[[nodiscard]] int push_write_atomically(struct batch *batch, const struct write_plan *plan);

@@ -48,7 +48,7 @@ struct write_plan {
     struct {
         struct buffer key;
         uint64_t revision; /* the key's modify revision when the plan was made, or 0 */
-    } * markers;
+    } *markers;
     size_t marker_count;
 
     /* The revision for the "revert --to=REVISION" command that push and revert print, with which
@@ -65,13 +65,13 @@ struct write_plan {
 
 /* These two functions make a plan for the keys that the invocation's arguments select. A push
  * takes the modes out of `files`. */
-int write_plan_make_revert(struct write_plan *plan, struct invocation *invocation);
-int write_plan_make_push(struct write_plan *plan, struct invocation *invocation,
-                         struct directory_keys *files);
+[[nodiscard]] int write_plan_make_revert(struct write_plan *plan, struct invocation *invocation);
+[[nodiscard]] int write_plan_make_push(struct write_plan *plan, struct invocation *invocation,
+                                       struct directory_keys *files);
 /* Returns the next step in `ret`, which is valid until the next call. Call it once for each step.
  * The steps are in key order. */
-int write_plan_next(struct write_plan *plan, struct plan_step *ret);
-int write_plan_postpone(struct write_plan *plan, const struct batch_item *item);
+[[nodiscard]] int write_plan_next(struct write_plan *plan, struct plan_step *ret);
+[[nodiscard]] int write_plan_postpone(struct write_plan *plan, const struct batch_item *item);
 /* Call it after write_plan_next() has returned the last step. Further calls of write_plan_next()
  * then return the steps that were passed to write_plan_postpone(). */
 void write_plan_resume(struct write_plan *plan);

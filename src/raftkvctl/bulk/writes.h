@@ -24,10 +24,11 @@ struct writes {
 /* Sends a put, delete or transaction in a session of its own, for a command that writes only once.
  * The request gets the whole --timeout=. Returns an exit status; *ret may be set after a failure
  * too. */
-int write_once(struct invocation *invocation, Request *request, Response **ret);
+[[nodiscard]] int write_once(struct invocation *invocation, Request *request, Response **ret);
 /* Sends one write of a series that shares a session. The request gets the whole --timeout=. The
  * result is that of transport_call(): pass it to fail_call(), unless the caller handles the
  * error. */
-int writes_try(struct writes *writes, Request *request, Response **ret, struct failure *failure);
+[[nodiscard]] int writes_try(struct writes *writes, Request *request, Response **ret,
+                             struct failure *failure);
 /* Ends the session without waiting for the cluster. */
 void writes_end(struct writes *writes);

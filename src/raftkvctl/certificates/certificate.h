@@ -9,17 +9,28 @@
 #include "raftkvctl/core/invocation.h"
 #include "tls/certificates/trust.h"
 
-int run_certificate_authority(struct invocation *invocation, const struct arguments *arguments);
-int run_certificate_node(struct invocation *invocation, const struct arguments *arguments);
-int run_certificate_user(struct invocation *invocation, const struct arguments *arguments);
-int run_certificate_request(struct invocation *invocation, const struct arguments *arguments);
-int run_certificate_sign(struct invocation *invocation, const struct arguments *arguments);
-int run_certificate_install(struct invocation *invocation, const struct arguments *arguments);
-int run_certificate_renew(struct invocation *invocation, const struct arguments *arguments);
-int run_certificate_revoke(struct invocation *invocation, const struct arguments *arguments);
-int run_certificate_update_crl(struct invocation *invocation, const struct arguments *arguments);
-int run_certificate_list(struct invocation *invocation, const struct arguments *arguments);
-int run_certificate_show(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_certificate_authority(struct invocation *invocation,
+                                            const struct arguments *arguments);
+[[nodiscard]] int run_certificate_node(struct invocation *invocation,
+                                       const struct arguments *arguments);
+[[nodiscard]] int run_certificate_user(struct invocation *invocation,
+                                       const struct arguments *arguments);
+[[nodiscard]] int run_certificate_request(struct invocation *invocation,
+                                          const struct arguments *arguments);
+[[nodiscard]] int run_certificate_sign(struct invocation *invocation,
+                                       const struct arguments *arguments);
+[[nodiscard]] int run_certificate_install(struct invocation *invocation,
+                                          const struct arguments *arguments);
+[[nodiscard]] int run_certificate_renew(struct invocation *invocation,
+                                        const struct arguments *arguments);
+[[nodiscard]] int run_certificate_revoke(struct invocation *invocation,
+                                         const struct arguments *arguments);
+[[nodiscard]] int run_certificate_update_crl(struct invocation *invocation,
+                                             const struct arguments *arguments);
+[[nodiscard]] int run_certificate_list(struct invocation *invocation,
+                                       const struct arguments *arguments);
+[[nodiscard]] int run_certificate_show(struct invocation *invocation,
+                                       const struct arguments *arguments);
 
 /* Prints certificates and requests, file by file. */
 struct certificate_list {
@@ -55,34 +66,36 @@ struct certificate_task {
 
 /* Sets *ret to the directory for the TLS files of a node, user or CA. Unlike
  * certificate_directory(), it also considers the directory that client.conf sets for a user. */
-int certificate_task_directory(struct certificate_task *task, const struct subject *identity,
-                               char **ret);
+[[nodiscard]] int certificate_task_directory(struct certificate_task *task,
+                                             const struct subject *identity, char **ret);
 /* Builds and validates an identity from the name and, for a node, --address=. */
-int certificate_identity(struct certificate_task *task, enum certificate_kind kind,
-                         const char *name, struct subject *ret);
+[[nodiscard]] int certificate_identity(struct certificate_task *task, enum certificate_kind kind,
+                                       const char *name, struct subject *ret);
 /* The value of --days= in seconds, or the default. */
 int64_t certificate_lifetime(const struct arguments *arguments);
 /* Writes tls.crt in `directory`: first `certificate`, then its intermediate CAs, which are given in
  * `between`. Also adds the CAs and CRLs of `trust` to the directory's ca.crt and ca.crl. */
-int certificate_save(struct certificate_task *task, const char *directory, X509 *certificate,
-                     STACK_OF(X509) * between, const struct trust *trust, bool replace);
+[[nodiscard]] int certificate_save(struct certificate_task *task, const char *directory,
+                                   X509 *certificate, STACK_OF(X509) * between,
+                                   const struct trust *trust, bool replace);
 /* Writes a private key in PEM format to `file` in `directory`. An existing file is replaced only
  * with --force. */
-int certificate_key_save(struct certificate_task *task, const char *directory,
-                         enum certificate_file file, enum certificate_kind kind, EVP_PKEY *key);
+[[nodiscard]] int certificate_key_save(struct certificate_task *task, const char *directory,
+                                       enum certificate_file file, enum certificate_kind kind,
+                                       EVP_PKEY *key);
 
 /* certificate_request.c */
-int certificate_request(struct certificate_task *task);
-int certificate_sign(struct certificate_task *task);
+[[nodiscard]] int certificate_request(struct certificate_task *task);
+[[nodiscard]] int certificate_sign(struct certificate_task *task);
 
 /* certificate_install.c */
-int certificate_install(struct certificate_task *task);
+[[nodiscard]] int certificate_install(struct certificate_task *task);
 
 /* certificate_revoke.c */
-int certificate_revoke(struct certificate_task *task);
+[[nodiscard]] int certificate_revoke(struct certificate_task *task);
 
 /* cluster_crl.c */
-int certificate_update_crl(struct certificate_task *task);
+[[nodiscard]] int certificate_update_crl(struct certificate_task *task);
 
 /* Prints a note that the list of a user's certificates may be incomplete. A cluster that was
  * restored from a backup does not know the certificates that were issued after that backup. */

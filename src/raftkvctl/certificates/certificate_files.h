@@ -15,15 +15,17 @@
  * The default for a node named db-1 is /etc/raftkv/db-1. If this machine has files only under the
  * spelling db_1, the default is /etc/raftkv/db_1 instead.
  */
-int certificate_directory(const struct arguments *arguments, const struct subject *identity,
-                          char **ret, struct failure *failure);
+[[nodiscard]] int certificate_directory(const struct arguments *arguments,
+                                        const struct subject *identity, char **ret,
+                                        struct failure *failure);
 /* Sets *ret to the directory of the user's TLS files (malloc'd). `given` is a value as in
  * $RAFTKV_TLS, or NULL for the default directory. */
-int certificate_directory_of_user(const char *given, char **ret, struct failure *failure);
+[[nodiscard]] int certificate_directory_of_user(const char *given, char **ret,
+                                                struct failure *failure);
 /* A certificate that was issued for db-1 is saved in /etc/raftkv/db-1. A node named db_1 would not
  * find it there, and would start without TLS. This function therefore creates /etc/raftkv/db_1 as a
  * symbolic link to db-1. It does nothing if db-1.conf exists, or if db_1 already has files. */
-int certificate_directory_link(const char *common_name, struct failure *failure);
+[[nodiscard]] int certificate_directory_link(const char *common_name, struct failure *failure);
 /* Whether a node cannot have this name, because the directory of that name belongs to the CA or to
  * this machine's clients. */
 bool certificate_name_is_reserved(const char *name);
@@ -32,4 +34,4 @@ const char *authority_directory(const struct arguments *arguments);
 
 /* Replaces the supplementary and effective groups of the process with those of the file's owner. An
  * owner without an account gets only the file's group. Returns 0, or -1 and sets errno. */
-int owner_take_groups(const struct stat *owned);
+[[nodiscard]] int owner_take_groups(const struct stat *owned);

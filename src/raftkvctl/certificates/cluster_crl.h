@@ -9,5 +9,5 @@
 
 /* Adds the revocations in the cluster's list of users to the issuer's CRL. `certificates` may be
  * NULL, or hold copies of revoked certificates, which are added too. */
-int cluster_crl_write(struct issuer *issuer, const Raftkv__V1__AccessResponse *access,
-                      STACK_OF(X509) * certificates, struct failure *failure);
+[[nodiscard]] int cluster_crl_write(struct issuer *issuer, const Raftkv__V1__AccessResponse *access,
+                                    STACK_OF(X509) * certificates, struct failure *failure);

@@ -43,8 +43,9 @@ struct holder_record local_cluster_look_up(struct local_cluster *cluster,
 
 /* Sends an UpdateCertificates request to the cluster, and then refreshes cluster->access. An error
  * is described in cluster->failure. */
-int local_cluster_update(struct local_cluster *cluster,
-                         Raftkv__V1__UpdateCertificatesRequest *body);
+[[nodiscard]] int local_cluster_update(struct local_cluster *cluster,
+                                       Raftkv__V1__UpdateCertificatesRequest *body);
 /* These two also describe an error in cluster->failure. */
-int local_cluster_end_invitations(struct local_cluster *cluster, const struct subject *holder);
-int local_cluster_read_status(struct local_cluster *cluster);
+[[nodiscard]] int local_cluster_end_invitations(struct local_cluster *cluster,
+                                                const struct subject *holder);
+[[nodiscard]] int local_cluster_read_status(struct local_cluster *cluster);

@@ -206,7 +206,7 @@ bool new_authority_ask(const char *directory, struct transport *transport) {
                    certificate_from_pem(text_bytes(node->new_certificate), &new, &failure) != 0)))
         return false;
     is_due = old && node->renews && certificate_is_signed_by(own, old);
-    has_moved = new &&certificate_is_signed_by(own, new);
+    has_moved = new && certificate_is_signed_by(own, new);
     r = drop_replaced(directory, own, node, old, &failure);
     if (r == 0 && node->renews && (is_due || has_moved))
         r = replaced_add(directory, CERTIFICATE_USER, old, &failure)

@@ -13,7 +13,7 @@ bool renewal_needs_node(const struct arguments *arguments, const char *directory
  * When run as root, the process first switches to the account that owns the directory, because that
  * user could otherwise redirect root's writes.
  */
-int renewal_run(struct invocation *invocation, const char *directory);
+[[nodiscard]] int renewal_run(struct invocation *invocation, const char *directory);
 
 /* Renews the user's certificate as a side effect of an ordinary command, after that command has
  * run. Does nothing unless renewal is due and the user owns the certificate's directory.

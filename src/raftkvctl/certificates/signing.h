@@ -9,6 +9,6 @@
 
 /* Does issuer_open() for the CA in `authority`, and then issuer_sign(). Warns if the cluster cannot
  * be asked. Call issuer_close() afterwards, even after a failure. */
-int sign_after_revocations(struct issuer *issuer, const char *authority,
-                           const struct subject *identity, EVP_PKEY *key, struct terms terms,
-                           X509 **ret, struct failure *failure);
+[[nodiscard]] int sign_after_revocations(struct issuer *issuer, const char *authority,
+                                         const struct subject *identity, EVP_PKEY *key,
+                                         struct terms terms, X509 **ret, struct failure *failure);

@@ -1,4 +1,5 @@
 /* user, role and auth: manage and show users, roles and permissions. */
+#include <stdcountof.h>
 #include <string.h>
 
 #include "base/memory.h"
@@ -53,7 +54,7 @@ static bool read_permission(const char *word, Raftkv__V1__Permission *permission
     } kinds[] = {{"read:", true, false}, {"write:", false, true}, {"read-write:", true, true}};
 
     raftkv__v1__permission__init(permission);
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+    for (size_t i = 0; i < countof(kinds); i++) {
         size_t length = strlen(kinds[i].name);
 
         if (strncmp(word, kinds[i].name, length) != 0)
@@ -124,11 +125,10 @@ int run_role_remove(struct invocation *invocation, const struct arguments *argum
     return change(invocation, REQUEST_OF(REMOVE_ROLE, remove_role, &body));
 }
 
-int run_role_list(struct invocation *invocation, const struct arguments *arguments) {
+int run_role_list(struct invocation *invocation, const struct arguments *) {
     _cleanup_(response_free) Response *response = NULL;
     int status = look(invocation, &response);
 
-    (void)arguments;
     if (status == 0)
         output_roles(&invocation->output, response->access);
     return status;
@@ -228,11 +228,10 @@ int run_user_remove(struct invocation *invocation, const struct arguments *argum
     return change(invocation, REQUEST_OF(REMOVE_USER, remove_user, &body));
 }
 
-int run_user_list(struct invocation *invocation, const struct arguments *arguments) {
+int run_user_list(struct invocation *invocation, const struct arguments *) {
     _cleanup_(response_free) Response *response = NULL;
     int status = look(invocation, &response);
 
-    (void)arguments;
     if (status == 0)
         output_users(&invocation->output, response->access);
     return status;
@@ -248,23 +247,20 @@ static int switch_auth(struct invocation *invocation, Raftkv__V1__AccessEdit edi
     return change(invocation, REQUEST_OF(EDIT_ACCESS, edit_access, &body));
 }
 
-int run_auth_disable(struct invocation *invocation, const struct arguments *arguments) {
-    (void)arguments;
+int run_auth_disable(struct invocation *invocation, const struct arguments *) {
     return switch_auth(invocation, RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_DISABLE);
 }
 
-int run_auth_enable(struct invocation *invocation, const struct arguments *arguments) {
-    (void)arguments;
+int run_auth_enable(struct invocation *invocation, const struct arguments *) {
     return switch_auth(invocation, RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_ENABLE);
 }
 
-int run_auth_status(struct invocation *invocation, const struct arguments *arguments) {
+int run_auth_status(struct invocation *invocation, const struct arguments *) {
     Raftkv__V1__AccessRequest body = access_request_for("", "");
     _cleanup_(response_free) Response *response = NULL;
     int status = invocation_call(invocation, REQUEST_OF(ACCESS, access, &body), &response);
     bool enabled;
 
-    (void)arguments;
     if (status != 0)
         return status;
     enabled = roles_are_enforced(response->access);

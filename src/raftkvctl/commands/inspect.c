@@ -41,12 +41,11 @@ static int report_verdicts(struct invocation *invocation,
                        result->n_members);
 }
 
-int run_verify(struct invocation *invocation, const struct arguments *arguments) {
+int run_verify(struct invocation *invocation, const struct arguments *) {
     Raftkv__V1__VerifyRequest body = RAFTKV__V1__VERIFY_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
     int status;
 
-    (void)arguments;
     progress_phase("comparing the members' data");
     status = call_patiently(invocation, REQUEST_OF(VERIFY, verify, &body), &response);
     if (status != 0)

@@ -80,11 +80,10 @@ int run_lease_show(struct invocation *invocation, const struct arguments *argume
     return status;
 }
 
-int run_lease_list(struct invocation *invocation, const struct arguments *arguments) {
+int run_lease_list(struct invocation *invocation, const struct arguments *) {
     struct output_leases leases;
     uint64_t next = 0;
 
-    (void)arguments;
     do {
         _cleanup_(response_free) Response *response = NULL;
         int status = ask_for_leases(invocation, 0, next, &response);

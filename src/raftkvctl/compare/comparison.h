@@ -33,14 +33,14 @@ struct comparison {
  * - With a backup, `from` comes from the backup, and `to` from the cluster.
  * - With an archive, both sides come from the archive, but an empty `to` means the cluster.
  */
-int comparison_open(struct comparison *comparison, struct invocation *invocation, struct point from,
-                    struct point to);
+[[nodiscard]] int comparison_open(struct comparison *comparison, struct invocation *invocation,
+                                  struct point from, struct point to);
 /* Opens a comparison between the keys in a sorter and the cluster's latest state, and moves to the
  * first difference. The sorter is borrowed. The caller sets `old_modes` first. */
-int comparison_open_sorted(struct comparison *comparison, struct invocation *invocation,
-                           struct sorter *before);
+[[nodiscard]] int comparison_open_sorted(struct comparison *comparison,
+                                         struct invocation *invocation, struct sorter *before);
 /* Moves to the next key whose existence, value, lease or mode differs. */
-int comparison_next(struct comparison *comparison);
+[[nodiscard]] int comparison_next(struct comparison *comparison);
 void comparison_close(struct comparison *comparison);
 
 static inline bool comparison_ended(const struct comparison *comparison) {

@@ -36,9 +36,10 @@ void file_modes_deinit(struct file_modes *modes);
 /* Reads the modes of the keys that `selected` selects, at `point` from the cluster. Returns an exit
  * status. The modes are unknown if the node denies access to them, as one before release 0.13.0
  * does to a role for one prefix. */
-int file_modes_read(struct file_modes *modes, struct invocation *invocation,
-                    const struct arguments *selected, struct point point);
+[[nodiscard]] int file_modes_read(struct file_modes *modes, struct invocation *invocation,
+                                  const struct arguments *selected, struct point point);
 /* Reads the modes from a backup whose context has `with_file_modes`, and that is at its first key.
  * Then returns its first key that is no such mode, like backup_keys_next(). */
-int file_modes_read_saved(struct file_modes *modes, struct backup_keys *keys,
-                          const struct snapshot_record **ret_first, struct failure *failure);
+[[nodiscard]] int file_modes_read_saved(struct file_modes *modes, struct backup_keys *keys,
+                                        const struct snapshot_record **ret_first,
+                                        struct failure *failure);

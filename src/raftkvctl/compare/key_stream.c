@@ -157,12 +157,11 @@ static void show_progress(void *data, const char *phase, uint64_t done, uint64_t
         progress_count(phase, done, total, "bytes");
 }
 
-static int take_lease(void *data, const struct snapshot_shared *record, struct failure *failure) {
+static int take_lease(void *data, const struct snapshot_shared *record, struct failure *) {
     struct key_stream *stream = data;
     struct lease_identity lease = {0};
     Raftkv__V1__StoredLease stored;
 
-    (void)failure;
     if (record->name.data[0] != SHARED_LEASE || !lease_decode(record->name, record->data, &stored))
         return 0;
     lease.id = shared_lease_of(record->name);

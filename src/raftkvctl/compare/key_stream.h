@@ -37,17 +37,17 @@ struct key_stream {
 /* These functions open a stream at its first key. An empty point means the latest state. If the
  * cluster compacts that state while it is being read, the stream continues at a later revision, but
  * stream->revision keeps the revision at which it began. */
-int key_stream_open_cluster(struct key_stream *stream, struct invocation *invocation,
-                            struct point point);
-int key_stream_open_sorted(struct key_stream *stream, struct invocation *invocation,
-                           struct sorter *sorted);
+[[nodiscard]] int key_stream_open_cluster(struct key_stream *stream, struct invocation *invocation,
+                                          struct point point);
+[[nodiscard]] int key_stream_open_sorted(struct key_stream *stream, struct invocation *invocation,
+                                         struct sorter *sorted);
 /* Opens a stream of the cluster's latest keys without their values. It includes the keys that
  * --match or --exclude would leave out. */
-int key_stream_open_names(struct key_stream *stream, struct invocation *invocation);
+[[nodiscard]] int key_stream_open_names(struct key_stream *stream, struct invocation *invocation);
 /* Opens a stream before its first key, so that the caller can read the modes of files first. */
-int key_stream_open_source(struct key_stream *stream, struct invocation *invocation,
-                           const char *path, struct point point);
-int key_stream_advance(struct key_stream *stream);
+[[nodiscard]] int key_stream_open_source(struct key_stream *stream, struct invocation *invocation,
+                                         const char *path, struct point point);
+[[nodiscard]] int key_stream_advance(struct key_stream *stream);
 /* Returns the lease with this ID in the stream's backup or archive, or NULL if there is none. */
 const struct lease_identity *key_stream_find_lease(const struct key_stream *stream, uint64_t id);
 void key_stream_close(struct key_stream *stream);

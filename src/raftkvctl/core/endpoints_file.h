@@ -15,13 +15,14 @@
  *
  * Returns nonzero only if the file cannot be replaced. A cluster that does not answer is no error.
  */
-int endpoints_file_update(const struct route *route, struct transport *transport, bool trust_node,
-                          struct failure *failure);
+[[nodiscard]] int endpoints_file_update(const struct route *route, struct transport *transport,
+                                        bool trust_node, struct failure *failure);
 /* Points the client.conf at `path` to another cluster, by replacing its endpoints with the
  * addresses in `members`. It changes only a file that "raftkvctl join" has written. Returns 0, or
  * nonzero with `failure` set. */
-int endpoints_file_change_cluster(const char *path, const char *members, bool *ret_changed,
-                                  struct failure *failure);
+[[nodiscard]] int endpoints_file_change_cluster(const char *path, const char *members,
+                                                bool *ret_changed, struct failure *failure);
 /* Saves the members' addresses in a directory of TLS files. Returns 0, or nonzero with `failure`
  * set. */
-int members_file_save(const char *directory, const char *members, struct failure *failure);
+[[nodiscard]] int members_file_save(const char *directory, const char *members,
+                                    struct failure *failure);

@@ -7,4 +7,4 @@
 void help_print(FILE *file, const struct command *commands, const struct command *command);
 /* Prints the help that the words after "raftkvctl help" ask for. Returns 0, or -EINVAL after
  * printing an error. */
-int help_print_topic(FILE *file, const struct command *commands, char *const *words);
+[[nodiscard]] int help_print_topic(FILE *file, const struct command *commands, char *const *words);

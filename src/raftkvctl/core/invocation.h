@@ -52,21 +52,21 @@ int fail_status(struct invocation *invocation, int status, const char *format, .
 #define fail_usage(invocation, ...) fail_status(invocation, EXIT_STATUS_USAGE, __VA_ARGS__)
 #define fail_local(invocation, ...) fail_status(invocation, EXIT_STATUS_LOCAL, __VA_ARGS__)
 /* Records a failure whose message starts with the name of the error, as in "NotFound: ...". */
-int fail_code(struct invocation *invocation, enum error_code code, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-int fail_with(struct invocation *invocation, const struct failure *failure);
+[[nodiscard]] int fail_code(struct invocation *invocation, enum error_code code, const char *format,
+                            ...) __attribute__((format(printf, 3, 4)));
+[[nodiscard]] int fail_with(struct invocation *invocation, const struct failure *failure);
 /* Records `failure` as the command's failure, unless `r` is 0. Use this for the result `r` of a
  * function that sets `failure` for every error, including a negative errno. Returns an exit status,
  * which is 0 if `r` is 0. */
-int fail_result(struct invocation *invocation, int r, const struct failure *failure);
+[[nodiscard]] int fail_result(struct invocation *invocation, int r, const struct failure *failure);
 /* Records the error `r` from reading a file. If `r` is a negative errno, the message names the
  * path. */
-int fail_file(struct invocation *invocation, const char *path, int r,
-              const struct failure *failure);
+[[nodiscard]] int fail_file(struct invocation *invocation, const char *path, int r,
+                            const struct failure *failure);
 /* Records the error, if any, in a result of transport_call(). Returns an exit status, which is 0 if
  * the call has succeeded. `response` may be NULL. */
-int fail_call(struct invocation *invocation, int r, const Response *response,
-              const struct failure *failure);
+[[nodiscard]] int fail_call(struct invocation *invocation, int r, const Response *response,
+                            const struct failure *failure);
 /* Prints the failure, if there is one, and clears it. */
 void command_failure_print(struct command_failure *failure, FILE *file);
 
@@ -78,17 +78,17 @@ void report_warning(void *unused, const char *sentence);
 struct transport *route_connect(const struct route *route, uint32_t timeout_ms);
 /* Sends a request, waits for the response, and records any failure. Returns an exit status. *ret
  * may be set after a failure too. */
-int invocation_call(struct invocation *invocation, Request *request, Response **ret);
+[[nodiscard]] int invocation_call(struct invocation *invocation, Request *request, Response **ret);
 /* Gives the following calls the whole --timeout= again. */
 void invocation_restart_timeout(struct invocation *invocation);
 /* Like transport_call(), with the whole --timeout= for this call. Pass the result to fail_call(),
  * unless it is an error that the caller handles. */
-int invocation_try(struct invocation *invocation, Request *request, Response **ret,
-                   struct failure *failure);
+[[nodiscard]] int invocation_try(struct invocation *invocation, Request *request, Response **ret,
+                                 struct failure *failure);
 
 /* Reads the password of a user, as password_read() does. Returns an exit status. */
-int invocation_read_password(struct invocation *invocation, const char *user, const char *path,
-                             char **ret);
+[[nodiscard]] int invocation_read_password(struct invocation *invocation, const char *user,
+                                           const char *path, char **ret);
 /* Sets invocation->has_written if the response shows that the request has changed something in the
  * cluster. `response` may be NULL. invocation_call() and invocation_try() already call this. */
 void invocation_note_result(struct invocation *invocation, const Request *request,

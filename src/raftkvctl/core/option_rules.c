@@ -1,6 +1,7 @@
 #include "raftkvctl/core/option_rules.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 
 #include "base/memory.h"
 
@@ -85,7 +86,7 @@ static int check_unused(const struct arguments *arguments, enum verdict verdict,
 }
 
 static int check_rules(const struct arguments *arguments, enum verdict verdict, FILE *errors) {
-    for (size_t i = 0; i < sizeof conflicts / sizeof *conflicts; i++)
+    for (size_t i = 0; i < countof(conflicts); i++)
         if (conflicts[i].verdict == verdict && check_conflict(&conflicts[i], arguments, errors) < 0)
             return -EINVAL;
     return check_unused(arguments, verdict, errors);

@@ -10,4 +10,4 @@
  * Reports each given option that would be ignored. Returns -EINVAL if the command would then do
  * something other than what was asked. An option that is merely redundant gets a warning.
  */
-int option_rules_check(const struct arguments *arguments, FILE *errors);
+[[nodiscard]] int option_rules_check(const struct arguments *arguments, FILE *errors);

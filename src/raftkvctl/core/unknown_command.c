@@ -1,6 +1,7 @@
 /* Guesses what was meant by a command that does not exist: one of etcdctl's
  * (docs/reference/etcd-api.md#from-etcdctl-to-raftkvctl), or a typo. */
 #include <errno.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -55,7 +56,7 @@ static const struct translation {
 };
 
 bool etcdctl_name_report(const char *command, const char *action) {
-    for (size_t i = 0; i < sizeof translations / sizeof *translations; i++) {
+    for (size_t i = 0; i < countof(translations); i++) {
         const struct translation *row = &translations[i];
 
         if (strcmp(row->command, command) != 0 ||
@@ -79,7 +80,7 @@ static const char *advice_for_task(const char *name) {
          "A lock is released when its command exits, or when its key below locks/ is deleted"},
     };
 
-    for (size_t i = 0; i < sizeof tasks / sizeof *tasks; i++)
+    for (size_t i = 0; i < countof(tasks); i++)
         if (strcmp(tasks[i][0], name) == 0)
             return tasks[i][1];
     return NULL;

@@ -16,7 +16,7 @@ struct transport *transport_bus_new(const char *address, const char *node, uint6
 
 /* Follows the changes of keys over D-Bus, at the node that follow->route names. The results are
  * those of follow_over_tcp(). */
-int follow_over_bus(struct follow *follow, struct failure *failure);
+[[nodiscard]] int follow_over_bus(struct follow *follow, struct failure *failure);
 
 enum { BUS_PROBE_MS = 250 }; /* as long as a client waits before it dials a second endpoint */
 

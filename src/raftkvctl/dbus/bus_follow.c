@@ -140,11 +140,10 @@ static void on_leader(struct bus_follow *f, sd_bus_message *signal) {
 
 /* Handles the watch's signals. They are unicast, so this filter must run before the one from
  * bus_connect(), which drops unicast signals. */
-static int on_message(sd_bus_message *message, void *userdata, sd_bus_error *error) {
+static int on_message(sd_bus_message *message, void *userdata, sd_bus_error *) {
     const char *path = sd_bus_message_get_path(message);
     struct bus_follow *f = userdata;
 
-    (void)error;
     if (f->result != 0 || !message_is_from(message, f->owner))
         return 0;
     if (!path || strcmp(path, f->path) != 0)
@@ -160,11 +159,9 @@ static int on_message(sd_bus_message *message, void *userdata, sd_bus_error *err
     return 0;
 }
 
-static int on_owner_gone(sd_bus_message *message, void *userdata, sd_bus_error *error) {
+static int on_owner_gone(sd_bus_message *, void *userdata, sd_bus_error *) {
     struct bus_follow *f = userdata;
 
-    (void)message;
-    (void)error;
     if (f->result == 0)
         f->result = failure_set(f->failure, ERROR_UNAVAILABLE, "%s left the bus.", f->destination);
     return 0;

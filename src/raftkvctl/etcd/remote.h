@@ -25,18 +25,20 @@ struct remote {
  * until the timeout if etcd becomes unavailable.
  * ERROR_COMPACTED: the revision is gone. ERROR_TOO_LARGE: the response exceeds the channel's limit.
  */
-int remote_call(struct remote *remote, const char *path, const ProtobufCMessage *request,
-                const ProtobufCMessageDescriptor *type, void *ret);
+[[nodiscard]] int remote_call(struct remote *remote, const char *path,
+                              const ProtobufCMessage *request,
+                              const ProtobufCMessageDescriptor *type, void *ret);
 /* The same in two steps, for up to CHANNEL_CALLS_MAX requests in one round trip. `ret` is valid
  * until the next call. */
-int remote_call_many(struct remote *remote, const char *path,
-                     const ProtobufCMessage *const requests[], size_t count, struct bytes ret[]);
-int remote_unpack(struct remote *remote, struct bytes response,
-                  const ProtobufCMessageDescriptor *type, void *ret);
+[[nodiscard]] int remote_call_many(struct remote *remote, const char *path,
+                                   const ProtobufCMessage *const requests[], size_t count,
+                                   struct bytes ret[]);
+[[nodiscard]] int remote_unpack(struct remote *remote, struct bytes response,
+                                const ProtobufCMessageDescriptor *type, void *ret);
 /* For _cleanup_() on a pointer to any response. */
 void remote_response_free(void *pointer);
 
 /* Fails with ERROR_UNSUPPORTED if etcd has authentication turned on. */
-int remote_require_no_logins(struct remote *remote);
+[[nodiscard]] int remote_require_no_logins(struct remote *remote);
 /* Counts the users and roles. */
-int remote_count_accounts(struct remote *remote, size_t *ret);
+[[nodiscard]] int remote_count_accounts(struct remote *remote, size_t *ret);

@@ -38,11 +38,10 @@ static int fail_stream(struct channel *channel, int error) {
     return error;
 }
 
-static void on_complete(void *data, const char *path, unsigned client, unsigned code,
+static void on_complete(void *data, const char *, unsigned client, unsigned code,
                         const uint8_t *message, size_t size) {
     struct channel *channel = data;
 
-    (void)path;
     channel->pending--;
     if (code == GRPC_OK) {
         buffer_append(&channel->responses[client], message, size);

@@ -19,7 +19,8 @@ void channel_free(struct channel *channel);
  * code of a call that has failed, or GRPC_OK. `ret` receives the encoded responses, which are valid
  * until the next call. Returns -EMSGSIZE if they exceed CHANNEL_RESPONSE_MAX together, and another
  * negative errno if the connection has failed. */
-int channel_call(struct channel *channel, const char *path,
-                 const ProtobufCMessage *const requests[], size_t count, struct bytes ret[]);
+[[nodiscard]] int channel_call(struct channel *channel, const char *path,
+                               const ProtobufCMessage *const requests[], size_t count,
+                               struct bytes ret[]);
 /* Describes why the last call failed. */
 const char *channel_error(const struct channel *channel);

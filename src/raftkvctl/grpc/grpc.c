@@ -3,7 +3,7 @@
 #include <endian.h>
 #include <errno.h>
 #include <nghttp2/nghttp2.h>
-#include <stdbool.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -35,12 +35,11 @@ struct grpc_connection {
     struct call *free;
 };
 
-static ssize_t read_request(nghttp2_session *http, int32_t stream, uint8_t *target, size_t capacity,
-                            uint32_t *flags, nghttp2_data_source *source, void *data) {
+static ssize_t read_request(nghttp2_session *, int32_t, uint8_t *target, size_t capacity,
+                            uint32_t *flags, nghttp2_data_source *source, void *) {
     struct call *call = source->ptr;
     size_t size = call->request.size - call->sent;
 
-    (void)http, (void)stream, (void)data;
     if (size == 0)
         return NGHTTP2_ERR_DEFERRED;
     if (size > capacity)
@@ -53,12 +52,10 @@ static ssize_t read_request(nghttp2_session *http, int32_t stream, uint8_t *targ
 }
 
 static int on_header(nghttp2_session *http, const nghttp2_frame *frame, const uint8_t *name,
-                     size_t name_size, const uint8_t *value, size_t value_size, uint8_t flags,
-                     void *data) {
+                     size_t name_size, const uint8_t *value, size_t value_size, uint8_t, void *) {
     struct call *call = nghttp2_session_get_stream_user_data(http, frame->hd.stream_id);
     unsigned code = 0;
 
-    (void)flags, (void)data;
     if (call && call->error.size == 0 && strcmp((const char *)name, "grpc-message") == 0)
         buffer_append(&call->error, value, value_size);
     if (!call || name_size != strlen("grpc-status") || memcmp(name, "grpc-status", name_size) != 0)
@@ -94,11 +91,10 @@ static void deliver_messages(struct grpc_connection *connection, struct call *ca
         memmove(input->data, input->data + at, input->size);
 }
 
-static int on_data(nghttp2_session *http, uint8_t flags, int32_t stream, const uint8_t *bytes,
+static int on_data(nghttp2_session *http, uint8_t, int32_t stream, const uint8_t *bytes,
                    size_t size, void *data) {
     struct call *call = nghttp2_session_get_stream_user_data(http, stream);
 
-    (void)flags;
     if (call)
         buffer_append(&call->response, bytes, size);
     if (call && call->streams)
@@ -229,7 +225,7 @@ static int submit(struct grpc_connection *connection, struct call *call, bool st
         header("content-type", "application/grpc"),
         header("te", "trailers"),
     };
-    const size_t count = sizeof headers / sizeof *headers;
+    const size_t count = countof(headers);
     const nghttp2_data_provider provider = {.source.ptr = call, .read_callback = read_request};
     int32_t stream;
 

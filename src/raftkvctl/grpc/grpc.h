@@ -37,17 +37,18 @@ struct grpc_connection *grpc_connection_free(struct grpc_connection *connection)
 
 /* Starts a unary call. `path` has the form "/service/method", and must outlive the call. `client`
  * is any number, which is passed back to the connection's callback. */
-int grpc_call(struct grpc_connection *connection, const char *path, unsigned client,
-              const ProtobufCMessage *request);
+[[nodiscard]] int grpc_call(struct grpc_connection *connection, const char *path, unsigned client,
+                            const ProtobufCMessage *request);
 /* Opens a stream, and sends one request on it. The connection's callback reports each response with
  * code 0, and the end of the stream with another code. */
-int grpc_stream(struct grpc_connection *connection, const char *path, unsigned client,
-                const ProtobufCMessage *request);
+[[nodiscard]] int grpc_stream(struct grpc_connection *connection, const char *path, unsigned client,
+                              const ProtobufCMessage *request);
 
 /* Processes received bytes. Returns -EPROTO if they are not HTTP/2. */
-int grpc_receive(struct grpc_connection *connection, const uint8_t *data, size_t size);
+[[nodiscard]] int grpc_receive(struct grpc_connection *connection, const uint8_t *data,
+                               size_t size);
 /* Appends the bytes that the connection has to send to `output`. */
-int grpc_flush(struct grpc_connection *connection, struct buffer *output);
+[[nodiscard]] int grpc_flush(struct grpc_connection *connection, struct buffer *output);
 
 /* Returns the name of a gRPC status code, such as "NotFound". */
 const char *grpc_code_name(unsigned code);

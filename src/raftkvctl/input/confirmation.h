@@ -1,7 +1,6 @@
 /* confirmation: the question before a change that cannot be undone. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdio.h>
 
 /* Asks on this stream whether to continue, and reads the answer from standard input. */

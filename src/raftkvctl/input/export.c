@@ -16,8 +16,10 @@ enum { HELD_BYTES_MAX = 64 * 1024 * 1024 };
 enum { BYTES_WITHOUT_ITEM_MAX = 32 * 1024 * 1024 };
 
 /* The flags with which "consul lock" and Consul's client library mark their keys. */
-#define CONSUL_LOCK UINT64_C(0x2ddccbc058a50c18)
-#define CONSUL_SEMAPHORE UINT64_C(0xe0f69a2baa414de0)
+enum : uint64_t {
+    CONSUL_LOCK = 0x2ddccbc058a50c18,
+    CONSUL_SEMAPHORE = 0xe0f69a2baa414de0,
+};
 
 struct reader {
     struct source *source;

@@ -21,5 +21,5 @@ typedef int export_taker(void *data, const struct export_item *item, struct fail
  * Reads one or more exports up to the end of the source, and calls `take` for all items after the
  * first `skip`. Returns 0, the result of `take`, ERROR_INVALID_ARGUMENT, or a negative errno.
  */
-int export_read(struct source *source, uint64_t skip, export_taker *take, void *data,
-                struct failure *failure);
+[[nodiscard]] int export_read(struct source *source, uint64_t skip, export_taker *take, void *data,
+                              struct failure *failure);

@@ -11,7 +11,7 @@
 
 /* The longest text of one JSON value. It may hold a key and its value, each byte of which takes up
  * to six characters ("\u001f"). */
-#define VALUE_TEXT_MAX (6 * (size_t)(VALUE_SIZE_MAX + KEY_SIZE_MAX) + 4096)
+constexpr size_t VALUE_TEXT_MAX = 6 * (size_t)(VALUE_SIZE_MAX + KEY_SIZE_MAX) + 4096;
 
 /* How many bytes are parsed at a time. This is small because json_parse_piece() scans all of its
  * input, even if the value ends much earlier. */
@@ -50,11 +50,10 @@ static void count_in_text(struct member_count *count, const uint8_t *text, size_
     }
 }
 
-static int count_parsed(struct json_object *value, int flags, struct json_object *parent,
-                        const char *name, size_t *index, void *data) {
+static int count_parsed(struct json_object *, int flags, struct json_object *, const char *name,
+                        size_t *, void *data) {
     struct member_count *count = data;
 
-    (void)value, (void)parent, (void)index;
     count->parsed += name && flags != JSON_C_VISIT_SECOND;
     return JSON_C_VISIT_RETURN_CONTINUE;
 }

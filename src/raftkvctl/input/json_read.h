@@ -16,12 +16,12 @@ typedef int json_taker(void *data, struct place place, const char *member, bool 
 /* Reads the next JSON object of the source, and passes its members to `take`. `wanted` is NULL or a
  * member's name; `*found` is set if the object has that member. Returns 0, what `take` returned,
  * ERROR_INVALID_ARGUMENT, or a negative errno. */
-int json_read(struct source *source, const char *wanted, bool *found, json_taker *take, void *data,
-              struct failure *failure);
+[[nodiscard]] int json_read(struct source *source, const char *wanted, bool *found,
+                            json_taker *take, void *data, struct failure *failure);
 /* Reads the next JSON array of the source, and passes each element to `take` under the name
  * `member`. The results are those of json_read(). */
-int json_read_array(struct source *source, const char *member, json_taker *take, void *data,
-                    struct failure *failure);
+[[nodiscard]] int json_read_array(struct source *source, const char *member, json_taker *take,
+                                  void *data, struct failure *failure);
 
 /* Returns the bytes of a JSON string, decoded from base64 if `is_base64`. The result is malloc'd
  * and followed by a NUL. Returns NULL if the value is invalid. */

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/signalfd.h>
@@ -146,7 +147,7 @@ static int prompt_once(int fd, const char *prompt, struct line *line) {
     is_terminal = tcgetattr(fd, &saved) == 0;
     sigprocmask(SIG_BLOCK, NULL, &mask);
     sigemptyset(&signals);
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+    for (size_t i = 0; i < countof(numbers); i++)
         if (!sigismember(&mask, numbers[i]))
             sigaddset(&signals, numbers[i]);
     pending = signalfd(-1, &signals, SFD_CLOEXEC);

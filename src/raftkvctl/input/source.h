@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -40,10 +39,10 @@ void source_init(struct source *source, int fd, FILE *warnings);
 void source_deinit(struct source *source);
 /* Skips a byte order mark, which some editors write. Returns ERROR_INVALID_ARGUMENT for an encoding
  * other than UTF-8. */
-int source_begin(struct source *source, struct failure *failure);
+[[nodiscard]] int source_begin(struct source *source, struct failure *failure);
 /* Returns the next byte without consuming it, SOURCE_END at the end of the input, or SOURCE_BROKEN
  * after a read error. */
-int source_peek(struct source *source);
+[[nodiscard]] int source_peek(struct source *source);
 /* Skips bytes that are already in the buffer. */
 void source_skip(struct source *source, size_t size);
 /* Skips spaces, tabs and carriage returns, and with `lines` also newlines. Returns the result of
@@ -52,7 +51,7 @@ int source_skip_blanks(struct source *source, bool lines);
 
 /* Sets a failure whose message begins with the line and column, and returns ERROR_INVALID_ARGUMENT.
  * The message must not quote the input, because a misplaced word may be part of a secret value. */
-int fail_at(struct failure *failure, struct place place, const char *format, ...)
+[[nodiscard]] int fail_at(struct failure *failure, struct place place, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Reports input that is valid but probably not what was meant. */
 void source_warn(const struct source *source, struct place place, const char *message);

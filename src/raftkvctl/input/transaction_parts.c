@@ -1,5 +1,6 @@
 #include "raftkvctl/input/transaction_parts.h"
 
+#include <stdcountof.h>
 #include <string.h>
 #include <time.h>
 
@@ -85,7 +86,7 @@ int transaction_add_operation(Transaction *transaction, bool otherwise, struct p
     Operation *operation;
 
     while (strcmp(kind->name, name) != 0)
-        if (++kind == operation_kinds + sizeof operation_kinds / sizeof *operation_kinds)
+        if (++kind == operation_kinds + countof(operation_kinds))
             return fail_at(failure, place,
                            "Unknown operation. The operations are put, get, delete and list.");
     operation = (Operation *)message_new(&raftkv__v1__transaction_operation__descriptor);
@@ -229,7 +230,7 @@ bool field_set_relation(const struct part_field *member, const char *text) {
         [RAFTKV__V1__RELATION__RELATION_GREATER] = ">",
     };
 
-    for (size_t i = 0; i < sizeof relations / sizeof *relations; i++)
+    for (size_t i = 0; i < countof(relations); i++)
         if (strcmp(relations[i], text) == 0) {
             *(Raftkv__V1__Relation *)place_of(member) = (Raftkv__V1__Relation)i;
             return true;

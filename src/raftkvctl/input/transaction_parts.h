@@ -5,8 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "proto/unpack.h"
 #include "raftkvctl/input/source.h"
 
@@ -40,14 +38,14 @@ struct part transaction_add_compare(Raftkv__V1__TransactionRequest *transaction,
                                     struct place place);
 /* Appends an empty operation to one of the transaction's branches. Fails if `name` is not the name
  * of an operation. */
-int transaction_add_operation(Raftkv__V1__TransactionRequest *transaction, bool otherwise,
-                              struct place place, const char *name, struct part *ret,
-                              struct failure *failure);
+[[nodiscard]] int transaction_add_operation(Raftkv__V1__TransactionRequest *transaction,
+                                            bool otherwise, struct place place, const char *name,
+                                            struct part *ret, struct failure *failure);
 
 /* Looks up a field of a comparison or operation by its name. Fails if there is no such field, or if
  * it is already set. */
-int part_find(const struct part *part, struct place place, const char *name, struct part_field *ret,
-              struct failure *failure);
+[[nodiscard]] int part_find(const struct part *part, struct place place, const char *name,
+                            struct part_field *ret, struct failure *failure);
 /* Sets a member to a copy of the bytes. */
 void field_set_bytes(const struct part_field *member, const uint8_t *data, size_t size);
 void field_set_flag(const struct part_field *member, bool value);
@@ -67,10 +65,10 @@ bool field_set_relation(const struct part_field *member, const char *text);
 
 /* Checks that a comparison or operation has all its required fields. Call this after setting the
  * last field. */
-int part_finish(const struct part *part, struct failure *failure);
+[[nodiscard]] int part_finish(const struct part *part, struct failure *failure);
 
 /* Returns ERROR_TOO_LARGE if the transaction has more comparisons and operations than a node would
  * decode. The node checks the exact limits; this only keeps endless input from filling the
  * memory. */
-int transaction_check_parts(const Raftkv__V1__TransactionRequest *transaction,
-                            struct failure *failure);
+[[nodiscard]] int transaction_check_parts(const Raftkv__V1__TransactionRequest *transaction,
+                                          struct failure *failure);

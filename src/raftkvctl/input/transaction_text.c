@@ -1,5 +1,6 @@
 /* Parses the text form of a transaction. */
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -101,7 +102,7 @@ static int refuse_other_quotes(const struct line *line, struct failure *failure)
     static const char *const pairs[][2] = {{"'", "'"}, {"\u2018", "\u2019"}, {"\u201c", "\u201d"}};
     const char *text = (const char *)line->text.data + line->at;
 
-    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
+    for (size_t i = 0; i < countof(pairs); i++) {
         size_t length = strlen(pairs[i][0]);
 
         if (strncmp(text, pairs[i][0], length) == 0 && strstr(text + length, pairs[i][1]))

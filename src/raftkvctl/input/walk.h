@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <sys/stat.h>
 
 #include "base/error.h"
@@ -41,18 +40,19 @@ struct directory_walk {
 
 /* Visits everything below the directory `fd`. Returns 0, or the first error of the walk or of a
  * callback. `failure` is set for every error, also for a negative errno. */
-int directory_walk(int fd, const struct directory_walk *walk, struct failure *failure);
+[[nodiscard]] int directory_walk(int fd, const struct directory_walk *walk,
+                                 struct failure *failure);
 
 /* Makes the walk treat a symbolic link as its target, and leaves other entries alone. Call this
  * from the callback `visit`. Returns 0 or a negative errno, which is -ELOOP if the link leads to a
  * directory that contains it. */
-int walk_entry_follow(struct walk_entry *entry);
+[[nodiscard]] int walk_entry_follow(struct walk_entry *entry);
 /* Opens the entry for reading. It follows a symbolic link only after walk_entry_follow(), and never
  * blocks on a FIFO. Returns the descriptor or a negative errno. */
-int walk_entry_open(const struct walk_entry *entry);
+[[nodiscard]] int walk_entry_open(const struct walk_entry *entry);
 
 /* Creates the missing directories above a path. Returns 0 or a negative errno. */
-int directory_create_parents(int at, const char *path, mode_t mode);
+[[nodiscard]] int directory_create_parents(int at, const char *path, mode_t mode);
 
 /* Sets `failure` to a message about the negative errno `r` at `path` below `top`, and returns `r`.
  * `path` may be NULL. */

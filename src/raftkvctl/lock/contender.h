@@ -54,14 +54,14 @@ struct contender {
 char *contender_describe(const char *what);
 
 /* Takes the contender's client from the invocation's transport. Returns an exit status. */
-int contender_open(struct contender *contender);
+[[nodiscard]] int contender_open(struct contender *contender);
 /* Handles the events of the contender's client. Call this when the client's descriptor is
  * readable. */
 void contender_process(struct contender *contender);
 
 /* Joins the lock's queue, or rejoins it if the contender has lost its place. Call this at least
  * twice a second while waiting for the lock. Returns an exit status. */
-int contender_stay_in_queue(struct contender *contender);
+[[nodiscard]] int contender_stay_in_queue(struct contender *contender);
 /* Gives up the lock, or the place in its queue, without waiting for the cluster's answer. */
 void contender_leave(struct contender *contender);
 /* Revokes the lease and waits for the answer, so that the lock is free when raftkvctl exits. */

@@ -132,8 +132,7 @@ static void queue_display_end(struct queue_display *display) {
 
 /* ---- waiting for the lock ---- */
 
-static void on_lock(void *data, struct raftkv_lock *lock, int state) {
-    (void)lock;
+static void on_lock(void *data, struct raftkv_lock *, int state) {
     if (state == RAFTKV_LOCK_LOST)
         job_kill(data);
 }
@@ -188,7 +187,7 @@ static int acquire(struct holder *holder) {
     _cleanup_(queue_display_end) struct queue_display display = {.client = holder->contender.client,
                                                                  .claim = &holder->contender.claim};
 
-    contender_stay_in_queue(&holder->contender);
+    (void)contender_stay_in_queue(&holder->contender);
     for (;;) {
         uint64_t before = loop_now();
         int status;

@@ -14,4 +14,4 @@ enum {
 
 /* Waits for the claimed lock, and holds it while the claim's command runs. Returns raftkvctl's exit
  * status. */
-int holder_run(struct invocation *invocation, struct claim claim);
+[[nodiscard]] int holder_run(struct invocation *invocation, struct claim claim);

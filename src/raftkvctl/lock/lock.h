@@ -6,5 +6,5 @@
 
 #include "raftkvctl/core/invocation.h"
 
-int run_lock(struct invocation *invocation, const struct arguments *arguments);
-int run_elect(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_lock(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_elect(struct invocation *invocation, const struct arguments *arguments);

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <json-c/json.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/dbus/fields.h"

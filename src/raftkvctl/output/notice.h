@@ -1,7 +1,6 @@
 /* Messages that do not end the command. For those that do, see core/invocation.h. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <syslog.h>
 

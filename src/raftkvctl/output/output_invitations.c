@@ -1,5 +1,6 @@
 /* How raftkvctl shows invitations. */
 #include <inttypes.h>
+#include <stdcountof.h>
 
 #include "raftkvctl/output/json.h"
 #include "raftkvctl/output/text.h"
@@ -19,7 +20,7 @@ static const char *state_name(const Raftkv__V1__Invitation *invitation) {
     };
     size_t state = (size_t)invitation->state;
 
-    return state < sizeof names / sizeof *names ? names[state] : "unknown";
+    return state < countof(names) ? names[state] : "unknown";
 }
 
 /* An invitation that was revoked after its use gets a state of its own, because the certificate

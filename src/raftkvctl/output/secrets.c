@@ -1,6 +1,5 @@
 #include "raftkvctl/output/secrets.h"
 
-#include <stdbool.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -40,7 +39,7 @@ struct job_outcome {
 /* Runs the command, and waits until it ends. Returns 0, or a negative errno if the command cannot
  * be started. A signal that arrives meanwhile is forwarded to the command, and raised again for the
  * caller afterwards. */
-int job_command_run(const struct job_command *command, struct job_outcome *ret);
+[[nodiscard]] int job_command_run(const struct job_command *command, struct job_outcome *ret);
 /* Describes how a command has ended, such as "ended with status 1". Returns a malloc'd string. */
 char *job_outcome_describe(const struct job_outcome *outcome);
 

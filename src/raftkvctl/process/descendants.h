@@ -1,7 +1,6 @@
 /* descendants: finds processes by their ancestry in /proc, whatever their group or session. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

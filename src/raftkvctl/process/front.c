@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <stdcountof.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
@@ -20,7 +21,7 @@ static void fill_signals(sigset_t *ret) {
                                   SIGUSR2, SIGTSTP, SIGTTIN, SIGTTOU, SIGCHLD};
 
     sigemptyset(ret);
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+    for (size_t i = 0; i < countof(numbers); i++)
         sigaddset(ret, numbers[i]);
     sigaddset(ret, JOB_RELAY_SIGNAL);
 }

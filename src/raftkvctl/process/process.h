@@ -22,7 +22,6 @@
 
 #include <signal.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -86,14 +85,14 @@ static inline bool job_signal_is_ending(int number) {
 }
 
 /* Converts a status from waitpid() to the exit status that a shell would report. */
-int job_exit_status(int wait_status);
+[[nodiscard]] int job_exit_status(int wait_status);
 
 /* ---- in the front, the process that the user started ---- */
 
 /* Runs `supervise` in a new supervisor process, and returns its result, an exit status. Returns a
  * negative errno if the supervisor cannot be started. */
-int job_run(struct command_job *job, int (*supervise)(struct command_job *job, void *data),
-            void *data);
+[[nodiscard]] int job_run(struct command_job *job,
+                          int (*supervise)(struct command_job *job, void *data), void *data);
 
 /* ---- in the supervisor ---- */
 
@@ -101,7 +100,7 @@ int job_run(struct command_job *job, int (*supervise)(struct command_job *job, v
 void job_become_supervisor(struct command_job *job);
 /* Starts the job's command; only one call may succeed. `input` is the command's standard input, or
  * -1 for that of the caller. Returns 0 or a negative errno. */
-int job_start(struct command_job *job, char **words, int input);
+[[nodiscard]] int job_start(struct command_job *job, char **words, int input);
 
 /* The pause between attempts to start a command while descriptors, processes or memory are lacking
  * (is_shortage()). The caller warns of that once, with job_warn_of_shortage(). */

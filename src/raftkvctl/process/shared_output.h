@@ -47,7 +47,7 @@ FILE *shared_output_for_summary(void);
 
 /* Starts watching for writes to standard output, and redirects it to a pipe if the data must be
  * relayed. Call this before the command starts. Returns 0 or a negative errno. */
-int shared_output_begin(struct shared_output *output);
+[[nodiscard]] int shared_output_begin(struct shared_output *output);
 /* Relays one piece of the data in `pipe`, and returns its size. Returns 0 if there is no data, if
  * the destination has no room within a fraction of a second, or after an error. */
 ssize_t shared_output_relay(struct shared_output *output);

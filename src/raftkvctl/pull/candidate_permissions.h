@@ -20,6 +20,7 @@ struct candidate_permissions {
 
 /* Sets the permissions of all paths in `candidate`, the directory of the new version. Call it after
  * writing the files, and again after --prepare=. Returns 0, or nonzero with `failure` set. */
-int candidate_permissions_set(struct candidate_permissions *permissions, struct pull_target *target,
-                              int candidate, struct failure *failure);
+[[nodiscard]] int candidate_permissions_set(struct candidate_permissions *permissions,
+                                            struct pull_target *target, int candidate,
+                                            struct failure *failure);
 void candidate_permissions_deinit(struct candidate_permissions *permissions);

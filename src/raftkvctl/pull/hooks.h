@@ -21,7 +21,7 @@ struct pull_hooks {
 
 /* Finds out whether --prepare= can have a private mount namespace, and sets `has_namespace`. Fails
  * if the command needs one in vain. `work` is a directory that is mounted as a test. */
-int pull_hooks_probe(struct pull_hooks *hooks, int work, struct failure *failure);
+[[nodiscard]] int pull_hooks_probe(struct pull_hooks *hooks, int work, struct failure *failure);
 
 struct prepare_options {
     int candidate;
@@ -30,8 +30,8 @@ struct prepare_options {
 
 /* These two functions run a hook, and store its exit status and output in `outcome`. They return 0,
  * or nonzero with `failure` set. */
-int pull_hooks_prepare(const struct pull_hooks *hooks, uint64_t revision,
-                       struct prepare_options options, struct job_outcome *outcome,
-                       struct failure *failure);
-int pull_hooks_run_command(const struct pull_hooks *hooks, uint64_t revision,
-                           struct job_outcome *outcome, struct failure *failure);
+[[nodiscard]] int pull_hooks_prepare(const struct pull_hooks *hooks, uint64_t revision,
+                                     struct prepare_options options, struct job_outcome *outcome,
+                                     struct failure *failure);
+[[nodiscard]] int pull_hooks_run_command(const struct pull_hooks *hooks, uint64_t revision,
+                                         struct job_outcome *outcome, struct failure *failure);

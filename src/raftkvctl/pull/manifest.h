@@ -13,10 +13,10 @@ struct pull_manifest {
 
 /* Writes a manifest of `files` to the file `name` in the directory `at`. Syncs that file, but not
  * the directory. */
-int pull_manifest_save(int at, const char *name, uint64_t revision,
-                       const struct tree_listing *files);
+[[nodiscard]] int pull_manifest_save(int at, const char *name, uint64_t revision,
+                                     const struct tree_listing *files);
 /* Reads a manifest. Returns -EBADMSG if the file is incomplete, or is not a manifest. */
-int pull_manifest_load(struct pull_manifest *manifest, int at, const char *name);
+[[nodiscard]] int pull_manifest_load(struct pull_manifest *manifest, int at, const char *name);
 /* Returns the path of the first entry of `files` that the manifest does not list, or NULL. */
 const char *pull_manifest_find_unlisted(const struct pull_manifest *manifest,
                                         const struct tree_listing *files);

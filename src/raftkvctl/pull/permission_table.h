@@ -30,5 +30,5 @@ void permission_table_remove(struct permission_table *table, const char *path);
 /* Appends the rows to `encoded`. An empty table appends nothing. */
 void permission_table_encode(const struct permission_table *table, struct buffer *encoded);
 /* Adds the encoded rows to the table. Returns 0, or -EBADMSG if the encoding is invalid. */
-int permission_table_decode(struct permission_table *table, struct bytes encoded);
+[[nodiscard]] int permission_table_decode(struct permission_table *table, struct bytes encoded);
 void permission_table_deinit(struct permission_table *table);

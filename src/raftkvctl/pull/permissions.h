@@ -14,9 +14,9 @@ struct file_permissions {
 };
 
 /* Reads the permissions of `fd` into `permissions`, which is zeroed or holds an earlier result. */
-int file_permissions_read(struct file_permissions *permissions, int fd);
+[[nodiscard]] int file_permissions_read(struct file_permissions *permissions, int fd);
 /* Gives a file or directory exactly these permissions. */
-int file_permissions_copy(const struct file_permissions *permissions, int fd);
+[[nodiscard]] int file_permissions_copy(const struct file_permissions *permissions, int fd);
 /* Returns the permissions that pull gives to a new entry of the directory `parent`. `top` is the
  * pulled directory, and `type` is S_IFREG or S_IFDIR. The result borrows from `parent`. */
 struct file_permissions file_permissions_inherit(const struct file_permissions *parent,

@@ -167,7 +167,7 @@ static bool is_inherited(const struct file_permissions *own, const struct file_p
     return file_permissions_equal(own, &usual);
 }
 
-static int scan_entry(void *data, struct walk_entry *entry, struct failure *failure) {
+static int scan_entry(void *data, struct walk_entry *entry, struct failure *) {
     _cleanup_(file_permissions_deinit) struct file_permissions own = {0}, parent = {0};
     struct private_scan *scan = data;
     const mode_t type = entry->status.stx_mode & S_IFMT;
@@ -176,7 +176,6 @@ static int scan_entry(void *data, struct walk_entry *entry, struct failure *fail
     _cleanup_close_ int fd = -1;
     int r;
 
-    (void)failure;
     entry->skip = (entry->status.stx_attributes & STATX_ATTR_MOUNT_ROOT) ||
                   (type != S_IFREG && type != S_IFDIR);
     if (entry->skip)

@@ -28,11 +28,11 @@ struct private_paths {
 
 /* Loads the record of private paths from pull's work directory. If a reboot has erased it there,
  * loads the copy in `lasting_file`. `directory` is borrowed. */
-int private_paths_load(struct private_paths *paths, const char *directory, const char *work_path,
-                       struct failure *failure);
+[[nodiscard]] int private_paths_load(struct private_paths *paths, const char *directory,
+                                     const char *work_path, struct failure *failure);
 /* Finds the private paths in the directory `fd`, and saves their current permissions in the
  * record. */
-int private_paths_scan(struct private_paths *paths, int fd, struct failure *failure);
+[[nodiscard]] int private_paths_scan(struct private_paths *paths, int fd, struct failure *failure);
 /* Call it after an update, and before private_paths_scan(). Records `top`, the permissions of the
  * pulled directory, from which the new files have inherited theirs. */
 void private_paths_set_inherited(struct private_paths *paths, const struct file_permissions *top);

@@ -8,4 +8,4 @@
 
 #include "raftkvctl/core/invocation.h"
 
-int run_pull(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_pull(struct invocation *invocation, const struct arguments *arguments);

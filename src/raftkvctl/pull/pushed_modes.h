@@ -13,5 +13,5 @@ struct pushed_modes {
 
 /* Reads the modes as they were at `revision`, unless they are current. The client processes events
  * meanwhile. Returns 0, or nonzero with `failure` set. */
-int pushed_modes_read(struct pushed_modes *modes, struct raftkv_client *client, const char *prefix,
-                      uint64_t revision, struct failure *failure);
+[[nodiscard]] int pushed_modes_read(struct pushed_modes *modes, struct raftkv_client *client,
+                                    const char *prefix, uint64_t revision, struct failure *failure);

@@ -1,6 +1,7 @@
 #include "raftkvctl/pull/report.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <sys/stat.h>
 #include <systemd/sd-daemon.h>
 
@@ -137,7 +138,7 @@ void pull_report_status(struct pull_report *report, const char *activity) {
     if (revision > 0)
         snprintf(line, sizeof line, "At revision %" PRIu64 ".", revision);
     buffer_append_text(&text, line);
-    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+    for (size_t i = 0; i < countof(parts); i++) {
         if (!parts[i])
             continue;
         buffer_append_text(&text, " ");

@@ -55,7 +55,8 @@ void pull_schedule(struct pull *pull, enum pull_step step, bool has_failed);
 
 /* Prepares *ret for installing the keys that pull->mirror holds now. Later changes of the keys need
  * another update. Fails, with `failure` set, if the keys cannot be installed as files. */
-int pull_begin_update(struct pull *pull, struct pull_update *ret, struct failure *failure);
+[[nodiscard]] int pull_begin_update(struct pull *pull, struct pull_update *ret,
+                                    struct failure *failure);
 /* Reports the result of pull_begin_update() or pull_update_run(). `failure` is NULL after a
  * success. */
 void pull_end_update(struct pull *pull, const struct pull_update *update,
@@ -67,9 +68,10 @@ int pull_update_directory(struct pull *pull);
 void pull_note_installed(struct pull *pull);
 
 /* Runs the command without recording its result. Returns 0, or nonzero with `failure` set. */
-int pull_try_command(struct pull *pull, struct job_outcome *outcome, struct failure *failure);
+[[nodiscard]] int pull_try_command(struct pull *pull, struct job_outcome *outcome,
+                                   struct failure *failure);
 /* Records the command's success. Returns 0, or nonzero with `failure` set. */
-int pull_finish_command(struct pull *pull, struct failure *failure);
+[[nodiscard]] int pull_finish_command(struct pull *pull, struct failure *failure);
 /* Runs the command, and records and reports its result. After a failure, schedules it again. */
 int pull_run_command(struct pull *pull);
 

@@ -133,7 +133,7 @@ void pull_target_remember_permissions(struct pull_target *target) {
     struct failure ignored;
 
     if (fd >= 0)
-        private_paths_scan(&target->private, fd, &ignored);
+        (void)private_paths_scan(&target->private, fd, &ignored);
 }
 
 static int refuse_file(const struct pull_target *target, const char *path,
@@ -353,8 +353,7 @@ void pull_target_close(struct pull_target *target) {
 
 /* ---- the candidate ---- */
 
-static int remove_file(void *data, struct walk_entry *entry, struct failure *failure) {
-    (void)data, (void)failure;
+static int remove_file(void *, struct walk_entry *entry, struct failure *) {
     entry->skip = entry->depth == 0 && strcmp(entry->name, CANDIDATE) != 0;
     if (entry->skip)
         return 0;
@@ -367,8 +366,7 @@ static int remove_file(void *data, struct walk_entry *entry, struct failure *fai
     return 0;
 }
 
-static int remove_directory(void *data, struct walk_entry *entry, struct failure *failure) {
-    (void)data, (void)failure;
+static int remove_directory(void *, struct walk_entry *entry, struct failure *) {
     return unlinkat(entry->at, entry->name, AT_REMOVEDIR) < 0 ? -errno : 0;
 }
 

@@ -23,7 +23,8 @@ struct tree_listing {
 
 /* Lists the directory `fd` recursively, and fails if it contains a mount point. `top` is the
  * directory's name for messages. Returns 0, or nonzero with `failure` set. */
-int tree_listing_read(struct tree_listing *list, int fd, const char *top, struct failure *failure);
+[[nodiscard]] int tree_listing_read(struct tree_listing *list, int fd, const char *top,
+                                    struct failure *failure);
 /* Returns the file with this path, or NULL. */
 const struct listed_file *tree_listing_find(const struct tree_listing *list, const char *path);
 void tree_listing_deinit(struct tree_listing *list);

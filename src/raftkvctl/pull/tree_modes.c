@@ -38,10 +38,9 @@ static int restrict_mode(int fd, const struct restriction *restriction, const ch
     return 0;
 }
 
-static int restrict_entry(void *restriction, struct walk_entry *entry, struct failure *failure) {
+static int restrict_entry(void *restriction, struct walk_entry *entry, struct failure *) {
     _cleanup_close_ int fd = -1;
 
-    (void)failure;
     if (!S_ISREG(entry->status.stx_mode) && !S_ISDIR(entry->status.stx_mode))
         return 0;
     fd = walk_entry_open(entry);

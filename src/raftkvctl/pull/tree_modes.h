@@ -8,5 +8,5 @@
  * `limit`, by clearing mode bits of group and others. For example, 0644 becomes 0640 if the path in
  * `limit` has 0640. A file that is private in `limit` only because it was pushed so is left alone:
  * its mode may be what has made that version fail. Returns 0, or nonzero with `failure` set. */
-int tree_modes_restrict(int tree, int limit, const struct private_paths *private,
-                        struct failure *failure);
+[[nodiscard]] int tree_modes_restrict(int tree, int limit, const struct private_paths *private,
+                                      struct failure *failure);

@@ -7,6 +7,7 @@
 #include "raftkvctl/pull/unit_settings.h"
 
 #include <stdarg.h>
+#include <stdcountof.h>
 
 #include "base/environment.h"
 #include "base/file.h"
@@ -52,7 +53,7 @@ static const char *const keys[] = {
     "RAFTKV_USER",
 };
 
-enum { KEY_COUNT = sizeof keys / sizeof *keys };
+enum { KEY_COUNT = countof(keys) };
 
 struct settings_file {
     const char *path, *text;

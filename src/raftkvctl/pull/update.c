@@ -37,11 +37,10 @@ struct pull_candidate {
 
 /* ---- syncing ---- */
 
-static int sync_entry(void *data, struct walk_entry *entry, struct failure *failure) {
+static int sync_entry(void *data, struct walk_entry *entry, struct failure *) {
     struct pull_candidate *candidate = data;
     _cleanup_close_ int fd = -1;
 
-    (void)failure;
     if (++candidate->syncs > SINGLE_SYNCS_MAX)
         return 0;
     fd = walk_entry_open(entry);

@@ -36,4 +36,4 @@ struct pull_update {
 
 /* Builds the new version in a separate directory, and checks it. Unless it is already installed,
  * swaps it with the pulled directory. Returns 0, or nonzero with `failure` set. */
-int pull_update_run(struct pull_update *update, struct failure *failure);
+[[nodiscard]] int pull_update_run(struct pull_update *update, struct failure *failure);

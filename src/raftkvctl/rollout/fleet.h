@@ -44,7 +44,7 @@ struct fleet {
 /* Reads the reports of the selected rollouts, and works out the state of each machine. Returns an
  * exit status. A repeated call reads the reports again, but not the pushed keys, so it compares the
  * machines with the same version as before. */
-int fleet_read(struct fleet *fleet);
+[[nodiscard]] int fleet_read(struct fleet *fleet);
 void fleet_deinit(struct fleet *fleet);
 
 static inline bool fleet_is_complete(const struct fleet *fleet) {

@@ -121,8 +121,7 @@ static void retry_later(struct reporter *reporter, const struct raftkv_failure *
 
 /* ---- the steps ---- */
 
-static void ignore_answer(void *data, const struct raftkv_answer *answer) {
-    (void)data, (void)answer;
+static void ignore_answer(void *, const struct raftkv_answer *) {
 }
 
 static void take_own_key(void *data, const struct raftkv_answer *answer) {

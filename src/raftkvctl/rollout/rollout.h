@@ -9,11 +9,11 @@
 
 #include "raftkvctl/core/invocation.h"
 
-int run_rollout(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_rollout(struct invocation *invocation, const struct arguments *arguments);
 
 /* Call it before a push, so that "push --wait" fails without writing any key if the machines'
  * reports cannot be read. */
-int rollout_before_push(struct invocation *invocation, const char *prefix);
+[[nodiscard]] int rollout_before_push(struct invocation *invocation, const char *prefix);
 /* If the prefix's rollout is stopped, returns a revision that holds the last completely rolled-out
  * version. Otherwise, or if there is no such revision, returns 0. A push needs this for the revert
  * command that it prints, which must not lead back to the version that has failed. */
@@ -27,5 +27,5 @@ struct push_revisions {
 
 /* Call it after a push. If the push has changed keys, records who has pushed. With --wait, it then
  * waits for the machines to install the files, and shows their reports. */
-int rollout_after_push(struct invocation *invocation, const char *prefix,
-                       struct push_revisions push);
+[[nodiscard]] int rollout_after_push(struct invocation *invocation, const char *prefix,
+                                     struct push_revisions push);

@@ -13,6 +13,7 @@ struct prefix_scan {
     void *data;
 };
 
-int scan_prefix(struct invocation *invocation, struct prefix_scan scan, struct failure *failure);
-int scan_version(struct invocation *invocation, const char *prefix, uint64_t revision,
-                 struct rollout_version *ret, struct failure *failure);
+[[nodiscard]] int scan_prefix(struct invocation *invocation, struct prefix_scan scan,
+                              struct failure *failure);
+[[nodiscard]] int scan_version(struct invocation *invocation, const char *prefix, uint64_t revision,
+                               struct rollout_version *ret, struct failure *failure);

@@ -17,10 +17,7 @@ void turn_leave(struct rollout_turn *turn) {
 }
 
 /* With a callback, the library does not end the process. turn_verify() finds a loss. */
-static void ignore_state(void *data, struct raftkv_lock *lock, int state) {
-    (void)data;
-    (void)lock;
-    (void)state;
+static void ignore_state(void *, struct raftkv_lock *, int) {
 }
 
 void turn_join_queue(struct rollout_turn *turn) {

@@ -41,14 +41,14 @@ bool turn_is_due(const struct rollout_turn *turn);
  * `current` is the version that the prefix has now. Until that version is recorded as completed,
  * this function also reads the reports of the running machines. If they show that the machines have
  * finished installing a version, it records that version in the key "completed". */
-int turn_read_records(struct rollout_turn *turn, const struct rollout_version *current,
-                      struct failure *failure);
+[[nodiscard]] int turn_read_records(struct rollout_turn *turn,
+                                    const struct rollout_version *current, struct failure *failure);
 /* Asks the cluster whether this machine still holds the rollout's lock, and fails if not. */
-int turn_verify(struct rollout_turn *turn, struct failure *failure);
+[[nodiscard]] int turn_verify(struct rollout_turn *turn, struct failure *failure);
 /* Writes `trial` to the trial key, which records that a machine is trying a version. If `trial` is
  * NULL, deletes the key. Fails if this machine no longer holds the rollout's lock. */
-int turn_set_trial(struct rollout_turn *turn, enum trial_kind kind,
-                   const struct rollout_report *trial, struct failure *failure);
+[[nodiscard]] int turn_set_trial(struct rollout_turn *turn, enum trial_kind kind,
+                                 const struct rollout_report *trial, struct failure *failure);
 /* Changes this machine's trial key from the report `before` to `after`. The caller need not hold
  * the rollout's lock. Does nothing if the key no longer holds `before`, or if the cluster cannot be
  * reached. */
@@ -56,8 +56,8 @@ void turn_amend_trial(struct rollout_turn *turn, const struct rollout_report *be
                       const struct rollout_report *after);
 /* Tests whether this machine can open a new connection to the cluster, by sending a request through
  * `fresh`. That client must not have connected yet. This function frees it. */
-int turn_probe(struct rollout_turn *turn, struct raftkv_client *fresh, uint32_t timeout_ms,
-               struct failure *failure);
+[[nodiscard]] int turn_probe(struct rollout_turn *turn, struct raftkv_client *fresh,
+                             uint32_t timeout_ms, struct failure *failure);
 /* Releases the rollout's lock, or stops waiting for it. Also ends the watch of
  * turn_watch_records(). */
 void turn_leave(struct rollout_turn *turn);

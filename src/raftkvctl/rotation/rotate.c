@@ -301,8 +301,8 @@ int run_rotate(struct invocation *invocation, const struct arguments *arguments)
     if (task_require_terminal(invocation, "certificate rotate") != 0)
         return EXIT_STATUS_USAGE;
     task_init(&task, invocation, SETUP_ROTATE);
-    certificate_directory(arguments, &(struct subject){.kind = CERTIFICATE_USER}, &own_directory,
-                          NULL);
+    (void)certificate_directory(arguments, &(struct subject){.kind = CERTIFICATE_USER},
+                                &own_directory, NULL);
     rotate.own_directory = own_directory;
     return task_end(&task, new_node_open_local(&rotate.node, &task) ?: rotate_authority(&rotate));
 }

@@ -29,17 +29,17 @@ void rotate_deinit(struct rotate *rotate);
 /* Checks the facts found so far for risks (hazards.h). Returns an error if a risk forbids
  * continuing the rotation. Otherwise it warns of the risks that the user has not been told of
  * yet. */
-int rotate_check(struct rotate *rotate);
+[[nodiscard]] int rotate_check(struct rotate *rotate);
 
 /* Fills rotate->members with the cluster's members and the ids of their keys. It records in the
  * survey whether they can take part in the rotation, and sets `is_left_out` for each member that
  * cannot be reached. It sends no secret, and changes nothing in the cluster. */
-int rotate_find_members(struct rotate *rotate);
+[[nodiscard]] int rotate_find_members(struct rotate *rotate);
 /* Removes the members with `is_left_out` from the cluster. */
-int rotate_remove_left_out(struct rotate *rotate);
+[[nodiscard]] int rotate_remove_left_out(struct rotate *rotate);
 /* Asks each member in turn to advance to this stage of the CA's rotation, and waits until it has. A
  * member that is down makes this fail or, with --force, is removed from the cluster. */
-int rotate_reach(struct rotate *rotate, Raftkv__V1__RotationStage stage);
+[[nodiscard]] int rotate_reach(struct rotate *rotate, Raftkv__V1__RotationStage stage);
 /* Updates each member's `answer`, by repeating the request for the rotation's current stage. */
 void rotate_refresh(struct rotate *rotate);
 /* The member's last response, or NULL. */
@@ -53,7 +53,7 @@ void rotate_compare_revocations(struct rotate *rotate);
 /* Fetches and compares the members' CRLs again, because a certificate may have been revoked since
  * the first comparison. Returns as rotate_check() does. A member that is down makes this fail or,
  * with --force, is removed from the cluster. */
-int rotate_check_revocations(struct rotate *rotate);
+[[nodiscard]] int rotate_check_revocations(struct rotate *rotate);
 /* Lists the cluster's members again, and fails if one of them has not taken part in the rotation.
  * Such a member has joined meanwhile, and may still trust the old CA. */
-int rotate_check_members(struct rotate *rotate);
+[[nodiscard]] int rotate_check_members(struct rotate *rotate);

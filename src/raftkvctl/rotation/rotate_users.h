@@ -23,7 +23,7 @@ void rotate_users_deinit(struct rotate_users *users);
 /* Reads the cluster's users, and decides who may renew their certificate with the new CA
  * (users->renewing) and who may not (users->locked_out). Records in rotate->node.survey whether any
  * user is locked out. */
-int rotate_find_users(struct rotate *rotate, struct rotate_users *users);
+[[nodiscard]] int rotate_find_users(struct rotate *rotate, struct rotate_users *users);
 /* Waits until the users in users->renewing have certificates from the new CA, or until the timeout.
  * Records in rotate->node.survey whether any user still lacks one. */
 void rotate_await_users(struct rotate *rotate, struct rotate_users *users);

@@ -6,4 +6,4 @@
 
 #include "raftkvctl/core/invocation.h"
 
-int run_rotate(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_rotate(struct invocation *invocation, const struct arguments *arguments);

@@ -9,4 +9,4 @@
 /* Fails if the route has the identity that init or join gave to root, and all nodes of this machine
  * have been removed from the route's cluster. Returns an exit status. If the cluster does not tell
  * at once, the command's transport needs *ret_guard, which is otherwise NULL. */
-int former_member_check(struct invocation *invocation, transport_guard **ret_guard);
+[[nodiscard]] int former_member_check(struct invocation *invocation, transport_guard **ret_guard);

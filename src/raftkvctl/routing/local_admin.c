@@ -183,7 +183,7 @@ void local_admin_renew_early(const char *directory) {
     terms = certificate_terms(own, valid.until - valid.from);
     if (terms.renewable && certificate_issue(&identity, X509_get0_pubkey(own), &authority, NULL,
                                              &terms, &renewed, &ignored) == 0)
-        spare_save_renewal(directory, own, renewed, &ignored);
+        (void)spare_save_renewal(directory, own, renewed, &ignored);
 }
 
 void local_admin_enable(struct login *login, const char *node) {

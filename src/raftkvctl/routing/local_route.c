@@ -197,7 +197,7 @@ static void write_note(const char *directory) {
 
     buffer_append_text(&text, ENDPOINT_DEFAULT "\n");
     if (certificate_directory_create(directory, CERTIFICATE_USER, &ignored) == 0)
-        file_replace(directory, LOCAL_NOTE_FILE, 0600, &text, &ignored);
+        (void)file_replace(directory, LOCAL_NOTE_FILE, 0600, &text, &ignored);
 }
 
 /*

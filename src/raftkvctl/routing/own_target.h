@@ -8,7 +8,9 @@
 
 /* Fails if an option or a variable selects a connection that the command would not use. Returns an
  * exit status. */
-int own_target_check(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int own_target_check(struct invocation *invocation,
+                                   const struct arguments *arguments);
 /* For a command that changes the cluster of this machine's CA. Fails if an option or a variable
  * selects another cluster. Returns an exit status. */
-int own_target_check_authority(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int own_target_check_authority(struct invocation *invocation,
+                                             const struct arguments *arguments);

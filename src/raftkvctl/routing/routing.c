@@ -14,10 +14,9 @@
 #include "raftkvctl/routing/parent_route.h"
 #include "tls/user.h"
 
-static void report(void *data, int priority, const char *file, unsigned line, const char *message) {
+static void report(void *, int priority, const char *file, unsigned line, const char *message) {
     const char *severity = priority == LOG_WARNING ? "warning: " : "";
 
-    (void)data;
     if (line)
         notice("%s%s:%u: %s", severity, file, line, message);
     else

@@ -2,8 +2,6 @@
  * raftkvctl in that unit uses. */
 #pragma once
 
-#include <stdbool.h>
-
 /* Predicts whether a raftkvctl that runs with `environment` would use the TLS files in `directory`,
  * which may be NULL. If `of_node` is set, the result is also true if that raftkvctl would need this
  * machine's node, either to find its endpoints or to get a certificate. */

@@ -1,6 +1,7 @@
 #include "raftkvctl/setup/addresses.h"
 
 #include <arpa/inet.h>
+#include <stdcountof.h>
 #include <strings.h>
 
 #include "base/address.h"
@@ -176,7 +177,7 @@ int node_addresses_choose(struct task *task, const char *member, struct node_add
         port_of_etcd(arguments->etcd_port),
         port_of_metrics(arguments->metrics_port),
     };
-    const size_t count = sizeof ports / sizeof *ports;
+    const size_t count = countof(ports);
     _cleanup_(node_addresses_deinit) struct node_addresses chosen = {0};
     int r;
 

@@ -20,7 +20,8 @@ struct node_addresses {
 /* Chooses the hosts and ports of a new node. `member` is the client address of a member of the
  * cluster to join, or NULL for a cluster's first node. Without --address=, a joining node gets the
  * local address from which this machine reaches that member. */
-int node_addresses_choose(struct task *task, const char *member, struct node_addresses *ret);
+[[nodiscard]] int node_addresses_choose(struct task *task, const char *member,
+                                        struct node_addresses *ret);
 /* Adds the etcd and metrics ports that the cluster uses (0: none), unless the command line names
  * other ports. A port that is in use on this machine is left out, with a warning. */
 void node_addresses_inherit(struct task *task, struct node_addresses *addresses, unsigned etcd_port,

@@ -1,7 +1,6 @@
 /* client_units: asks systemd which of the system's units run raftkvctl, and with what settings. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <systemd/sd-bus.h>
 

@@ -157,7 +157,7 @@ Response *contact_status(const struct new_node *node, struct contact *contact, b
     Response *response = NULL;
 
     body.cluster = cluster;
-    contact_call(node, NULL, contact, REQUEST_OF(STATUS, status, &body), &response,
-                 &node->task->failure);
+    (void)contact_call(node, NULL, contact, REQUEST_OF(STATUS, status, &body), &response,
+                       &node->task->failure);
     return response;
 }

@@ -38,9 +38,9 @@ bool contacts_add(struct contacts *contacts, const char *name, const char *addre
  * usable, the CA `spare` signs instead. If `spare` is NULL too, the connection uses the existing
  * certificate of the node or of the user.
  */
-int contact_call(const struct new_node *node, const struct authority *spare,
-                 struct contact *contact, Request *request, Response **ret,
-                 struct failure *failure);
+[[nodiscard]] int contact_call(const struct new_node *node, const struct authority *spare,
+                               struct contact *contact, Request *request, Response **ret,
+                               struct failure *failure);
 /* Requests the member's status, and with `cluster` also that of the other members. Returns NULL,
  * and sets the task's failure, if there is no answer. */
 Response *contact_status(const struct new_node *node, struct contact *contact, bool cluster);

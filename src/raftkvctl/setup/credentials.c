@@ -178,7 +178,7 @@ int credentials_request(struct task *task, const struct invitation_token *token,
     /* Remove the marker only if the token was certainly not used. After any other error, the token
      * may have been used, and a used token works again only with the key in the marker. */
     if (marker->left_by != SETUP_JOIN && (r < 0 || r == ERROR_PERMISSION_DENIED))
-        marker_remove(task, marker, identity->kind);
+        (void)marker_remove(task, marker, identity->kind);
     return r;
 }
 

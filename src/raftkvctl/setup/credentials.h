@@ -27,24 +27,27 @@ bool credentials_are_leftover(struct task *task, const char *directory);
 
 /* Issues a renewable certificate for the key with this machine's CA, and writes the key and the
  * certificate to the directory. `lifetime` is in seconds. */
-int credentials_issue(struct task *task, const char *directory, const struct subject *identity,
-                      EVP_PKEY *key, int64_t lifetime);
+[[nodiscard]] int credentials_issue(struct task *task, const char *directory,
+                                    const struct subject *identity, EVP_PKEY *key,
+                                    int64_t lifetime);
 
 /*
  * Uses an invitation token to get a certificate from the cluster. The new private key is first
  * saved in the marker file (marker.h). If the token is refused and this run has created the marker,
  * the marker is removed again. `peer_address` is the new node's, or NULL for a user.
  */
-int credentials_request(struct task *task, const struct invitation_token *token,
-                        struct marker *marker, const struct subject *identity,
-                        const char *peer_address, Response **ret);
+[[nodiscard]] int credentials_request(struct task *task, const struct invitation_token *token,
+                                      struct marker *marker, const struct subject *identity,
+                                      const char *peer_address, Response **ret);
 /* Validates the result of credentials_request(), and writes it to the marker's directory. */
-int credentials_install(struct task *task, const struct marker *marker, enum certificate_kind kind,
-                        const Raftkv__V1__UseInvitationResponse *response);
+[[nodiscard]] int credentials_install(struct task *task, const struct marker *marker,
+                                      enum certificate_kind kind,
+                                      const Raftkv__V1__UseInvitationResponse *response);
 
 /* Issues a certificate for the user ADMINISTRATOR, and writes it to the directory. If the directory
  * has no private key yet, this creates one, and records that the key belongs to this host (see
  * old_certificate.h). */
-int credentials_issue_administrator(struct task *task, const char *directory, int64_t lifetime);
+[[nodiscard]] int credentials_issue_administrator(struct task *task, const char *directory,
+                                                  int64_t lifetime);
 /* Starts the unit that renews a user's certificate, or reports how to renew it without systemd. */
-int credentials_keep_renewed(struct task *task, const char *directory);
+[[nodiscard]] int credentials_keep_renewed(struct task *task, const char *directory);

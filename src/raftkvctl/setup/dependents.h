@@ -33,7 +33,7 @@ bool dependents_had_cluster(const struct task *task);
 void dependents_describe(const struct task *task);
 /* Disables and stops the units that dependents_find() has found. For a singleton unit, it also
  * disables the service that the singleton guards, which could otherwise start without the lock. */
-int dependents_disable(struct task *task);
+[[nodiscard]] int dependents_disable(struct task *task);
 /* Restarts the running units from dependents_find(), so that they use the new cluster. It does not
  * wait for the restarts. */
 void dependents_restart(struct task *task);

@@ -1,6 +1,7 @@
 /* Chooses the node that a set-up command works on, and examines that node's files on this machine.
  * It changes nothing. */
 #include <inttypes.h>
+#include <stdcountof.h>
 
 #include "base/address.h"
 #include "base/cleanup.h"
@@ -151,7 +152,7 @@ static void name_other_node(struct task *task) {
 static void name_subjects(const struct new_node *node) {
     static const enum hazard of_data[] = {HAZARD_NO_DATA, HAZARD_DATA, HAZARD_NO_ROOM};
 
-    for (size_t i = 0; i < sizeof of_data / sizeof *of_data; i++)
+    for (size_t i = 0; i < countof(of_data); i++)
         hazard_set_subject(node->task, of_data[i], "%s", node->options.data_directory);
     hazard_set_subject(node->task, HAZARD_UNRELATED_DATA, "%016" PRIx64, node->data.cluster_id);
     name_other_node(node->task);

@@ -10,19 +10,20 @@
 /* Disables and stops the node's unit before its data is changed. Disabling keeps a reboot from
  * starting the node with incomplete data. Returns ERROR_BUSY if the node is running outside that
  * unit. */
-int former_stop_node(struct new_node *node);
+[[nodiscard]] int former_stop_node(struct new_node *node);
 /* Stops the node, and moves its data to the subdirectory "former". The node then starts empty. */
-int former_move_data(struct new_node *node);
+[[nodiscard]] int former_move_data(struct new_node *node);
 /* Copies the node's data to the subdirectory "former". The node must be stopped. */
-int former_copy_data(struct new_node *node);
+[[nodiscard]] int former_copy_data(struct new_node *node);
 /* Whether the disk has room for former_copy_data(). */
 bool former_copy_fits(const struct new_node *node);
 
 /* Moves the keys and certificates in a directory, if it has any, to DIRECTORY.former-TIME. */
-int former_move_credentials(struct task *task, const char *directory);
+[[nodiscard]] int former_move_credentials(struct task *task, const char *directory);
 /* Copies the keys and certificates in a directory to DIRECTORY.former-TIME, without telling the
  * user. If there was anything to copy, *ret_place gets the path of the copy (malloc'd). */
-int former_copy_credentials(struct task *task, const char *directory, char **ret_place);
+[[nodiscard]] int former_copy_credentials(struct task *task, const char *directory,
+                                          char **ret_place);
 
 /*
  * Deletes the saved addresses of the earlier cluster's members. Commands could otherwise fail over
@@ -32,8 +33,8 @@ int former_copy_credentials(struct task *task, const char *directory, char **ret
  * for the earlier cluster, the endpoints in that file are replaced with `members`, the client
  * addresses of the new cluster.
  */
-int former_forget_members(const struct new_node *node, const char *own_directory,
-                          const char *members);
+[[nodiscard]] int former_forget_members(const struct new_node *node, const char *own_directory,
+                                        const char *members);
 /* Records in the calling user's files that a restore or recovery has replaced the clusters listed
  * in `replaced`. The user's commands then refuse those clusters, without first having to learn of
  * the replacement from the new cluster. */

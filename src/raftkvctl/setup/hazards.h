@@ -1,7 +1,6 @@
 /* hazards: what can go wrong in a set-up command, and what each command does about it. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/error.h"

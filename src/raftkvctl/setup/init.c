@@ -6,6 +6,7 @@
  */
 #include <inttypes.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <unistd.h>
 
 #include "base/address.h"
@@ -273,7 +274,7 @@ static void expect_open_cluster(void) {
     struct sigaction old;
 
     may_be_open = true;
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+    for (size_t i = 0; i < countof(numbers); i++)
         if (sigaction(numbers[i], NULL, &old) == 0 && old.sa_handler != SIG_IGN)
             sigaction(numbers[i], &action, NULL);
 }

@@ -178,11 +178,10 @@ int run_invitation_revoke(struct invocation *invocation, const struct arguments 
     return id != 0 ? revoke_id(invocation, id) : revoke_name(invocation, subject);
 }
 
-int run_invitation_list(struct invocation *invocation, const struct arguments *arguments) {
+int run_invitation_list(struct invocation *invocation, const struct arguments *) {
     _cleanup_(response_free) Response *response = NULL;
     int status = fetch_invitations(invocation, &response);
 
-    (void)arguments;
     if (status == 0)
         output_invitations(&invocation->output, response->invitations);
     return status;

@@ -5,5 +5,5 @@
 #include "cluster/invitation_token.h"
 #include "raftkvctl/setup/task.h"
 
-int join_as_node(struct task *task, const struct invitation_token *token);
-int join_as_user(struct task *task, const struct invitation_token *token);
+[[nodiscard]] int join_as_node(struct task *task, const struct invitation_token *token);
+[[nodiscard]] int join_as_user(struct task *task, const struct invitation_token *token);

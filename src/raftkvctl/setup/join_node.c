@@ -289,7 +289,7 @@ int join_as_node(struct task *task, const struct invitation_token *token) {
     int r = task_lock(task, CONFIG_DIRECTORY, CERTIFICATE_NODE);
 
     /* own_directory stays NULL for an account without a home directory. */
-    certificate_directory(task->arguments, &administrator, &own_directory, NULL);
+    (void)certificate_directory(task->arguments, &administrator, &own_directory, NULL);
     if (r == 0)
         r = new_node_open(&node, task);
     return r != 0 ? r : set_up(&node, token, own_directory);

@@ -199,8 +199,7 @@ static int check_root_stays_administrator(struct task *task, const struct invita
 typedef int directory_step(struct task *task, const struct invitation_token *token,
                            struct marker *marker);
 
-static int finish(struct task *task, const struct invitation_token *token, struct marker *marker) {
-    (void)token;
+static int finish(struct task *task, const struct invitation_token *, struct marker *marker) {
     return marker_remove(task, marker, CERTIFICATE_USER);
 }
 

@@ -4,6 +4,7 @@
  * before the first file is deleted and removed after the last, so the command can be repeated.
  */
 #include <errno.h>
+#include <stdcountof.h>
 #include <unistd.h>
 
 #include "base/address.h"
@@ -309,7 +310,7 @@ static int stop_units(struct task *task) {
                                            {"raftkv", "service"}};
     int r = dependents_disable(task);
 
-    for (size_t i = 0; r == 0 && i < sizeof units / sizeof *units; i++) {
+    for (size_t i = 0; r == 0 && i < countof(units); i++) {
         _cleanup_free_ char *unit = xasprintf("%s@%s.%s", units[i][0], task->name, units[i][1]);
 
         r = remove_unit(task, unit);

@@ -26,15 +26,17 @@ struct marker {
 bool marker_exists(const char *directory);
 /* Reads the marker in `directory`. A missing marker is no error. Call marker_deinit()
  * afterwards. */
-int marker_load(struct task *task, const char *directory, struct marker *marker);
+[[nodiscard]] int marker_load(struct task *task, const char *directory, struct marker *marker);
 /* Creates the marker with a new private key, unless this command has already created it. */
-int marker_create(struct task *task, struct marker *marker, enum certificate_kind kind);
+[[nodiscard]] int marker_create(struct task *task, struct marker *marker,
+                                enum certificate_kind kind);
 /* Writes an existing marker again, with its current notes. */
-int marker_save(struct task *task, const struct marker *marker);
+[[nodiscard]] int marker_save(struct task *task, const struct marker *marker);
 /* Whether the private key in the marker file has been written to tls.key. Until then, the node
  * cannot start with its new files. So if the result is false, any data that the node has was
  * written before the set-up command began. */
 bool marker_key_is_installed(const struct marker *marker);
 /* Removes the marker. The directory of a node is removed too, if it is then empty. */
-int marker_remove(struct task *task, struct marker *marker, enum certificate_kind kind);
+[[nodiscard]] int marker_remove(struct task *task, struct marker *marker,
+                                enum certificate_kind kind);
 void marker_deinit(struct marker *marker);

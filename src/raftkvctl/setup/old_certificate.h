@@ -34,7 +34,7 @@ struct old_certificate {
 
 /* Records in `directory` that this host has created the key there. The return values are those of
  * file_replace(). */
-int old_certificate_record_host(const char *directory, struct failure *failure);
+[[nodiscard]] int old_certificate_record_host(const char *directory, struct failure *failure);
 
 /*
  * Warns that revoking the certificate in `directory` may also lock out a clone of this machine that

@@ -9,9 +9,9 @@
 
 /* Sets *ret to the command that has written NAME.conf: SETUP_INIT, SETUP_JOIN, or SETUP_NONE for
  * neither. The survey's `has_file` must be set first. */
-int origin_load(const struct new_node *node, enum setup_command *ret);
+[[nodiscard]] int origin_load(const struct new_node *node, enum setup_command *ret);
 /* Records in the file "origin" which command, init or join, is creating NAME.conf. Call it before
  * NAME.conf is written. If NAME.conf already exists, the command that created it is recorded
  * instead. */
-int origin_save(const struct new_node *node);
-int origin_remove(const struct new_node *node);
+[[nodiscard]] int origin_save(const struct new_node *node);
+[[nodiscard]] int origin_remove(const struct new_node *node);

@@ -6,6 +6,7 @@
 /* Runs the command in `words`, which ends with NULL, and fails unless its exit status is 0. If the
  * caller is root and `owned` is not NULL, the command runs as the owner of the file that `owned`
  * describes. */
-int program_run(struct task *task, const char *const *words, const struct stat *owned);
+[[nodiscard]] int program_run(struct task *task, const char *const *words,
+                              const struct stat *owned);
 /* Finds raftkvd next to this program, in ../sbin, or in $PATH. *ret gets its path (malloc'd). */
-int program_find_daemon(struct task *task, char **ret);
+[[nodiscard]] int program_find_daemon(struct task *task, char **ret);

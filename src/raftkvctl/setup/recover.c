@@ -291,7 +291,7 @@ static int recover(struct recovery *recovery) {
         r = start_node(recovery);
     /* If the cluster has a leader again, abandon the recovery by removing its marker. */
     if ((task->refused & HAZARD(LEADER)) && node->marker.key)
-        marker_remove(task, &node->marker, CERTIFICATE_NODE);
+        (void)marker_remove(task, &node->marker, CERTIFICATE_NODE);
     if (r != 0 || task->awaits)
         return r;
     task_report(task, "%s is the only member of the new cluster %016" PRIx64 ".", task->name,
@@ -310,8 +310,8 @@ int run_recover(struct invocation *invocation, const struct arguments *arguments
     if (task_require_terminal(invocation, "recover") != 0)
         return EXIT_STATUS_USAGE;
     task_init(&task, invocation, SETUP_RECOVER);
-    certificate_directory(arguments, &(struct subject){.kind = CERTIFICATE_USER}, &own_directory,
-                          NULL);
+    (void)certificate_directory(arguments, &(struct subject){.kind = CERTIFICATE_USER},
+                                &own_directory, NULL);
     recovery.own_directory = own_directory;
     r = new_node_open_local(&recovery.node, &task) ?: recover(&recovery);
     survivors_deinit(&recovery.survivors);

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <ftw.h>
 #include <glob.h>
+#include <stdcountof.h>
 #include <sys/file.h>
 #include <unistd.h>
 
@@ -59,7 +60,7 @@ int remove_credentials(struct task *task, const char *directory, const char *wha
     file_remove_incomplete(directory);
     if (unlink(host) < 0 && errno != ENOENT)
         return task_fail_errno(task, host);
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+    for (size_t i = 0; i < countof(files); i++) {
         _cleanup_free_ char *path = certificate_path(directory, files[i]);
 
         if (unlink(path) == 0)
@@ -113,10 +114,9 @@ int lock_data(struct task *task, const char *directory, bool waits, int *lock) {
 /* Deletes one entry for nftw(). A top directory that is a mount point is left in place. The target
  * of a symbolic link is kept too: the node's user controls the link, and could make root delete
  * anything. */
-static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *place) {
+static int remove_entry(const char *path, const struct stat *, int type, struct FTW *place) {
     _cleanup_free_ char *target = type == FTW_SL ? realpath(path, NULL) : NULL;
 
-    (void)status;
     if (target)
         shortfall("%s was a link. The data in %s is still there; delete it yourself.", path,
                   target);

@@ -24,7 +24,7 @@ void restore_deinit(struct restore *restore);
 
 /* Reads the CA (from --authority=, or else the machine's) and the whole backup, and records the
  * findings in node->survey. */
-int restore_examine_source(struct restore *restore);
+[[nodiscard]] int restore_examine_source(struct restore *restore);
 /* Looks for members of the original cluster that are still running, and records the result in
  * node->survey. If another machine is trying to connect to this machine's peer port, it may be such
  * a member: pass its IP address as `caller`, and otherwise NULL. */
@@ -39,9 +39,9 @@ void restore_inherit_settings(const struct restore *restore, struct inheritance 
 /* Prepares the machine for a restore. It moves the node's old data away (former.h), and also its
  * TLS files if they belong to another CA. Then it installs the CA from --authority=, if the plan
  * says so. It also sets task->admin_revoked and task->node_revoked. */
-int restore_prepare_files(const struct restore *restore);
+[[nodiscard]] int restore_prepare_files(const struct restore *restore);
 /* Runs "raftkvd --restore=" to write the node's data. */
-int restore_data(const struct restore *restore);
+[[nodiscard]] int restore_data(const struct restore *restore);
 /* Reports whether the users keep their certificates or need new invitations. Call it once the node
  * is running. */
-int restore_report(struct new_node *node, const char *own_directory);
+[[nodiscard]] int restore_report(struct new_node *node, const char *own_directory);

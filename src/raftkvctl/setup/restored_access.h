@@ -21,8 +21,8 @@ struct restored_access {
 };
 
 /* Runs backup_keys_verify() on the source, and keeps its users and roles. */
-int restored_access_read(struct restored_access *access, struct backup_source *source,
-                         struct failure *failure);
+[[nodiscard]] int restored_access_read(struct restored_access *access, struct backup_source *source,
+                                       struct failure *failure);
 void restored_access_deinit(struct restored_access *access);
 
 bool restored_access_is_enforced(const struct restored_access *access);

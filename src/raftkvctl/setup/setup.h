@@ -7,13 +7,15 @@
 
 #include "raftkvctl/core/invocation.h"
 
-int run_init(struct invocation *invocation, const struct arguments *arguments);
-int run_join(struct invocation *invocation, const struct arguments *arguments);
-int run_leave(struct invocation *invocation, const struct arguments *arguments);
-int run_recover(struct invocation *invocation, const struct arguments *arguments);
-int run_invite(struct invocation *invocation, const struct arguments *arguments);
-int run_invitation_list(struct invocation *invocation, const struct arguments *arguments);
-int run_invitation_revoke(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_init(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_join(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_leave(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_recover(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_invite(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_invitation_list(struct invocation *invocation,
+                                      const struct arguments *arguments);
+[[nodiscard]] int run_invitation_revoke(struct invocation *invocation,
+                                        const struct arguments *arguments);
 
 /* Call this after "member remove". It warns that the removed member's machine can still administer
  * the cluster, and advises running "raftkvctl leave" there. The warning is printed only for a

@@ -45,7 +45,7 @@ struct task {
 void task_init(struct task *task, struct invocation *invocation, enum setup_command command);
 /* Ends the command: reports its result `r` (0 or an error), and frees the task's resources. Returns
  * the exit status. */
-int task_end(struct task *task, int r);
+[[nodiscard]] int task_end(struct task *task, int r);
 
 /* Sets the text that replaces {} in the message about a risk (hazards.h), such as a member's name
  * or a path. */
@@ -53,30 +53,30 @@ void hazard_set_subject(struct task *task, enum hazard hazard, const char *forma
     __attribute__((format(printf, 3, 4)));
 /* Returns an error if any of `hazards` forbids the command to continue, and 0 otherwise. After such
  * an error, task_end() lists all of the hazards. */
-int task_refuse(struct task *task, hazard_set hazards);
+[[nodiscard]] int task_refuse(struct task *task, hazard_set hazards);
 /* Returns an error if one of these risks (hazards.h) forbids the command, as task_refuse() does.
  * Otherwise it prints a warning for each risk that the user has not been told of yet, and returns
  * 0. */
-int task_check(struct task *task, hazard_set hazards);
+[[nodiscard]] int task_check(struct task *task, hazard_set hazards);
 
 /* Tells the user, in one sentence, about a step that is done. Also sets task->has_changed. */
 void task_report(struct task *task, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Asks the user whether to continue, unless --yes was given. Returns -ECANCELED if the user
  * declines. */
-int task_ask(struct task *task);
+[[nodiscard]] int task_ask(struct task *task);
 /* Checks that task_ask() will work, which needs --yes or a terminal. Returns an exit status. */
-int task_require_terminal(struct invocation *invocation, const char *command);
+[[nodiscard]] int task_require_terminal(struct invocation *invocation, const char *command);
 /* Reports that a system call has failed for a path. Returns -errno. */
-int task_fail_errno(struct task *task, const char *path);
+[[nodiscard]] int task_fail_errno(struct task *task, const char *path);
 /* Returns the deadline for a step that starts now. */
 uint64_t task_deadline(const struct task *task);
 
 /* Creates the directory if necessary, and locks it against other set-up commands until task_end().
  * Returns ERROR_BUSY if another command holds the lock. */
-int task_lock(struct task *task, const char *directory, enum certificate_kind kind);
+[[nodiscard]] int task_lock(struct task *task, const char *directory, enum certificate_kind kind);
 /* Loads a text file. *ret is malloc'd, or NULL if the file does not exist. */
-int task_read(struct task *task, const char *path, char **ret);
+[[nodiscard]] int task_read(struct task *task, const char *path, char **ret);
 /* Creates or replaces a configuration file atomically. The file gets a first line that names the
  * running command (see CREATED_BY), followed by `settings`. */
-int task_write_configuration(struct task *task, const char *directory, const char *name,
-                             const char *settings);
+[[nodiscard]] int task_write_configuration(struct task *task, const char *directory,
+                                           const char *name, const char *settings);

@@ -1,6 +1,7 @@
 #include "raftkvctl/singleton/coverage.h"
 
 #include <glob.h>
+#include <stdcountof.h>
 
 #include "base/cleanup.h"
 #include "base/file.h"
@@ -191,12 +192,12 @@ char *coverage_describe_escapes(const struct manager *manager, bool has_session)
         find_mount(service),   find_bus_activation(service),       find_new_service(manager),
     };
 
-    return join(escapes, sizeof escapes / sizeof *escapes);
+    return join(escapes, countof(escapes));
 }
 
 char *coverage_describe_gaps(const struct manager *manager, bool has_session) {
     char *gaps[] = {coverage_describe_escapes(manager, has_session), find_trigger(manager),
                     find_enabled(manager)};
 
-    return join(gaps, sizeof gaps / sizeof *gaps);
+    return join(gaps, countof(gaps));
 }

@@ -150,7 +150,7 @@ uint64_t fence_step(struct fence *fence, struct manager *manager, struct deadlin
     if (fence->began_at == 0) {
         fence->began_at = now;
         manager->interest = INTEREST_RESULTS;
-        run_file_write(manager->units[0].name, "standby", "");
+        (void)run_file_write(manager->units[0].name, "standby", "");
     }
     if (now >= fence->recheck_at) {
         fence->recheck_at = now + RECHECK_MS;

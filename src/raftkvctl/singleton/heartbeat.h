@@ -3,7 +3,6 @@
  * message instead of blocking, and a later message makes up for it. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <syslog.h>
 

@@ -73,10 +73,9 @@ static void take_change(struct unit *unit, sd_bus_message *message) {
         unit->state.sub[0] = '\0';
 }
 
-static int on_message(sd_bus_message *message, void *data, sd_bus_error *unused) {
+static int on_message(sd_bus_message *message, void *data, sd_bus_error *) {
     struct manager *manager = data;
 
-    (void)unused;
     if (sd_bus_message_is_signal(message, SYSTEMD ".Manager", "Reloading") > 0)
         manager->reloaded_at = loop_now();
     if (sd_bus_message_is_signal(message, PROPERTIES, "PropertiesChanged") <= 0)
@@ -124,12 +123,11 @@ static void lose_connection(struct manager *manager, int error) {
 
 /* ---- queries ---- */
 
-static int on_answer(sd_bus_message *reply, void *data, sd_bus_error *unused) {
+static int on_answer(sd_bus_message *reply, void *data, sd_bus_error *) {
     const sd_bus_error *error = sd_bus_message_get_error(reply);
     struct unit *unit = data;
     bool is_full = unit->sent == QUERY_ALL;
 
-    (void)unused;
     end_query(unit);
     if (error || (is_full ? unit_state_read : unit_state_read_summary)(reply, &unit->state) < 0) {
         retry_later(unit->manager, error && error->message ? error->message : "Invalid reply.");
@@ -216,11 +214,9 @@ bool manager_refresh(struct manager *manager) {
 
 /* ---- calls ---- */
 
-static int log_error(sd_bus_message *reply, void *data, sd_bus_error *unused) {
+static int log_error(sd_bus_message *reply, void *, sd_bus_error *) {
     const sd_bus_error *error = sd_bus_message_get_error(reply);
 
-    (void)data;
-    (void)unused;
     if (error)
         log_event(LOG_WARNING, "systemd: %s", error->message ?: error->name);
     return 0;

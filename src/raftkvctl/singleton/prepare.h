@@ -9,10 +9,10 @@
  * would not help. */
 
 /* Initializes the manager for the unit that the command line names. */
-int prepare_manager(struct invocation *invocation, struct manager *manager);
+[[nodiscard]] int prepare_manager(struct invocation *invocation, struct manager *manager);
 /* Checks the unit, and installs its drop-in. Afterwards, systemd refuses to start the unit until
  * the file UNIT.standby (run_files.h) is removed. */
-int prepare_unit(struct invocation *invocation, struct manager *manager);
+[[nodiscard]] int prepare_unit(struct invocation *invocation, struct manager *manager);
 
 /* Whether raftkv-singleton@INSTANCE.service is known not to be enabled. */
 bool singleton_is_disabled(const char *instance);

@@ -263,7 +263,7 @@ static void kill_cgroups(const struct manager *manager) {
         _cleanup_close_ int fd = open_in_cgroup(&manager->units[i], "cgroup.kill", O_WRONLY);
 
         if (fd >= 0)
-            fd_write(fd, text_bytes("1"));
+            (void)fd_write(fd, text_bytes("1"));
     }
 }
 

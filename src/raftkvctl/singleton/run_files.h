@@ -13,7 +13,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define RUN_DIRECTORY "/run/raftkv-singleton"
@@ -29,18 +28,18 @@ struct deadlines {
     uint64_t stop_at, kill_at;
 };
 
-int run_file_write(const char *unit, const char *suffix, const char *text);
+[[nodiscard]] int run_file_write(const char *unit, const char *suffix, const char *text);
 void run_file_remove(const char *unit, const char *suffix);
 bool run_file_exists(const char *unit, const char *suffix);
 /* Locks one of the unit's files until this process exits. Returns -EWOULDBLOCK if another process
  * has the lock. */
-int run_file_lock(const char *unit, const char *suffix);
+[[nodiscard]] int run_file_lock(const char *unit, const char *suffix);
 
-int variables_publish(const char *unit, uint64_t token, const char *key);
+[[nodiscard]] int variables_publish(const char *unit, uint64_t token, const char *key);
 /* Returns the unit's $RAFTKV_LOCK_KEY in a malloc'd string, or NULL while the unit has no lease. */
 char *variables_load_key(const char *unit);
 
-int deadlines_publish(const char *unit, struct deadlines deadlines);
+[[nodiscard]] int deadlines_publish(const char *unit, struct deadlines deadlines);
 /* Reads the unit's published deadlines, and returns false if there are none. Deadlines that cannot
  * be read count as passed. */
 bool deadlines_load(const char *unit, struct deadlines *ret);
@@ -48,7 +47,7 @@ bool deadlines_load(const char *unit, struct deadlines *ret);
 /* Writes a systemd drop-in for `target`, which is the singleton's `unit` or the service that it
  * triggers. The drop-in keeps `target` from starting while the file UNIT.standby exists, and gives
  * a service the variables in UNIT.env. */
-int drop_in_write(const char *unit, const char *target);
+[[nodiscard]] int drop_in_write(const char *unit, const char *target);
 bool drop_in_exists(const char *target);
 /* Finds out which singleton controls the unit `target`, from the drop-in that
  * raftkv-singleton-generator has written for `target`. Returns the name of that singleton's unit in

@@ -13,7 +13,7 @@
 
 /* Runs "raftkvctl singleton". Depending on the arguments, it acts as the supervisor or the guard,
  * or prints the overview of all singletons. */
-int run_singleton(struct invocation *invocation, const struct arguments *arguments);
+[[nodiscard]] int run_singleton(struct invocation *invocation, const struct arguments *arguments);
 
-int guard_run(struct invocation *invocation);
-int overview_print(struct invocation *invocation);
+[[nodiscard]] int guard_run(struct invocation *invocation);
+[[nodiscard]] int overview_print(struct invocation *invocation);

@@ -9,10 +9,9 @@
 
 enum { RETRY_MS = 5000 };
 
-static int on_subscribed(sd_bus_message *reply, void *data, sd_bus_error *unused) {
+static int on_subscribed(sd_bus_message *reply, void *data, sd_bus_error *) {
     struct subscription *subscription = data;
 
-    (void)unused;
     if (sd_bus_message_is_method_error(reply, SYSTEMD ".AlreadySubscribed"))
         return 0;
     subscription->has_failed |= sd_bus_message_is_method_error(reply, NULL) != 0;
@@ -28,18 +27,16 @@ static int subscribe(struct subscription *subscription) {
 
 /* Subscribes again when systemd reloads or is executed again. systemd saves and restores its
  * subscribers then, but if that failed, the singleton would not notice when its unit ends. */
-static int on_reloading(sd_bus_message *message, void *data, sd_bus_error *unused) {
+static int on_reloading(sd_bus_message *message, void *data, sd_bus_error *) {
     int begins = 0;
 
-    (void)unused;
     return sd_bus_message_read(message, "b", &begins) > 0 && begins ? subscribe(data) : 0;
 }
 
-static int on_owner(sd_bus_message *message, void *data, sd_bus_error *unused) {
+static int on_owner(sd_bus_message *message, void *data, sd_bus_error *) {
     struct subscription *subscription = data;
     const char *owner;
 
-    (void)unused;
     if (sd_bus_message_read(message, "sss", NULL, NULL, &owner) <= 0 || !*owner)
         return 0;
     subscription->had_gap = true;

@@ -14,8 +14,7 @@ static int read_text(sd_bus_message *message, void *field, size_t size) {
     return r;
 }
 
-static int read_flag(sd_bus_message *message, void *field, size_t size) {
-    (void)size;
+static int read_flag(sd_bus_message *message, void *field, size_t) {
     return sd_bus_message_read(message, "b", field);
 }
 
@@ -23,11 +22,10 @@ static int read_number(sd_bus_message *message, void *field, size_t size) {
     return sd_bus_message_read(message, size == sizeof(uint64_t) ? "t" : "u", field);
 }
 
-static int read_job(sd_bus_message *message, void *field, size_t size) {
+static int read_job(sd_bus_message *message, void *field, size_t) {
     uint32_t id = 0;
     int r = sd_bus_message_read(message, "(uo)", &id, NULL);
 
-    (void)size;
     *(bool *)field = id > 0;
     return r;
 }
@@ -66,11 +64,10 @@ static int read_last_program(sd_bus_message *message, void *field, size_t size) 
     return r < 0 ? r : sd_bus_message_exit_container(message);
 }
 
-static int find_drop_in(sd_bus_message *message, void *field, size_t size) {
+static int find_drop_in(sd_bus_message *message, void *field, size_t) {
     const char *path;
     int r = sd_bus_message_enter_container(message, 'a', "s");
 
-    (void)size;
     while (r > 0 && (r = sd_bus_message_read(message, "s", &path)) > 0)
         *(bool *)field |= strstr(path, "/" DROP_IN_NAME) != NULL;
     return r < 0 ? r : sd_bus_message_exit_container(message);

@@ -1,7 +1,6 @@
 /* unit_state: the properties of a unit that a singleton uses; see org.freedesktop.systemd1(5). */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <systemd/sd-bus.h>
 
@@ -31,9 +30,9 @@ struct unit_state {
 /* The unit_state_read...() functions return a negative errno on failure. */
 
 /* Replaces `state` with the dictionary of properties in a D-Bus message. */
-int unit_state_read(sd_bus_message *message, struct unit_state *state);
+[[nodiscard]] int unit_state_read(sd_bus_message *message, struct unit_state *state);
 /* Updates `active`, `sub` and `has_job` from the reply to ListUnitsByNames(). */
-int unit_state_read_summary(sd_bus_message *message, struct unit_state *state);
+[[nodiscard]] int unit_state_read_summary(sd_bus_message *message, struct unit_state *state);
 
 /* Returns whether the unit's ActiveState equals `active`. */
 bool unit_is(const struct unit_state *state, const char *active);

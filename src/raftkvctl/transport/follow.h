@@ -7,7 +7,6 @@
 
 #include <errno.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -55,19 +54,20 @@ enum { ENDED = -EINTR, SILENT = -ETIMEDOUT };
  * - the error of the last endpoint if all have failed. That is a negative errno, with a message in
  *   `failure`, if the endpoint could not be reached.
  */
-int follow_over_tcp(struct follow *follow, struct failure *failure);
+[[nodiscard]] int follow_over_tcp(struct follow *follow, struct failure *failure);
 
 /* Ignores SIGPIPE, blocks SIGINT and SIGTERM, and returns a signalfd for those two. On failure,
  * returns -1 with errno set, and does not block them. `ret_mask` receives the previous signal mask,
  * and may be NULL. */
-int follow_catch_signals(sigset_t *ret_mask);
+[[nodiscard]] int follow_catch_signals(sigset_t *ret_mask);
 /* Waits until `fd` is readable, and then returns 0. `fd` may be -1. Returns SILENT if the time
  * `until` comes first, and ENDED after a signal, when the output is closed, or when `wake` returns
  * false. */
-int follow_wait(struct follow *follow, int fd, uint64_t until);
+[[nodiscard]] int follow_wait(struct follow *follow, int fd, uint64_t until);
 /* Passes the events of a watch response to the callbacks. The first `known` events are skipped,
  * because they were delivered before. Returns 0, or ENDED if a callback asks to stop. */
-int follow_deliver(struct follow *follow, const Raftkv__V1__WatchResponse *changes, size_t known);
+[[nodiscard]] int follow_deliver(struct follow *follow, const Raftkv__V1__WatchResponse *changes,
+                                 size_t known);
 /* Flushes the output, and returns false if that fails. If the only cause is that the reader has
  * gone (EPIPE), the stream's error flag is cleared. */
 bool follow_flush(FILE *file);

@@ -17,12 +17,13 @@
  * attempt. If any attempt may have taken effect, the function sets `*may_have_written`. It never
  * clears that flag.
  */
-int invitation_call(const struct invitation_token *token, Raftkv__V1__Request *request,
-                    uint64_t deadline, bool *may_have_written, Raftkv__V1__Response **ret,
-                    struct failure *failure);
+[[nodiscard]] int invitation_call(const struct invitation_token *token,
+                                  Raftkv__V1__Request *request, uint64_t deadline,
+                                  bool *may_have_written, Raftkv__V1__Response **ret,
+                                  struct failure *failure);
 
 /* Opens a TCP connection to a valid address, and closes it. Returns 0 or -EHOSTUNREACH. */
-int invitation_probe(const char *address, struct failure *failure);
+[[nodiscard]] int invitation_probe(const char *address, struct failure *failure);
 /* Returns the members' client addresses in a random order, separated by spaces, in a malloc'd
  * string. */
 char *invitation_list_members(const struct invitation_token *token,

@@ -2,8 +2,6 @@
  * the caller's Unix user ID there. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/error.h"
 #include "library/raftkv.h"
 #include "raftkvctl/input/password.h"
@@ -27,8 +25,8 @@ struct login {
 
 /* Creates a libraftkv client for the endpoints, with the credentials in `login`. `login` may be
  * NULL; otherwise it must outlive the client. Returns 0, or a negative errno with `failure` set. */
-int login_new_client(const struct login *login, const char *endpoints, struct raftkv_client **ret,
-                     struct failure *failure);
+[[nodiscard]] int login_new_client(const struct login *login, const char *endpoints,
+                                   struct raftkv_client **ret, struct failure *failure);
 
 /* Returns the list of clusters that are known to have been replaced by a restore from a backup
  * (library/internal.h). All clients of this process share that list. */
@@ -41,7 +39,8 @@ void login_refresh(const struct login *login, struct raftkv_client *client);
 /* Refuses options that pass a password on the command line, as etcdctl allows. Call this before an
  * error message, a prompt or a request can repeat the secret. Returns 0 or
  * ERROR_INVALID_ARGUMENT. */
-int login_check_options(char *const *argv, struct failure *failure);
+[[nodiscard]] int login_check_options(char *const *argv, struct failure *failure);
 /* Refuses a user name that is a token, or has etcdctl's form NAME:PASSWORD. The message recommends
  * `option`, which names a password file. Returns 0 or ERROR_INVALID_ARGUMENT. */
-int login_check_user_name(const char *name, const char *option, struct failure *failure);
+[[nodiscard]] int login_check_user_name(const char *name, const char *option,
+                                        struct failure *failure);

@@ -104,8 +104,7 @@ static void list_addresses(struct interface_addresses *ret) {
 
 typedef bool (*address_test)(const struct interface_address *address, const void *data);
 
-static bool has_usable_address(const struct interface_address *address, const void *data) {
-    (void)data;
+static bool has_usable_address(const struct interface_address *address, const void *) {
     return address->is_usable;
 }
 
@@ -121,8 +120,7 @@ static bool is_among(const struct interface_address *address, const void *data) 
     return false;
 }
 
-static bool is_ipv4(const struct interface_address *address, const void *data) {
-    (void)data;
+static bool is_ipv4(const struct interface_address *address, const void *) {
     return !strchr(address->text, ':');
 }
 

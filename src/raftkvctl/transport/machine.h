@@ -1,8 +1,6 @@
 /* machine: the name, addresses and free ports of this machine. It opens no connection. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/error.h"
 
 /* The host name, malloc'd. */
@@ -14,7 +12,7 @@ char *machine_name(void);
  * default route, and then that of the only interface. Returns 0, or ERROR_INVALID_ARGUMENT if there
  * is no address or the choice is ambiguous.
  */
-int machine_default_address(char **ret, struct failure *failure);
+[[nodiscard]] int machine_default_address(char **ret, struct failure *failure);
 /* Returns the local address (malloc'd) that a connection to `endpoint` (HOST:PORT) would use, or
  * NULL if there is no route. */
 char *machine_address_towards(const char *endpoint);

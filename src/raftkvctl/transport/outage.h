@@ -1,8 +1,6 @@
 /* Distinguishes the temporary errors of transport_call_checked() from the permanent ones. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/error.h"
 
 /* Returns whether an error is one that a node's restart or an election can cause, so that a later

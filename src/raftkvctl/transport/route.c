@@ -1,6 +1,7 @@
 #include "raftkvctl/transport/route.h"
 
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -127,7 +128,7 @@ static bool is_from_file(const struct route *route) {
 static void export_directories(char **record) {
     static const char *const variables[] = {"HOME", "XDG_CONFIG_HOME", "CREDENTIALS_DIRECTORY"};
 
-    for (size_t i = 0; i < sizeof variables / sizeof *variables; i++)
+    for (size_t i = 0; i < countof(variables); i++)
         export_text(record, variables[i], environment_value(variables[i]));
 }
 

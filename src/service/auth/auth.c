@@ -21,8 +21,7 @@ static const struct authorizer authorizer = {
     .version = rights_version,
 };
 
-static void init(struct service *service, const struct service_options *options) {
-    (void)options;
+static void init(struct service *service, const struct service_options *) {
     service->auth = xcalloc(1, sizeof *service->auth);
     password_queue_init(&service->auth->passwords);
     service->auth->revocations.publish_at = UINT64_MAX;

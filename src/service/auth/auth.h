@@ -23,7 +23,7 @@ extern const struct request_handler renewal_handlers[];
 
 /* execute_access.c */
 /* Validates the name of a user or role. `what` is "user" or "role", for the message. */
-int validate_access_name(const char *what, const char *name, struct failure *failure);
+[[nodiscard]] int validate_access_name(const char *what, const char *name, struct failure *failure);
 
 /* without_roles.c */
 /* Whether the node refuses to treat this caller as an administrator even though the node has no
@@ -31,7 +31,7 @@ int validate_access_name(const char *what, const char *name, struct failure *fai
 bool without_roles_distrusts(const struct service *service, const struct asker *asker);
 /* Returns ERROR_PERMISSION_DENIED if the request is protected on a node without roles, and
  * without_roles_distrusts() its caller. Otherwise returns 0. */
-int without_roles_check(const struct call *call, struct failure *failure);
+[[nodiscard]] int without_roles_check(const struct call *call, struct failure *failure);
 
 enum { RENEWALS_PER_SECOND = 20 };
 

@@ -12,7 +12,8 @@
 #include "service/core/core.h"
 #include "service/core/write.h"
 
-#define TIME_MAX (UINT64_C(1) << 37) /* a time must fit in a CRL and in a serial number */
+constexpr uint64_t TIME_MAX = UINT64_C(1)
+                              << 37; /* a time must fit in a CRL and in a serial number */
 
 typedef Raftkv__V1__UserCertificate Certificate;
 

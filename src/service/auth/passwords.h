@@ -4,8 +4,6 @@
  * until they are changed. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/list.h"
 #include "proto/unpack.h"
 #include "service/auth/verified.h"

@@ -72,10 +72,9 @@ void revocations_deinit(struct revocations *revocations) {
 
 /* ---- from the node's files ---- */
 
-static void published(void *data, const Raftkv__V1__Response *response) {
+static void published(void *data, const Raftkv__V1__Response *) {
     struct service *service = data;
 
-    (void)response;
     service->auth->revocations.publishing = NULL;
 }
 

@@ -16,12 +16,12 @@
 /* Checks whether the asker may make the request. Returns 0 if so. Otherwise fills in the failure
  * and returns ERROR_UNAUTHENTICATED or ERROR_PERMISSION_DENIED, or ERROR_UNAVAILABLE if a
  * non-member forwarded the request. Safe on any thread. */
-int rights_check(const struct kv_access *access, const struct asker *asker,
-                 const struct request_handler *handler, const Raftkv__V1__Request *request,
-                 struct failure *failure);
+[[nodiscard]] int rights_check(const struct kv_access *access, const struct asker *asker,
+                               const struct request_handler *handler,
+                               const Raftkv__V1__Request *request, struct failure *failure);
 /* Like rights_check(), for reading a range of keys. */
-int rights_check_reading(const struct kv_access *access, const struct asker *asker,
-                         const struct kv_range *range, struct failure *failure);
+[[nodiscard]] int rights_check_reading(const struct kv_access *access, const struct asker *asker,
+                                       const struct kv_range *range, struct failure *failure);
 bool rights_may_read(const struct kv_access *access, const struct asker *asker,
                      ProtobufCBinaryData key);
 

@@ -4,8 +4,7 @@
 #include "metrics/statistics.h"
 #include "service/core/core.h"
 
-static void init(struct service *service, const struct service_options *options) {
-    (void)options;
+static void init(struct service *service, const struct service_options *) {
     service->cluster = xcalloc(1, sizeof *service->cluster);
     list_init(&service->cluster->creating);
     list_init(&service->cluster->compacting);

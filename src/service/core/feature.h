@@ -11,7 +11,7 @@
 struct look;
 struct reader;
 
-#define WORK_UNKNOWN UINT64_MAX
+constexpr uint64_t WORK_UNKNOWN = UINT64_MAX;
 
 /* What the caller must be, once roles exist. The last two are the strictest. */
 enum request_needs {

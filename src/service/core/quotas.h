@@ -30,8 +30,9 @@ struct quota_charge {
 void quotas_init(struct quotas *quotas);
 
 /* Charges one item of this size to the caller. Returns 0, or ERROR_BUSY with the failure. */
-int quota_charge(struct service *service, const struct asker *asker, enum quota_kind kind,
-                 size_t bytes, struct quota_charge *ret, struct failure *failure);
+[[nodiscard]] int quota_charge(struct service *service, const struct asker *asker,
+                               enum quota_kind kind, size_t bytes, struct quota_charge *ret,
+                               struct failure *failure);
 void quota_release(struct service *service, const struct quota_charge *charge);
 
 /* Charges a new call, and sets its tenant. Returns false if the call must wait for its user's

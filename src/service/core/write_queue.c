@@ -23,7 +23,7 @@
 
 /* Marks a write that touches more than a slice of stored data. One such write is in flight at a
  * time. */
-#define WORK_LARGE (WORK_UNKNOWN - 1)
+constexpr uint64_t WORK_LARGE = WORK_UNKNOWN - 1;
 
 enum {
     /* Writes up to this work are limited only by their number. */

@@ -115,10 +115,9 @@ static bool add_key(void *data, const uint8_t *key, size_t key_size,
     return true;
 }
 
-static int step_hash(struct read *read, size_t *bytes) {
+static int step_hash(struct read *read, size_t *) {
     struct hash_read *hash = read->data;
 
-    (void)bytes;
     if (!hash->digest) {
         hash->digest = digest_new();
         raftkv__v1__hash_response__init(&hash->result);

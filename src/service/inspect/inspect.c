@@ -80,8 +80,7 @@ static void add_statistics(struct service *service, struct statistics *statistic
     statistics_add(statistics, STATISTIC_VERIFY_REVISION, NULL, service->inspect->last_revision);
 }
 
-static void init(struct service *service, const struct service_options *options) {
-    (void)options;
+static void init(struct service *service, const struct service_options *) {
     service->inspect = xcalloc(1, sizeof *service->inspect);
 }
 

@@ -1,8 +1,6 @@
 /* Decides from the members' hashes which of them differ. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/limits.h"
 #include "proto/unpack.h"
 

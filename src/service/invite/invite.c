@@ -78,8 +78,7 @@ const struct signer *invite_require_signer(struct call *call) {
     return NULL;
 }
 
-static void init(struct service *service, const struct service_options *options) {
-    (void)options;
+static void init(struct service *service, const struct service_options *) {
     service->invite = xcalloc(1, sizeof *service->invite);
     machines_init(&service->invite->machines);
 }

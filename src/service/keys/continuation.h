@@ -13,5 +13,5 @@ struct buffer continuation_make(uint64_t cluster_id, const struct kv_list_option
                                 struct bytes last);
 /* Makes the list resume at the continuation. `list` then points into the continuation's bytes.
  * Fails with a positive code if the continuation does not match. */
-int continuation_read(uint64_t cluster_id, struct bytes continuation, struct kv_list_options *list,
-                      struct failure *failure);
+[[nodiscard]] int continuation_read(uint64_t cluster_id, struct bytes continuation,
+                                    struct kv_list_options *list, struct failure *failure);

@@ -23,7 +23,7 @@ void keys_of_transaction(struct look *look, const Raftkv__V1__Request *request);
 
 /* The hooks `work` and `measure` of put, delete and transaction. */
 uint64_t work_of_write(const Raftkv__V1__Request *request);
-int measure_write(struct kv_slice *slice, const Raftkv__V1__Request *request);
+[[nodiscard]] int measure_write(struct kv_slice *slice, const Raftkv__V1__Request *request);
 
 /* Answers a delete. `at_least` means that not all deleted keys were counted. */
 void answer_deleted(struct call *call, uint64_t revision, uint64_t deleted, bool at_least);

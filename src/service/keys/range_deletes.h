@@ -5,7 +5,6 @@
  * the delete, until all keys are removed and counted. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/limits.h"

@@ -193,12 +193,10 @@ void totals_find(const struct totals *totals, const struct kv_list_options *opti
 
 /* ---- deriving ---- */
 
-static bool subtract_key(void *data, const uint8_t *key, size_t key_size,
-                         const struct state_record *record) {
+static bool subtract_key(void *data, const uint8_t *, size_t, const struct state_record *) {
     struct total_derivation *derivation = data;
     uint64_t *count = &derivation->update.total.count;
 
-    (void)key, (void)key_size, (void)record;
     derivation->gap_keys_left--;
     *count = derivation->gap_keys_left > 0 ? *count - 1 : 0;
     return *count > 0;

@@ -40,7 +40,8 @@ void totals_find(const struct totals *totals, const struct kv_list_options *opti
 /* Derives the list's total, on any lane. Returns 0 when it is done; *ret_total is then 0 if the
  * list must count its keys itself. Other results are those of kv_scan(). Further calls after 0
  * return the same total. */
-int total_derive(struct total_derivation *derivation, struct kv_slice *slice, uint64_t *ret_total);
+[[nodiscard]] int total_derive(struct total_derivation *derivation, struct kv_slice *slice,
+                               uint64_t *ret_total);
 /* Records the total of the finished page. On the loop. */
 void totals_remember(struct totals *totals, const struct total_derivation *derivation,
                      const struct kv_list_options *options, const struct kv_list *page);

@@ -157,8 +157,7 @@ static int validate_writes(const Raftkv__V1__TransactionRequest *transaction,
     return r != 0 ? r : validate_branch_writes(transaction_branch(transaction, false), failure);
 }
 
-static bool has_ttl(const Raftkv__V1__TransactionOperation *operation, void *data) {
-    (void)data;
+static bool has_ttl(const Raftkv__V1__TransactionOperation *operation, void *) {
     return operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT &&
            operation->put->ttl_ms > 0;
 }

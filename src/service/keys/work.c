@@ -34,11 +34,9 @@ struct range_work {
     uint64_t total, limit;
 };
 
-static bool add_key(void *data, const uint8_t *key, size_t key_size,
-                    const struct state_record *record) {
+static bool add_key(void *data, const uint8_t *, size_t, const struct state_record *record) {
     struct range_work *work = data;
 
-    (void)key, (void)key_size;
     work->total += work->per_key;
     if (work->reads_values)
         work->total += record->value_size / KV_BYTES_PER_WORK;

@@ -72,8 +72,7 @@ void holders_client_closed(struct service *service, struct service_client *clien
         release(service, holding);
 }
 
-void holders_state_replaced(struct service *service, uint64_t index) {
-    (void)index;
+void holders_state_replaced(struct service *service, uint64_t) {
     LIST_EACH (struct service_client, client, &service->clients, link)
         holders_client_closed(service, client);
 }

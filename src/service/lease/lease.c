@@ -371,8 +371,7 @@ static void leases_follow(struct service *service) {
 
 /* ---- the feature ---- */
 
-static void init(struct service *service, const struct service_options *options) {
-    (void)options;
+static void init(struct service *service, const struct service_options *) {
     service->leases = xcalloc(1, sizeof *service->leases);
     list_init(&service->leases->unready);
     list_init(&service->leases->renewing);

@@ -97,12 +97,11 @@ static void prepare(struct read *read) {
 /* Checks the keys of the leases, but stops after about as many keys as one lease can have. The
  * unchecked leases keep their `unrenewable` flag, and the caller may not renew those that belong to
  * other users. */
-static int step(struct read *read, size_t *bytes) {
+static int step(struct read *read, size_t *) {
     struct permission_read *found = read->data;
     size_t keys = 0;
     int r = 0;
 
-    (void)bytes;
     while (r == 0 && found->checked < found->count && keys < LEASE_KEYS_V5_MAX) {
         struct checked_lease *lease = &found->leases[found->checked++];
 

@@ -17,8 +17,9 @@
 
 /* Finds out whether the lease has a key that `owner` may not write, and adds the number of examined
  * keys to *keys. On the state lane. */
-int lease_check_keys(struct state *state, const struct kv_access *access, uint64_t lease,
-                     uint64_t owner, size_t *keys, bool *ret_unrenewable);
+[[nodiscard]] int lease_check_keys(struct state *state, const struct kv_access *access,
+                                   uint64_t lease, uint64_t owner, size_t *keys,
+                                   bool *ret_unrenewable);
 
 /* Whether a renewal needs permission_reader. It does if it names one of the caller's leases that
  * may be unrenewable, or another user's lease that the caller might be allowed to renew. */

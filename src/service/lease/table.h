@@ -116,7 +116,7 @@ uint64_t lease_remaining(const struct service *service, const struct lease *leas
 uint64_t lease_renewed_at(const struct lease *lease);
 
 /* Compares two IDs, or two structures that start with an ID. */
-int lease_compare_ids(const void *a, const void *b);
+[[nodiscard]] int lease_compare_ids(const void *a, const void *b);
 /* NULL if the lease does not exist. */
 struct lease *leases_find(const struct service *service, uint64_t id);
 /* Also NULL if the lease's grant is still in flight. */

@@ -10,10 +10,9 @@
 #include "service/core/core.h"
 #include "service/core/counts.h"
 
-static void init(struct service *service, const struct service_options *options) {
+static void init(struct service *service, const struct service_options *) {
     struct monitor *monitor = xcalloc(1, sizeof *monitor);
 
-    (void)options;
     list_init(&monitor->stats_calls);
     list_init(&monitor->metrics_calls);
     list_init(&monitor->scrapes);

@@ -14,10 +14,9 @@ enum {
 
 /* ---- start and stop ---- */
 
-static void init(struct service *service, const struct service_options *options) {
+static void init(struct service *service, const struct service_options *) {
     struct watches *watches = service->watches = xcalloc(1, sizeof *watches);
 
-    (void)options;
     list_init(&watches->watchers);
     list_init(&watches->early);
     list_init(&watches->behind);

@@ -290,8 +290,7 @@ static void look_at_watch(struct look *look, const Raftkv__V1__Request *request)
 }
 
 /* Watches enter through watcher_handle(), so these requests are never executed as calls. */
-static int refuse_forwarded(const Raftkv__V1__Request *request, struct failure *failure) {
-    (void)request;
+static int refuse_forwarded(const Raftkv__V1__Request *, struct failure *failure) {
     return failure_set(failure, ERROR_UNSUPPORTED, "A watch cannot be forwarded to another node.");
 }
 

@@ -3,7 +3,6 @@
  * et al., section 14.3), each node records the highest end in its subtree. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "kv/core/range.h"

@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct ballast;
@@ -18,7 +17,7 @@ struct ballast *ballast_close(struct ballast *ballast);
 
 /* Grows the file to `size` bytes. -ENOSPC: there is not enough space, and the file is unchanged.
  * -EOPNOTSUPP: the file system cannot reserve space. */
-int ballast_build(struct ballast *ballast, uint64_t size);
+[[nodiscard]] int ballast_build(struct ballast *ballast, uint64_t size);
 /* Grows the file back to `size`, or as far as the free space allows. Call it after work that needed
  * space only briefly, before another program takes that space. */
 void ballast_take_back(struct ballast *ballast, uint64_t size);

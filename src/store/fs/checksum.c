@@ -53,12 +53,11 @@ __attribute__((target("avx2"))) static uint32_t sum_wide(const uint8_t *at, uint
 }
 #endif
 
-uint32_t store_checksum(void *tree, const void *data, uint32_t size) {
+uint32_t store_checksum(void *, const void *data, uint32_t size) {
     const uint8_t *at = data;
     words even = {0}, odd = {0}; /* two sums, so that their multiplications can overlap */
     uint32_t sum = 0;
 
-    (void)tree;
 #if defined(__x86_64__)
     if (size >= WIDE_SIZE && __builtin_cpu_supports("avx2")) {
         odd[3] = sum_wide(at, size / WIDE_SIZE);

@@ -30,7 +30,7 @@ void fetch_end(void);
 /* Reads a part of the file into fetch->data, replacing its content, and waits for the disk if
  * necessary. At the end of the file, it gets fewer than `size` bytes. Returns 0 or a negative
  * errno. */
-int fetch_read(struct fetch *fetch, int fd, off_t offset, size_t size);
+[[nodiscard]] int fetch_read(struct fetch *fetch, int fd, off_t offset, size_t size);
 
 /* The pread() that Berkeley DB's hook calls. */
 ssize_t fetch_pread(int fd, void *data, size_t size, off_t offset);

@@ -53,10 +53,7 @@ int store_remove_directory(const char *path) {
     return rmdir(path) < 0 ? -errno : 0;
 }
 
-static int remove_one(const char *path, const struct stat *status, int type, struct FTW *ftw) {
-    (void)status;
-    (void)type;
-    (void)ftw;
+static int remove_one(const char *path, const struct stat *, int, struct FTW *) {
     guard_check();
     return remove(path) < 0 && errno != ENOENT ? -1 : 0;
 }

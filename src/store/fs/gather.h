@@ -26,7 +26,7 @@ struct gather {
 void gather_begin(struct gather *gather, bool copies);
 /* Writes the pages that are still deferred. After an error (a negative errno) the file must be
  * discarded. */
-int gather_end(struct gather *gather);
+[[nodiscard]] int gather_end(struct gather *gather);
 
 /* Berkeley DB's hooks call these. They return false if this thread is not gathering. */
 bool gather_seek(off_t offset);

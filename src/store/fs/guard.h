@@ -11,8 +11,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 /* Remembers which directory is at `path`. If `with_stores` is set, does the same for its log and
  * state directories. A path that is already watched keeps its remembered directory. `replaced` must
  * not return. */

@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 /* Installs the hooks, once per process. Call it before opening an environment, and before replacing
  * any of the hooks. */
 void store_hooks_init(void);

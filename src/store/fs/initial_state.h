@@ -17,14 +17,14 @@ struct initial_state {
 };
 
 /* Creates the empty directory for the state. The caller frees *ret_state_path. */
-int initial_state_begin(const char *directory, char **ret_state_path);
-int initial_state_write(const char *directory, const struct initial_state *initial);
+[[nodiscard]] int initial_state_begin(const char *directory, char **ret_state_path);
+[[nodiscard]] int initial_state_write(const char *directory, const struct initial_state *initial);
 /* Returns -ENOENT if there is no initial state, or -EBADMSG if it is damaged. */
-int initial_state_read(const char *directory, struct initial_state *ret);
+[[nodiscard]] int initial_state_read(const char *directory, struct initial_state *ret);
 /* Returns 1 if an initial state, or a part of one, exists; otherwise 0. */
-int initial_state_exists(const char *directory);
+[[nodiscard]] int initial_state_exists(const char *directory);
 /* Durably moves the initial state to `state_path`, replacing the node's state, which must not be
  * open. A second call does nothing. */
-int initial_state_activate(const char *directory, const char *state_path);
+[[nodiscard]] int initial_state_activate(const char *directory, const char *state_path);
 /* Removes what is left of the initial state. */
-int initial_state_remove(const char *directory);
+[[nodiscard]] int initial_state_remove(const char *directory);

@@ -11,4 +11,4 @@
 void last_address_read(const char *directory, char ret[static ADDRESS_MAX + 1]);
 /* Records the address, unless it is unchanged. The caller must hold the directory's lock. Returns 0
  * or a negative errno. */
-int last_address_write(const char *directory, const char *address);
+[[nodiscard]] int last_address_write(const char *directory, const char *address);

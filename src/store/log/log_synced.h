@@ -23,17 +23,18 @@ struct log_synced {
 };
 
 /* Durably puts a new file in the place of the old one, if any. */
-int log_synced_replace(const char *directory, struct log_synced synced);
+[[nodiscard]] int log_synced_replace(const char *directory, struct log_synced synced);
 /* Returns a descriptor for log_synced_write(). */
-int log_synced_open(const char *directory);
+[[nodiscard]] int log_synced_open(const char *directory);
 /* Overwrites the file, without syncing it. */
-int log_synced_write(int fd, struct log_synced synced);
+[[nodiscard]] int log_synced_write(int fd, struct log_synced synced);
 /* -EBADMSG: the file is damaged. */
-int log_synced_read(const char *directory, struct log_synced *ret);
+[[nodiscard]] int log_synced_read(const char *directory, struct log_synced *ret);
 /* Reads the position of the last entry that is known to be committed. *ret is zero after an error,
  * or if the log belongs to another member. A `member_id` of 0 matches any member. */
-int log_synced_read_committed(const char *directory, uint64_t member_id, struct log_position *ret);
+[[nodiscard]] int log_synced_read_committed(const char *directory, uint64_t member_id,
+                                            struct log_position *ret);
 /* Raises floor->sequence to the sequence in this file. Skips that if the floor was written by a
  * release that does not keep this file. `ret_committed` may be NULL. */
-int log_synced_raise_floor(const char *directory, struct log_floor *floor,
-                           struct log_position *ret_committed);
+[[nodiscard]] int log_synced_raise_floor(const char *directory, struct log_floor *floor,
+                                         struct log_position *ret_committed);

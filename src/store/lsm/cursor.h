@@ -34,11 +34,11 @@ void lsm_cursor_add_file(struct lsm_cursor *cursor, struct file_entry *entry);
 void lsm_cursor_deinit(struct lsm_cursor *cursor);
 
 /* Moves to the first row at or after `key`; backwards, to the last one before it. */
-int lsm_cursor_seek(struct lsm_cursor *cursor, const struct row_key *key);
-int lsm_cursor_next(struct lsm_cursor *cursor);
+[[nodiscard]] int lsm_cursor_seek(struct lsm_cursor *cursor, const struct row_key *key);
+[[nodiscard]] int lsm_cursor_next(struct lsm_cursor *cursor);
 /* Skips ahead to `key`, but only in the sources that hold no old versions. The cursor's row must
  * come from such a source. */
-int lsm_cursor_skip_current(struct lsm_cursor *cursor, const struct row_key *key);
+[[nodiscard]] int lsm_cursor_skip_current(struct lsm_cursor *cursor, const struct row_key *key);
 
 /* Returns the file that starts at the cursor's row, if no other source has a row within that file's
  * range of keys. Otherwise returns NULL. Only for a cursor that moves forwards. */

@@ -7,6 +7,6 @@
 
 /* Syncs the directory, and then durably replaces the manifest. After an error (a negative errno)
  * the old manifest is still in place. */
-int manifest_write(const char *directory, const struct layout *layout);
+[[nodiscard]] int manifest_write(const char *directory, const struct layout *layout);
 /* -EBADMSG: it is damaged. -EPROTONOSUPPORT: the state has data of a newer release. */
-int manifest_read(const char *directory, struct layout **ret);
+[[nodiscard]] int manifest_read(const char *directory, struct layout **ret);

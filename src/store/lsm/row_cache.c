@@ -6,7 +6,7 @@ enum { ROW_SIZE_MAX = 1024, SIZE_STEP = 16 };
 
 /* The block cache holds each row as a block with one entry. That block has the file number
  * FILE_OF_ROWS, which no real file uses, and the row's hash as its offset. */
-#define FILE_OF_ROWS UINT64_MAX
+constexpr uint64_t FILE_OF_ROWS = UINT64_MAX;
 
 bool row_cache_find(struct row_cache *cache, const struct row_key *key, uint32_t hash,
                     struct found_row *found) {

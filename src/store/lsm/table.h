@@ -15,7 +15,7 @@ struct table;
 struct table_node;
 
 /* Reading at this savepoint sees all changes. */
-#define TABLE_LATEST UINT32_MAX
+constexpr uint32_t TABLE_LATEST = UINT32_MAX;
 
 /* Creates an empty table. A key's value can count as large from `large_value` bytes on. Each large
  * value gets an id, starting at `first_value_id`. */

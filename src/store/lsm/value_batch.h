@@ -19,6 +19,6 @@ struct value_batch {
  * batch must be added in ascending order, or all in descending order. */
 void value_batch_add(struct value_batch *batch, const struct row *row, uint8_t *to);
 /* Fills in all requested values. */
-int value_batch_read(struct value_batch *batch, struct file_reader *reader,
-                     const struct layout *layout, bool descending);
+[[nodiscard]] int value_batch_read(struct value_batch *batch, struct file_reader *reader,
+                                   const struct layout *layout, bool descending);
 void value_batch_deinit(struct value_batch *batch);

@@ -20,15 +20,16 @@
 /* Sorts rows that have a value_id into the order of the file. */
 void value_file_sort(const struct file *file, struct row *rows, size_t count);
 /* To write a file, add all values in the order of value_file_sort(), and then all owners. */
-int value_file_add_value(struct file_writer *writer, const struct row *row);
-int value_file_add_owner(struct file_writer *writer, const struct row *row);
+[[nodiscard]] int value_file_add_value(struct file_writer *writer, const struct row *row);
+[[nodiscard]] int value_file_add_owner(struct file_writer *writer, const struct row *row);
 
 /* Decodes the cursor's entry in SPACE_OWNERS. The row is valid until the cursor moves. */
-int value_file_read_owner(const struct file_cursor *cursor, struct row *ret);
+[[nodiscard]] int value_file_read_owner(const struct file_cursor *cursor, struct row *ret);
 
 /* Returns the layout's entry for the value file whose range of ids includes `id`, or NULL. */
 struct file_entry *lookup_value_file(const struct layout *layout, uint64_t id);
 /* Marks the file as damaged, because it lacks a value that a row refers to. Returns the error. */
-int value_file_lacks_value(struct file_reader *reader, const struct file *file);
+[[nodiscard]] int value_file_lacks_value(struct file_reader *reader, const struct file *file);
 /* Sets row->record.value, which is valid while the cursor stays where it is. */
-int lookup_value(struct file_cursor *cursor, const struct layout *layout, struct row *row);
+[[nodiscard]] int lookup_value(struct file_cursor *cursor, const struct layout *layout,
+                               struct row *row);

@@ -52,10 +52,10 @@ static inline bool last_repair_is_unfinished(const struct last_repair *last) {
 
 /* records.c. A file that cannot be read gives a record of zeros. */
 struct wanted_repair wanted_repair_read(const char *directory);
-int wanted_repair_write(const char *directory, const struct wanted_repair *wanted);
-int wanted_repair_remove(const char *directory);
+[[nodiscard]] int wanted_repair_write(const char *directory, const struct wanted_repair *wanted);
+[[nodiscard]] int wanted_repair_remove(const char *directory);
 struct last_repair last_repair_read(const char *directory);
-int last_repair_write(const char *directory, const struct last_repair *last);
+[[nodiscard]] int last_repair_write(const char *directory, const struct last_repair *last);
 
 /* examine.c. Neither function changes any data. */
 /* Whether the directory belongs to a member, and yet a start would create a new log. */
@@ -84,12 +84,12 @@ enum damage repair_recheck_state(const char *path, uint64_t mark_index);
  * `record`. Stores `record` as the last repair. After a failure or a crash, REPAIR_WANTED_FILE asks
  * for the repair again.
  */
-int repair_set_aside(const struct directory *directory, const char *name,
-                     const struct last_repair *record);
+[[nodiscard]] int repair_set_aside(const struct directory *directory, const char *name,
+                                   const struct last_repair *record);
 /* Returns the path of the newest set of files in REPAIR_DIVERGED_DIRECTORY, or NULL. The caller
  * frees it. */
 char *repair_find_diverged(const char *directory);
 /* Creates the directories that a member needs to run without its state. */
-int repair_prepare_log_only(const char *directory);
+[[nodiscard]] int repair_prepare_log_only(const char *directory);
 /* Removes a subdirectory, if it exists. */
-int repair_discard(const char *directory, const char *name);
+[[nodiscard]] int repair_discard(const char *directory, const char *name);

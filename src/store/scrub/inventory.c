@@ -1,6 +1,7 @@
 #include "store/scrub/inventory.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <sys/param.h>
 #include <sys/stat.h>
@@ -149,7 +150,7 @@ uint64_t inventory_stamp(const struct inventory *inventory) {
                                  inventory->state_path ?: directory->state_path};
     uint64_t now = clock_ns(CLOCK_REALTIME), stamp = 1;
 
-    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+    for (size_t i = 0; i < countof(paths); i++) {
         struct stat status;
         uint64_t changed = stat(paths[i], &status) == 0 ? nanoseconds(status.st_mtim) : 0;
 

@@ -47,7 +47,8 @@ uint64_t inventory_stamp(const struct inventory *inventory);
 /* The checks return a negative errno; -EBADMSG: the file is damaged. */
 
 /* Checks that the file exists and has the expected size. */
-int inventory_check_presence(const struct inventory *inventory, const struct item *item);
+[[nodiscard]] int inventory_check_presence(const struct inventory *inventory,
+                                           const struct item *item);
 
 /* How far the check of one file has come. Zero-initialized is its beginning. */
 struct item_check {

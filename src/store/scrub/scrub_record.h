@@ -27,7 +27,7 @@ struct scrub_record {
  * scrubbed. */
 struct scrub_record scrub_record_read(const char *directory);
 /* Returns 0 or a negative errno. */
-int scrub_record_write(const char *directory, const struct scrub_record *record);
+[[nodiscard]] int scrub_record_write(const char *directory, const struct scrub_record *record);
 void scrub_record_deinit(struct scrub_record *record);
 
 /* Returns the finding for the file of this name, or NULL. */

@@ -197,8 +197,7 @@ int state_remove_leftovers(const char *directory, const char *current) {
     return r < 0 ? r : store_sync_directory(directory);
 }
 
-static int is_state(void *data, const char *name) {
-    (void)data;
+static int is_state(void *, const char *name) {
     return is_name(name);
 }
 
@@ -222,9 +221,7 @@ int state_begin_first(const char *directory, const char *name) {
     return store_mkdir(path);
 }
 
-static int note_entry(void *data, const char *name) {
-    (void)data;
-    (void)name;
+static int note_entry(void *, const char *) {
     return 1;
 }
 

@@ -92,11 +92,9 @@ static void note_key_gap(void *data, const struct row_key *from, bool at_start,
                  space == to->space ? to->bytes : none, true);
 }
 
-static void note_value_gap(void *data, const struct row_key *from, bool at_start,
-                           const struct row_key *to) {
+static void note_value_gap(void *data, const struct row_key *from, bool, const struct row_key *) {
     struct damaged_state *damaged = data;
 
-    (void)at_start, (void)to;
     damaged->has_value_gaps |= from->space == SPACE_VALUES;
 }
 

@@ -14,8 +14,8 @@ struct damaged_state;
  * not lead to a readable manifest, uses the newest state that has one, or returns ERROR_INTERNAL if
  * none has. Other errors are those of state_open().
  */
-int damaged_state_open(struct damaged_state **ret, const char *directory, struct gaps *gaps,
-                       struct failure *failure);
+[[nodiscard]] int damaged_state_open(struct damaged_state **ret, const char *directory,
+                                     struct gaps *gaps, struct failure *failure);
 /* Creates an empty state, for replaying a log from its first entry. */
 struct damaged_state *damaged_state_new(void);
 /* Takes NULL; returns NULL. */
@@ -41,4 +41,5 @@ enum certainty {
  * record instead. The callback returns 0 or the error with which the walk ends. */
 typedef int (*damaged_visit)(void *data, struct bytes key, const struct state_record *record,
                              enum certainty certainty);
-int damaged_state_walk(struct damaged_state *damaged, bool shared, damaged_visit visit, void *data);
+[[nodiscard]] int damaged_state_walk(struct damaged_state *damaged, bool shared,
+                                     damaged_visit visit, void *data);

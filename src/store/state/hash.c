@@ -4,7 +4,7 @@
 #include "base/crc32c.h"
 #include "store/state/state_internal.h"
 
-#define HAS_LEASE (1ULL << 63)
+constexpr uint64_t HAS_LEASE = 1ULL << 63;
 
 /* The finalizer of MurmurHash3: every bit of the input reaches every bit of the output. */
 static uint64_t mix(uint64_t hash, uint64_t number) {

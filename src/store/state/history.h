@@ -10,14 +10,14 @@
 #include "store/state/state.h"
 
 /* The end of a version that has not ended. */
-#define STATE_CURRENT UINT64_MAX
+constexpr uint64_t STATE_CURRENT = UINT64_MAX;
 
 /* ---- retention ---- */
 
 /* The oldest readable revision. Versions that end after it, and changes after it, are retained. */
 uint64_t state_floor(const struct state *state);
 /* Raises the floor, as part of the open transaction if there is one. Ignores a lower revision. */
-int state_set_floor(struct state *state, uint64_t revision);
+[[nodiscard]] int state_set_floor(struct state *state, uint64_t revision);
 
 /* Returns what an old version adds to state_history_bytes(). The key counts twice, because it is
  * also stored in its change. */
@@ -27,7 +27,7 @@ uint64_t state_version_bytes(size_t key_size, size_t value_size);
 uint64_t state_history_bytes(const struct state *state);
 /* Finds the lowest floor at which the history takes at most `bytes`. The result lies between the
  * present floor and the applied index. */
-int state_floor_for_bytes(struct state *state, uint64_t bytes, uint64_t *ret_floor);
+[[nodiscard]] int state_floor_for_bytes(struct state *state, uint64_t bytes, uint64_t *ret_floor);
 
 /* Keeps this revision and the changes after it readable even after the floor has passed it; 0
  * releases the pin. A new pin replaces the previous one, and cannot bring back a revision that is
@@ -47,8 +47,8 @@ uint64_t state_complete_from(const struct state *state);
  * still the value's size. Returns ERROR_NOT_FOUND if there is no such version, and ERROR_COMPACTED
  * if the revision is below the floor and below the pin.
  */
-int state_get_at(struct state *state, struct bytes key, uint64_t revision, bool headers_only,
-                 struct state_record *ret);
+[[nodiscard]] int state_get_at(struct state *state, struct bytes key, uint64_t revision,
+                               bool headers_only, struct state_record *ret);
 
 /* A value that is in a value file. */
 struct state_value {
@@ -60,13 +60,13 @@ struct state_value {
 
 /* Like state_get_at(), but a value in a value file is left for state_read_values(). In that case,
  * ret->value is NULL and *ret_id identifies the value; otherwise *ret_id is 0. */
-int state_locate_at(struct state *state, struct bytes key, uint64_t revision,
-                    struct state_record *ret, uint64_t *ret_id);
+[[nodiscard]] int state_locate_at(struct state *state, struct bytes key, uint64_t revision,
+                                  struct state_record *ret, uint64_t *ret_id);
 /* Whether two ids of state_locate_at() are in the same value file. */
 bool state_values_share_file(const struct state *state, uint64_t id, uint64_t other);
 /* Reads values file by file, which is much quicker than one by one. The state must not have changed
  * since they were located. Reorders `values`. */
-int state_read_values(struct state *state, struct state_value *values, size_t count);
+[[nodiscard]] int state_read_values(struct state *state, struct state_value *values, size_t count);
 
 /* Limits the work of scans. Rows that a scan skips count too. */
 struct state_budget {
@@ -103,15 +103,16 @@ struct state_scan {
 };
 
 /* Visits the keys of one revision, as state_walk() does. ERROR_COMPACTED as for state_get_at(). */
-int state_scan(struct state *state, const struct state_scan *scan, state_visit visit, void *data);
+[[nodiscard]] int state_scan(struct state *state, const struct state_scan *scan, state_visit visit,
+                             void *data);
 
 /* Visits all retained versions, ordered by key and end. If the key's next version has `end` as its
  * modify revision, the key was overwritten at `end`; otherwise it was deleted. To scan a single
  * key, set `before` to that key followed by a zero byte. */
 typedef bool (*state_visit_version)(void *data, struct bytes key, const struct state_record *record,
                                     uint64_t end);
-int state_scan_versions(struct state *state, const struct state_scan *scan,
-                        state_visit_version visit, void *data);
+[[nodiscard]] int state_scan_versions(struct state *state, const struct state_scan *scan,
+                                      state_visit_version visit, void *data);
 
 /* ---- changes ---- */
 
@@ -131,5 +132,5 @@ void state_add_changes(struct state *state, struct change_place last, const void
  * pin. */
 typedef bool (*state_visit_changes)(void *data, struct change_place last, const uint8_t *changes,
                                     size_t size);
-int state_walk_changes(struct state *state, struct change_place from, state_visit_changes visit,
-                       void *data);
+[[nodiscard]] int state_walk_changes(struct state *state, struct change_place from,
+                                     state_visit_changes visit, void *data);

@@ -13,7 +13,7 @@
 struct loader;
 
 /* options->directory must exist, and may hold a state of any format, open or not. */
-int loader_open(struct loader **ret, const struct state_options *options);
+[[nodiscard]] int loader_open(struct loader **ret, const struct state_options *options);
 /* Frees the loader. Also removes the new directory, unless the file `current` may name it. Takes
  * NULL; returns NULL. */
 struct loader *loader_free(struct loader *loader);
@@ -33,10 +33,11 @@ void loader_announce(struct loader *loader, uint32_t protocol, uint64_t first, u
  * the old versions of one key oldest first. No merging is needed if the current versions (end
  * STATE_CURRENT) come in key order, followed by the shared records in name order.
  */
-int loader_add_version(struct loader *loader, struct bytes key, const struct state_record *record,
-                       uint64_t end);
-int loader_add_shared(struct loader *loader, struct bytes name, struct bytes data);
-int loader_add_changes(struct loader *loader, struct change_place last, struct bytes changes);
+[[nodiscard]] int loader_add_version(struct loader *loader, struct bytes key,
+                                     const struct state_record *record, uint64_t end);
+[[nodiscard]] int loader_add_shared(struct loader *loader, struct bytes name, struct bytes data);
+[[nodiscard]] int loader_add_changes(struct loader *loader, struct change_place last,
+                                     struct bytes changes);
 
 struct loader_summary {
     uint64_t applied_index, applied_term;
@@ -48,15 +49,16 @@ struct loader_summary {
     uint64_t complete_from; /* see state_complete_from() */
 };
 /* Makes the new state durable. */
-int loader_finish(struct loader *loader, const struct loader_summary *summary);
+[[nodiscard]] int loader_finish(struct loader *loader, const struct loader_summary *summary);
 
 /* Makes the file `current` name the finished state. No state may be open. Earlier releases refuse
  * the directory from then on. On failure, *ret_done says whether `current` may have been changed
  * anyway. */
-int loader_make_current(struct loader *loader, bool *ret_done);
+[[nodiscard]] int loader_make_current(struct loader *loader, bool *ret_done);
 /*
  * Like loader_make_current(), but while `state` is open. `state` then serves the new content, and
  * its old files are removed. Call it on the state lane, between transactions. After -ENOSPC nothing
  * has changed, and the call can be retried. After other errors the node has to stop.
  */
-int loader_switch(struct loader *loader, struct state *state, struct failure *failure);
+[[nodiscard]] int loader_switch(struct loader *loader, struct state *state,
+                                struct failure *failure);

@@ -149,8 +149,8 @@ void state_prepare_step(struct state *state, const struct state_step_options *op
 
 /* The kinds of file take turns, so that a long merge of keys does not delay garbage collection. */
 static int merge_something(struct maintenance *maintenance) {
-    static int (*const merges[FILE_KINDS])(struct merge_step * step) = {merge_keys, merge_history,
-                                                                        merge_values};
+    static int (*const merges[FILE_KINDS])(struct merge_step *step) = {merge_keys, merge_history,
+                                                                       merge_values};
     int r = 0;
 
     for (size_t i = 0; r == 0 && !maintenance->step.changed && i < FILE_KINDS; i++)

@@ -39,12 +39,12 @@ void state_prepare_step(struct state *state, const struct state_step_options *op
 void state_run_step(struct state *state);
 /* Makes the step's result current. After a negative errno the files are as before, nothing is lost,
  * and the step can be repeated. ERROR_NO_SPACE: a merge is due, but needs more scratch space. */
-int state_finish_step(struct state *state);
+[[nodiscard]] int state_finish_step(struct state *state);
 
 /* Prepares, runs and finishes a step on the calling thread. */
-int state_take_step(struct state *state, const struct state_step_options *options);
+[[nodiscard]] int state_take_step(struct state *state, const struct state_step_options *options);
 /*
  * A flush may have failed for lack of space for its old versions. If the floor has risen since,
  * this flushes both tables in one step, which omits what has expired. On the state lane.
  */
-int state_flush_without_expired(struct state *state);
+[[nodiscard]] int state_flush_without_expired(struct state *state);

@@ -19,9 +19,9 @@ struct spool {
 typedef int (*spool_visit)(void *data, const struct row *row);
 
 /* Adds a copy of the row. Its value must be inline, not in a value file. */
-int spool_add(struct spool *spool, const struct row *row);
+[[nodiscard]] int spool_add(struct spool *spool, const struct row *row);
 /* Passes the rows to `visit` in the order in which they were added, and then removes them and the
  * file. Stops at the first error, including one that `visit` returns. */
-int spool_drain(struct spool *spool, spool_visit visit, void *data);
+[[nodiscard]] int spool_drain(struct spool *spool, spool_visit visit, void *data);
 /* Frees the memory, but does not remove the file. */
 void spool_deinit(struct spool *spool);

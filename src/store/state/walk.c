@@ -49,8 +49,7 @@ int state_walk_shared_prefix(struct state *state, struct bytes prefix, state_vis
                        data);
 }
 
-static bool keep_name(void *data, struct bytes name, struct bytes content) {
-    (void)content;
+static bool keep_name(void *data, struct bytes name, struct bytes) {
     buffer_append(data, name.data, name.size);
     return false;
 }

@@ -13,9 +13,9 @@ struct authority {
 
 void authority_deinit(struct authority *authority);
 /* Checks that the certificate is a CA's, and belongs to the key. */
-int authority_check_key(const struct authority *authority, struct failure *failure);
+[[nodiscard]] int authority_check_key(const struct authority *authority, struct failure *failure);
 /* Checks that the CA can sign certificates now. */
-int authority_check(const struct authority *authority, struct failure *failure);
+[[nodiscard]] int authority_check(const struct authority *authority, struct failure *failure);
 /* When the CA was created, in seconds since 1970, by the clock of the machine that did so. */
 int64_t authority_created_at(const X509 *authority);
 /* Whether both certificates have the same key, and so stand for the same CA. */
@@ -30,7 +30,8 @@ uint64_t certificate_issuer_id(X509 *certificate);
  * Replaces the certificate of a self-signed CA. The new certificate has the same name and key, and
  * is valid for `days` days from now. Certificates that the CA has issued keep their dates.
  */
-int authority_extend(struct authority *authority, unsigned days, struct failure *failure);
+[[nodiscard]] int authority_extend(struct authority *authority, unsigned days,
+                                   struct failure *failure);
 /* When authority_extend() extended the CA, in seconds since 1970; 0: never. */
 int64_t authority_extended_at(const X509 *authority);
 

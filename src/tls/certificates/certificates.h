@@ -10,7 +10,6 @@
 
 #include <openssl/evp.h>
 #include <openssl/x509.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -53,7 +52,7 @@ bool subject_same_name(const struct subject *a, const struct subject *b);
  * Validates the name and a node's addresses, and adds localhost, 127.0.0.1 and ::1 if they are
  * missing. An identity must pass this before it is put into a request or certificate.
  */
-int subject_check(struct subject *identity, struct failure *failure);
+[[nodiscard]] int subject_check(struct subject *identity, struct failure *failure);
 
 /* The contents of a certificate or request. */
 struct certificate_summary {
@@ -103,22 +102,22 @@ struct certificate_text certificate_key_id(const X509 *certificate);
 
 /* Fails with InvalidArgument if this machine's clock is certainly wrong, so that anything signed
  * now would have expired once it is corrected. */
-int certificate_check_clock(struct failure *failure);
+[[nodiscard]] int certificate_check_clock(struct failure *failure);
 
 /* Generates an ECDSA key on P-256, which every TLS library supports. */
-int certificate_key_new(EVP_PKEY **ret, struct failure *failure);
-int certificate_request_new(const struct subject *identity, EVP_PKEY *key, X509_REQ **ret,
-                            struct failure *failure);
+[[nodiscard]] int certificate_key_new(EVP_PKEY **ret, struct failure *failure);
+[[nodiscard]] int certificate_request_new(const struct subject *identity, EVP_PKEY *key,
+                                          X509_REQ **ret, struct failure *failure);
 /* Verifies the request's signature, and that its key is strong enough. */
-int certificate_request_check(X509_REQ *request, struct failure *failure);
+[[nodiscard]] int certificate_request_check(X509_REQ *request, struct failure *failure);
 /*
  * Creates a certificate for a key, of which only the public part is needed. It expires no later
  * than the CA. If `authority` is NULL, it is a self-signed CA certificate. That is dated back to
  * WALL_CLOCK_EARLIEST, so that it stays valid when a clock that was ahead is corrected.
  */
-int certificate_new(const struct subject *identity, EVP_PKEY *key,
-                    const struct authority *authority, unsigned days, X509 **ret,
-                    struct failure *failure);
+[[nodiscard]] int certificate_new(const struct subject *identity, EVP_PKEY *key,
+                                  const struct authority *authority, unsigned days, X509 **ret,
+                                  struct failure *failure);
 
 struct terms {
     int64_t lifetime;   /* seconds */
@@ -137,9 +136,9 @@ struct terms {
 
 /* Like certificate_new(), for a node or user. `crls` are the CA's CRLs, and may be NULL. Fails with
  * InvalidArgument if they would reject the new certificate. */
-int certificate_issue(const struct subject *identity, EVP_PKEY *key,
-                      const struct authority *authority, STACK_OF(X509_CRL) * crls,
-                      const struct terms *terms, X509 **ret, struct failure *failure);
+[[nodiscard]] int certificate_issue(const struct subject *identity, EVP_PKEY *key,
+                                    const struct authority *authority, STACK_OF(X509_CRL) * crls,
+                                    const struct terms *terms, X509 **ret, struct failure *failure);
 /* Returns the terms for renewing a certificate. If the certificate does not record its terms, only
  * the lifetime is set. */
 struct terms certificate_terms(const X509 *certificate, int64_t lifetime);
@@ -158,29 +157,34 @@ struct crl_change {
 
 /* Creates a CRL with the entries of `previous` (may be NULL) and those of the change. It is valid
  * for as long as the CA. */
-int crl_new(const struct authority *authority, X509_CRL *previous, const struct crl_change *change,
-            X509_CRL **ret, struct failure *failure);
+[[nodiscard]] int crl_new(const struct authority *authority, X509_CRL *previous,
+                          const struct crl_change *change, X509_CRL **ret, struct failure *failure);
 
 /* Reads to the end of the file. Returns 0 or a negative errno: -EFBIG above CERTIFICATE_FILE_MAX.
  */
-int certificate_text_read(int fd, struct buffer *text);
+[[nodiscard]] int certificate_text_read(int fd, struct buffer *text);
 /* Returns `code`. If `code` is not 0, also prefixes the failure's message with `path`. */
-int in_file(const char *path, int code, struct failure *failure);
+[[nodiscard]] int in_file(const char *path, int code, struct failure *failure);
 
 /*
  * These parse the PEM blocks of one kind and skip the others. If there is no such block, the
  * resulting list is empty, or the request is NULL. InvalidArgument: a block is damaged, or the key
  * is missing or encrypted.
  */
-int certificates_from_pem(struct bytes text, STACK_OF(X509) * *ret, struct failure *failure);
-int certificate_request_from_pem(struct bytes text, X509_REQ **ret, struct failure *failure);
-int certificate_key_from_pem(struct bytes text, EVP_PKEY **ret, struct failure *failure);
+[[nodiscard]] int certificates_from_pem(struct bytes text, STACK_OF(X509) * *ret,
+                                        struct failure *failure);
+[[nodiscard]] int certificate_request_from_pem(struct bytes text, X509_REQ **ret,
+                                               struct failure *failure);
+[[nodiscard]] int certificate_key_from_pem(struct bytes text, EVP_PKEY **ret,
+                                           struct failure *failure);
 /* Parses the first certificate, which must exist. */
-int certificate_from_pem(struct bytes text, X509 **ret, struct failure *failure);
+[[nodiscard]] int certificate_from_pem(struct bytes text, X509 **ret, struct failure *failure);
 /* Parses CRLs, and appends them to *list, which may start as NULL. */
-int crls_from_pem(struct bytes text, STACK_OF(X509_CRL) * *list, struct failure *failure);
+[[nodiscard]] int crls_from_pem(struct bytes text, STACK_OF(X509_CRL) * *list,
+                                struct failure *failure);
 /* Like crls_from_pem(), for a file that must have at least one CRL, and may be in DER format. */
-int crls_parse_file(struct bytes text, STACK_OF(X509_CRL) * *list, struct failure *failure);
+[[nodiscard]] int crls_parse_file(struct bytes text, STACK_OF(X509_CRL) * *list,
+                                  struct failure *failure);
 /* Like certificates_from_pem(), but skips damaged blocks, as etcd does. Never returns NULL. */
 STACK_OF(X509) * certificates_from_damaged_pem(struct bytes text);
 

@@ -25,60 +25,65 @@ enum certificate_file {
 char *certificate_path(const char *directory, enum certificate_file file);
 
 /* Reads a whole file, or standard input if `path` is "-". A failure's message names the file. */
-int certificate_file_read(const char *path, struct buffer *ret, struct failure *failure);
+[[nodiscard]] int certificate_file_read(const char *path, struct buffer *ret,
+                                        struct failure *failure);
 
 /* Loads the first certificate in tls.crt. NotFound: there is none. */
-int certificate_load(const char *directory, X509 **ret, struct failure *failure);
+[[nodiscard]] int certificate_load(const char *directory, X509 **ret, struct failure *failure);
 /* Loads tls.key. NotFound: it does not exist. */
-int certificate_key_load(const char *directory, EVP_PKEY **ret, struct failure *failure);
+[[nodiscard]] int certificate_key_load(const char *directory, EVP_PKEY **ret,
+                                       struct failure *failure);
 /* Appends the CRLs in ca.crl, if that exists, to *list. */
-int crls_load(const char *directory, STACK_OF(X509_CRL) * *list, struct failure *failure);
+[[nodiscard]] int crls_load(const char *directory, STACK_OF(X509_CRL) * *list,
+                            struct failure *failure);
 /* Loads a CA that can sign now. NotFound: there is no ca.key. */
-int authority_load(const char *directory, struct authority *ret, struct failure *failure);
+[[nodiscard]] int authority_load(const char *directory, struct authority *ret,
+                                 struct failure *failure);
 /* Like authority_load(), but without authority_check(). */
-int authority_read(const char *directory, struct authority *ret, struct failure *failure);
+[[nodiscard]] int authority_read(const char *directory, struct authority *ret,
+                                 struct failure *failure);
 /* Loads a file's certificates and text. Both are empty if the file does not exist. */
-int certificates_load(const char *path, STACK_OF(X509) * *ret, struct buffer *ret_text,
-                      struct failure *failure);
+[[nodiscard]] int certificates_load(const char *path, STACK_OF(X509) * *ret,
+                                    struct buffer *ret_text, struct failure *failure);
 
 /*
  * Writes a file atomically and durably, with the required mode and group regardless of the umask.
  * Creates the directory if necessary. AlreadyExists: the file exists, and `replace` is false.
  */
-int certificate_file_write(const char *directory, enum certificate_file file,
-                           enum certificate_kind kind, const struct buffer *text, bool replace,
-                           struct failure *failure);
+[[nodiscard]] int certificate_file_write(const char *directory, enum certificate_file file,
+                                         enum certificate_kind kind, const struct buffer *text,
+                                         bool replace, struct failure *failure);
 /* Like certificate_file_write(), for a file of any name in a directory that exists. */
-int file_replace(const char *directory, const char *name, mode_t mode, const struct buffer *text,
-                 struct failure *failure);
+[[nodiscard]] int file_replace(const char *directory, const char *name, mode_t mode,
+                               const struct buffer *text, struct failure *failure);
 /* Creates a directory and its parents, unless they exist. */
-int certificate_directory_create(const char *directory, enum certificate_kind kind,
-                                 struct failure *failure);
+[[nodiscard]] int certificate_directory_create(const char *directory, enum certificate_kind kind,
+                                               struct failure *failure);
 /* Returns AlreadyExists if the file exists. */
-int certificate_file_refuse(const char *directory, enum certificate_file file,
-                            struct failure *failure);
+[[nodiscard]] int certificate_file_refuse(const char *directory, enum certificate_file file,
+                                          struct failure *failure);
 /* Adds the CAs that ca.crt does not contain yet. */
-int authorities_add(const char *directory, enum certificate_kind kind, STACK_OF(X509) * authorities,
-                    struct failure *failure);
-int authorities_add_one(const char *directory, enum certificate_kind kind, X509 *authority,
-                        struct failure *failure);
+[[nodiscard]] int authorities_add(const char *directory, enum certificate_kind kind,
+                                  STACK_OF(X509) * authorities, struct failure *failure);
+[[nodiscard]] int authorities_add_one(const char *directory, enum certificate_kind kind,
+                                      X509 *authority, struct failure *failure);
 /* Removes a CA from ca.crt. Also removes its CRLs, from both ca.crt and ca.crl. */
-int authorities_remove(const char *directory, enum certificate_kind kind, X509 *authority,
-                       struct failure *failure);
+[[nodiscard]] int authorities_remove(const char *directory, enum certificate_kind kind,
+                                     X509 *authority, struct failure *failure);
 /* If ca.crt has a certificate of the same CA, replaces it with this one. */
-int authorities_update(const char *directory, enum certificate_kind kind, X509 *authority,
-                       struct failure *failure);
+[[nodiscard]] int authorities_update(const char *directory, enum certificate_kind kind,
+                                     X509 *authority, struct failure *failure);
 /* Adds CRLs to ca.crl, where they replace their older versions. */
-int crls_add(const char *directory, enum certificate_kind kind, STACK_OF(X509_CRL) * crls,
-             struct failure *failure);
+[[nodiscard]] int crls_add(const char *directory, enum certificate_kind kind,
+                           STACK_OF(X509_CRL) * crls, struct failure *failure);
 
 #define DAEMON_GROUP "raftkv"
 
 /* Lets the nodes of this machine read the CA's key, for SigningDirectory=. They cannot change it.
  */
-int authority_share(const char *directory, struct failure *failure);
+[[nodiscard]] int authority_share(const char *directory, struct failure *failure);
 bool authority_is_shared(const char *directory);
 /* Writes a copy of a CA, given in PEM, and calls authority_share(). `crl` may be empty. The call
  * can be repeated. AlreadyExists: the directory holds another CA. */
-int authority_install(const char *directory, struct bytes certificate, struct bytes crl,
-                      struct bytes key, struct failure *failure);
+[[nodiscard]] int authority_install(const char *directory, struct bytes certificate,
+                                    struct bytes crl, struct bytes key, struct failure *failure);

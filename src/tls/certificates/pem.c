@@ -36,10 +36,7 @@ static BIO *reader_of(struct bytes text) {
 }
 
 /* Refuses to supply a passphrase. Without this callback, OpenSSL would prompt on the terminal. */
-static int no_passphrase(char *buffer, int size, int writing, void *data) {
-    (void)buffer;
-    (void)size;
-    (void)writing;
+static int no_passphrase(char *, int, int, void *data) {
     if (data)
         *(bool *)data = true;
     return -1;

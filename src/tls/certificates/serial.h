@@ -21,7 +21,7 @@
 #include "tls/certificates/certificates.h"
 
 /* A time of first issue that is later than any revocation of a name. */
-#define SERIAL_TIME_MAX ((INT64_C(1) << 40) - 1)
+constexpr int64_t SERIAL_TIME_MAX = (INT64_C(1) << 40) - 1;
 
 /* Creates the serial number of a new certificate. Returns NULL if there is no randomness. */
 ASN1_INTEGER *serial_new(const struct terms *terms);

@@ -62,13 +62,12 @@ static int read_request(struct bytes text, X509_REQ **request, struct failure *f
     return certificate_request_check(*request, failure);
 }
 
-static int inspect(const struct signer *signer, struct bytes text,
-                   uint8_t ret_key_hash[SIGNER_HASH_SIZE], struct failure *failure) {
+static int inspect(const struct signer *, struct bytes text, uint8_t ret_key_hash[SIGNER_HASH_SIZE],
+                   struct failure *failure) {
     _cleanup_(certificate_request_free) X509_REQ *request = NULL;
     int r = read_request(text, &request, failure), size;
     unsigned char *key = NULL;
 
-    (void)signer;
     if (r != 0)
         return r;
     size = i2d_X509_PUBKEY(X509_REQ_get_X509_PUBKEY(request), &key);

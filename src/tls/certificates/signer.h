@@ -15,8 +15,8 @@ struct trust;
 
 /* Loads the CA, which must be one of the trusted ones, and takes its CRLs from `trust`. The caller
  * sets the lifetime. Returns 0 or ERROR_INVALID_ARGUMENT. */
-int signer_open(struct signer **ret, const char *directory, const struct trust *trust,
-                struct failure *failure);
+[[nodiscard]] int signer_open(struct signer **ret, const char *directory, const struct trust *trust,
+                              struct failure *failure);
 /* Whether the directory certainly lacks the CA's key. */
 bool signer_key_is_missing(const char *directory);
 /* From now on, the signer uses the new CA to renew users' certificates, whether the old or the new
@@ -37,8 +37,8 @@ static inline unsigned renewal_retry_seconds(unsigned failures) {
 /* Reissues a certificate that this CA has issued, even an expired one, with the same key, name and
  * addresses. `host` is an address to add, or NULL. Fails if the certificate is revoked, or if
  * nothing would change because it already lasts as long as the CA. */
-int signer_reissue(const struct signer *signer, X509 *certificate, const char *host, X509 **ret,
-                   struct failure *failure);
+[[nodiscard]] int signer_reissue(const struct signer *signer, X509 *certificate, const char *host,
+                                 X509 **ret, struct failure *failure);
 /* Whether `renewed` has the key, name and addresses of `own`, and lasts longer or has more
  * addresses. */
 bool certificate_is_renewal_of(X509 *renewed, X509 *own);
@@ -46,4 +46,5 @@ bool certificate_is_renewal_of(X509 *renewed, X509 *own);
 /* Adds what the signer's CRLs revoke to a set (cluster/revoked_set.h), and sorts that. */
 void signer_collect_revoked(const struct signer *signer, struct buffer *set);
 /* Replaces the signer's CRL with one that also has these revocations, unless it has them. */
-int signer_revoke(struct signer *signer, const struct buffer *set, struct failure *failure);
+[[nodiscard]] int signer_revoke(struct signer *signer, const struct buffer *set,
+                                struct failure *failure);

@@ -16,4 +16,5 @@ X509 *spare_load(const char *path, X509 *own);
 X509 *spare_choose(X509 *own, X509 *spare);
 /* Replaces `own`, the certificate in a user's directory, with `renewed`, and keeps a spare. Fails
  * as the functions of files.h do. */
-int spare_save_renewal(const char *directory, X509 *own, X509 *renewed, struct failure *failure);
+[[nodiscard]] int spare_save_renewal(const char *directory, X509 *own, X509 *renewed,
+                                     struct failure *failure);

@@ -22,8 +22,9 @@ void trust_deinit(struct trust *trust);
  * `parameters` and `ret_path` may be NULL. *ret_path is set even on failure, to the part of the
  * path that was built.
  */
-int trust_verify(const struct trust *trust, X509 *certificate, STACK_OF(X509) * intermediates,
-                 const X509_VERIFY_PARAM *parameters, STACK_OF(X509) * *ret_path);
+[[nodiscard]] int trust_verify(const struct trust *trust, X509 *certificate,
+                               STACK_OF(X509) * intermediates, const X509_VERIFY_PARAM *parameters,
+                               STACK_OF(X509) * *ret_path);
 
 /* Whether a CRL lists a certificate of this verified path. */
 bool trust_revokes(const struct trust *trust, STACK_OF(X509) * path);

@@ -21,7 +21,8 @@
 
 /* Loads replaced.crt. The result is empty if the file does not exist, and needs trust_deinit() even
  * after a failure. */
-int replaced_load(const char *directory, struct trust *replaced, struct failure *failure);
+[[nodiscard]] int replaced_load(const char *directory, struct trust *replaced,
+                                struct failure *failure);
 /* Adds a CA with its CRLs from the directory's ca.crl, unless replaced.crt already has that CA. */
-int replaced_add(const char *directory, enum certificate_kind kind, X509 *authority,
-                 struct failure *failure);
+[[nodiscard]] int replaced_add(const char *directory, enum certificate_kind kind, X509 *authority,
+                               struct failure *failure);

@@ -26,13 +26,15 @@ struct rotation {
 void rotation_deinit(struct rotation *rotation);
 
 /* Creates a new CA, and endorses it with the current one. */
-int rotation_create(struct rotation *rotation, const struct authority *current, bool stolen,
-                    uint64_t lifetime_ms, struct failure *failure);
+[[nodiscard]] int rotation_create(struct rotation *rotation, const struct authority *current,
+                                  bool stolen, uint64_t lifetime_ms, struct failure *failure);
 /* Validates a packed message, including that the old CA in it has endorsed the new one. */
-int rotation_unpack(struct rotation *rotation, struct bytes packed, struct failure *failure);
+[[nodiscard]] int rotation_unpack(struct rotation *rotation, struct bytes packed,
+                                  struct failure *failure);
 void rotation_pack(const Raftkv__V1__Rotation *message, struct buffer *buffer);
 /* Loads the directory's rotation. Leaves *rotation zeroed if there is none. */
-int rotation_load(struct rotation *rotation, const char *directory, struct failure *failure);
+[[nodiscard]] int rotation_load(struct rotation *rotation, const char *directory,
+                                struct failure *failure);
 
 Raftkv__V1__RotationStage rotation_stage(const struct rotation *rotation);
 bool rotation_is_unfinished(const struct rotation *rotation);
@@ -46,5 +48,5 @@ bool rotation_has_reached(const struct rotation *reached, const struct rotation 
  * Checks that a node whose rotation is at `reached` may advance to `wanted`. Also succeeds if the
  * node is there already. `current` is the CA that the node signs with, or NULL.
  */
-int rotation_authorize(const struct rotation *wanted, const struct rotation *reached,
-                       const X509 *current, struct failure *failure);
+[[nodiscard]] int rotation_authorize(const struct rotation *wanted, const struct rotation *reached,
+                                     const X509 *current, struct failure *failure);

@@ -7,7 +7,6 @@
 #include <poll.h>
 #include <pthread.h>
 #include <raftkv.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -132,7 +132,7 @@ static void start_pieces(struct rpc_call *call, const ProtobufCMessage *message)
 }
 
 #define METHOD(name, kind, ...) \
-    { "/test/" name, {name}, kind, &etcd__key_value__descriptor, __VA_ARGS__ }
+    {"/test/" name, {name}, kind, &etcd__key_value__descriptor, __VA_ARGS__}
 
 static const struct rpc_method methods[] = {
     {"/test/txn", {"txn"}, RPC_UNARY, &etcd__txn_request__descriptor, .message = rpc_reply},

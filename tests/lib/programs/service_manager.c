@@ -5,7 +5,6 @@
  * The unit has no process. Its fencing token is printed when it starts, and "stopped" when it
  * stops. tests/system runs singletons on the real systemd.
  */
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

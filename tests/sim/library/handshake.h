@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 enum { HELLO_SIZE = 300, REPLY_SIZE = 1100, CERTIFICATE_SIZE = 700 };
 
 extern bool uses_tls;

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <poll.h>
-#include <stdbool.h>
 
 /* For the thread: lets the program go on until one of the descriptors is ready. */
 void thread_wait(struct pollfd *entries, nfds_t count);

@@ -6,7 +6,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { SECOND = 1000, MINUTE = 60 * SECOND };

@@ -17,7 +17,9 @@ enum { VOTERS = 3, REFUSALS = 10, TTL_MS = 3600 * 1000 };
 
 static char administrator[] = "admin", hoarder[] = "hoarder";
 
-static struct { unsigned unanswered, refused, logged; } story;
+static struct {
+    unsigned unanswered, refused, logged;
+} story;
 
 void scenario_check(void) {
 }

@@ -98,7 +98,7 @@ static void stop_with_a_forwarded_write(struct machine *leader) {
 }
 
 void scenario_run(void) {
-    static void (*const stories[])(struct machine * leader) = {
+    static void (*const stories[])(struct machine *leader) = {
         change_members_after_an_election,
         remove_the_quickest_follower,
         restart_after_entries_were_replaced,

@@ -1,8 +1,6 @@
 /* rollbacks: the seeds of test_repairs in which disks are restored from images. */
 #pragma once
 
-#include <stdbool.h>
-
 /* Decides whether this seed restores images. With a deliberate defect, all seeds do if the defect's
  * variant is "rollbacks", and otherwise none does. */
 bool rollbacks_choose(void);

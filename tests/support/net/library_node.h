@@ -1,8 +1,6 @@
 /* A fake node that a test of libraftkv scripts message by message, and a client of it. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "library/raftkv.h"
 #include "proto/unpack.h"
 

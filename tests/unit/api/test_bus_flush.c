@@ -1,7 +1,6 @@
 /* The last replies on a connection that is about to be closed. */
 #include <setjmp.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

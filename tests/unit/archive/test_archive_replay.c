@@ -155,8 +155,10 @@ static void write_base_with_records(struct fixture *f) {
     }
     assert_int_equal(backup_builder_add_lease(f->builder, 2, &lease, NULL), 0);
     for (const char *kind = "ADPU"; *kind; kind++)
-        backup_builder_add_shared(f->builder, shared_name(*kind, 0, TEXT("ann"), &memory),
-                                  (struct bytes){delete_of_b, sizeof delete_of_b}, NULL);
+        assert_int_equal(
+            backup_builder_add_shared(f->builder, shared_name(*kind, 0, TEXT("ann"), &memory),
+                                      (struct bytes){delete_of_b, sizeof delete_of_b}, NULL),
+            0);
     end_base(f);
 }
 

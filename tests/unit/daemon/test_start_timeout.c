@@ -66,7 +66,7 @@ static void a_start_that_gets_on_asks_again_and_again(void **state) {
     struct start_timeout timeout;
     int heard = 0;
 
-    start_timeout_begin(&timeout, INTERVAL_MS);
+    assert_int_equal(start_timeout_begin(&timeout, INTERVAL_MS), 0);
     while (heard < 4 && uv_hrtime() < end) /* without waiting: this uses the processor */
         heard += hears(manager, 0);
     start_timeout_end(&timeout);
@@ -78,7 +78,7 @@ static void a_start_that_hangs_asks_no_more(void **state) {
     struct start_timeout timeout;
     int heard = 0;
 
-    start_timeout_begin(&timeout, INTERVAL_MS);
+    assert_int_equal(start_timeout_begin(&timeout, INTERVAL_MS), 0);
     poll(NULL, 0, 20 * INTERVAL_MS); /* as a disk that does not answer */
     while (hears(manager, 0))
         heard++;
@@ -91,7 +91,7 @@ static void nothing_is_asked_for_when_the_start_is_over(void **state) {
     const struct manager *manager = *state;
     struct start_timeout timeout;
 
-    start_timeout_begin(&timeout, 60 * 1000);
+    assert_int_equal(start_timeout_begin(&timeout, 60 * 1000), 0);
     start_timeout_end(&timeout);
     assert_true(hears(manager, PATIENCE_MS));
     assert_false(hears(manager, 0));

@@ -7,7 +7,9 @@
 
 enum { CLUSTER = 7, NOW = 1000000, TTL = 60 };
 
-static struct { uint64_t cluster_id, time; } leader;
+static struct {
+    uint64_t cluster_id, time;
+} leader;
 
 static int set_up(void **state) {
     leader.cluster_id = CLUSTER;

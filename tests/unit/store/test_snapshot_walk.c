@@ -1,7 +1,6 @@
 /* A snapshot holds the state at its index, whatever is applied while the snapshot is read. */
 #include "tests/support/store/state_fixture.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -59,7 +58,7 @@ static void fill_pool(void) {
 
         pool[i].size = (size_t)draw(20);
         for (size_t k = 0; k < pool[i].size; k++)
-            pool[i].data[k] = (uint8_t) "\0a\xff"[draw(3)];
+            pool[i].data[k] = (uint8_t)"\0a\xff"[draw(3)];
         snprintf(number, sizeof number, "%03zu", i);
         memcpy(pool[i].data + pool[i].size, number, 3);
         pool[i].size += 3;

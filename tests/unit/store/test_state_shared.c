@@ -2,7 +2,6 @@
 #include "tests/support/store/state_fixture.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/limits.h"

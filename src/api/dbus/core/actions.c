@@ -1,7 +1,5 @@
 #include "api/dbus/core/actions.h"
 
-#include <stdbool.h>
-
 #include "proto/requests.h"
 #include "proto/transactions.h"
 
@@ -26,8 +24,7 @@ static bool compares_read(const Raftkv__V1__TransactionRequest *transaction) {
     return false;
 }
 
-static bool operation_reads(const Raftkv__V1__TransactionOperation *operation, void *data) {
-    (void)data;
+static bool operation_reads(const Raftkv__V1__TransactionOperation *operation, void *) {
     if (operation_is_nested(operation))
         return compares_read(operation->transaction);
     if (operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)

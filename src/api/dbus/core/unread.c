@@ -103,12 +103,11 @@ static void note_queued(void *data, const char *name, size_t queued) {
             unread->surveyed = queued;
 }
 
-static int on_survey(sd_bus_message *reply, void *userdata, sd_bus_error *error) {
+static int on_survey(sd_bus_message *reply, void *userdata, sd_bus_error *) {
     struct survey *survey = userdata;
     bool is_silent = has_timed_out(reply);
     struct unread *unread;
 
-    (void)error;
     survey->question = sd_bus_slot_unref(survey->question);
     survey->not_before = clock_us(CLOCK_MONOTONIC) + PAUSE_FIRST_US;
     if (!is_silent) {
@@ -136,11 +135,10 @@ void survey_deinit(struct survey *survey) {
 
 /* ---- the query about one caller ---- */
 
-static int on_answer(sd_bus_message *reply, void *userdata, sd_bus_error *error) {
+static int on_answer(sd_bus_message *reply, void *userdata, sd_bus_error *) {
     struct unread *unread = userdata;
     size_t queued;
 
-    (void)error;
     unread->question = sd_bus_slot_unref(unread->question);
     if (unread->survey->question)
         return 1; /* the survey's result will be newer */
@@ -202,11 +200,10 @@ void unread_deinit(struct unread *unread) {
 
 /* ---- the backlog ---- */
 
-static int on_backlog(sd_bus_message *reply, void *userdata, sd_bus_error *error) {
+static int on_backlog(sd_bus_message *reply, void *userdata, sd_bus_error *) {
     struct backlog *backlog = userdata;
     size_t undelivered = 0;
 
-    (void)error;
     backlog->question = sd_bus_slot_unref(backlog->question);
     (void)bus_stats_read(reply, "IncomingBytes", &undelivered);
     /* A timeout counts as a full backlog, because it means that the bus has stopped reading. */

@@ -26,7 +26,7 @@ enum {
 };
 
 /* A watch's number plus this constant is the ID of its progress request. */
-#define PROGRESS_ID (UINT64_C(1) << 63)
+constexpr uint64_t PROGRESS_ID = UINT64_C(1) << 63;
 
 struct bus_watch {
     uint64_t number;              /* also the id of its request */

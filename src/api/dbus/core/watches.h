@@ -9,7 +9,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 #include <systemd/sd-bus.h>
@@ -41,21 +40,22 @@ void bus_watches_init(struct bus_watches *watches, struct service *service, stru
                       struct backlog *backlog);
 /* Creates an idle watch, and takes ownership of `request`. `number` must be unique, and becomes
  * part of the object's path. Returns ERROR_BUSY if the user has too many watches. */
-int bus_watches_add(struct bus_watches *watches, uint64_t number, Raftkv__V1__Request *request,
-                    bool as_text, struct failure *failure);
+[[nodiscard]] int bus_watches_add(struct bus_watches *watches, uint64_t number,
+                                  Raftkv__V1__Request *request, bool as_text,
+                                  struct failure *failure);
 /* Returns NULL if there is no such watch. */
 struct bus_watch *bus_watches_find(const struct bus_watches *watches, uint64_t number);
 /* Starts the watch. `call` is a call of Start or StartNumbered, and is answered after the service's
  * first response. Returns ERROR_INVALID_ARGUMENT if the watch was already started. */
-int bus_watch_start(struct bus_watches *watches, struct bus_watch *watch, sd_bus_message *call,
-                    struct failure *failure);
+[[nodiscard]] int bus_watch_start(struct bus_watches *watches, struct bus_watch *watch,
+                                  sd_bus_message *call, struct failure *failure);
 /* Returns how many signals the watch has sent. The bus may have dropped some of them. */
 uint64_t bus_watch_signal_count(const struct bus_watch *watch);
 /* Requests a progress mark. On success, takes ownership of *request. `call` is answered after the
  * mark has been sent. */
-int bus_watch_request_progress(struct bus_watches *watches, struct bus_watch *watch,
-                               Raftkv__V1__Request **request, sd_bus_message *call,
-                               struct failure *failure);
+[[nodiscard]] int bus_watch_request_progress(struct bus_watches *watches, struct bus_watch *watch,
+                                             Raftkv__V1__Request **request, sd_bus_message *call,
+                                             struct failure *failure);
 /* Ends and frees the watch. Returns the revision up to which all changes were sent, or 0. */
 uint64_t bus_watch_stop(struct bus_watches *watches, struct bus_watch *watch);
 /* Resumes held-back watches once the caller has read enough. Ends the watches if too much was sent

@@ -11,14 +11,14 @@ extern const struct object_kind node_object, member_objects, operation_objects;
 extern const sd_bus_vtable watch_vtable[];
 
 /* Serves the methods in proto/dbus/methods.c. Returns 0 or a negative errno. */
-int mapped_methods_export(struct bus *bus);
+[[nodiscard]] int mapped_methods_export(struct bus *bus);
 /* Call this only after the connection is freed: sd-bus does not copy vtables. */
 void mapped_methods_free(struct bus *bus);
 
 /* Serves the objects of watches. Returns a negative errno on failure. */
-int watch_objects_export(struct bus *bus);
+[[nodiscard]] int watch_objects_export(struct bus *bus);
 /* Executes KV.Watch, which returns the path of a new object. */
-int watch_objects_add(struct method_call *call, sd_bus_message **ret);
+[[nodiscard]] int watch_objects_add(struct method_call *call, sd_bus_message **ret);
 
 /* Serves org.freedesktop.LogControl1(5). Returns a negative errno on failure. */
-int log_control_export(struct bus *bus);
+[[nodiscard]] int log_control_export(struct bus *bus);

@@ -33,10 +33,9 @@ struct exported_method {
     sd_bus_vtable vtable[3];
 };
 
-static int handle(sd_bus_message *message, void *userdata, sd_bus_error *error) {
+static int handle(sd_bus_message *message, void *userdata, sd_bus_error *) {
     struct exported_method *exported = userdata;
 
-    (void)error;
     return method_call_arrived(exported->bus, message, exported->methods);
 }
 

@@ -107,8 +107,7 @@ static const struct method methods[] = {
     {.member = NULL},
 };
 
-static int handle(sd_bus_message *message, void *userdata, sd_bus_error *error) {
-    (void)error;
+static int handle(sd_bus_message *message, void *userdata, sd_bus_error *) {
     return method_call_arrived(userdata, message, methods);
 }
 
@@ -135,15 +134,12 @@ const sd_bus_vtable watch_vtable[] = {
 };
 /* clang-format on */
 
-static int exists(sd_bus *connection, const char *path, const char *interface, void *userdata,
-                  void **ret_found, sd_bus_error *error) {
+static int exists(sd_bus *, const char *path, const char *, void *userdata, void **ret_found,
+                  sd_bus_error *) {
     struct bus *bus = userdata;
     uint64_t number = number_of(path);
     struct sender *sender;
 
-    (void)connection;
-    (void)interface;
-    (void)error;
     TAILQ_FOREACH (sender, &bus->senders.list, entry) {
         if (!bus_watches_find(&sender->watches, number))
             continue;

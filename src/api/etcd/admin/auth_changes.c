@@ -97,8 +97,7 @@ static void submit_enable(struct etcd_call *call, const char *refusal) {
 }
 
 /* Enables access control, after lock_password_of_root(). */
-static void enable_after_locking(struct etcd_call *call, const Raftkv__V1__Response *response) {
-    (void)response;
+static void enable_after_locking(struct etcd_call *call, const Raftkv__V1__Response *) {
     submit_enable(call, NO_ADMINISTRATOR);
 }
 

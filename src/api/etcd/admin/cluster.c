@@ -104,8 +104,7 @@ static void handle_member_list(struct etcd_call *call) {
     etcd_authorize_status(call, list_members);
 }
 
-static void reply_moved(struct etcd_call *call, const Raftkv__V1__Response *response) {
-    (void)response;
+static void reply_moved(struct etcd_call *call, const Raftkv__V1__Response *) {
     etcd_reply_header(call, 0);
 }
 

@@ -1,4 +1,5 @@
 /* The pages /version and /health, and gRPC's health service. None of them needs a user. */
+#include <stdcountof.h>
 #include <stdio.h>
 
 #include "api/etcd/admin/admin.h"
@@ -14,8 +15,7 @@ static void respond_json(struct http_stream *stream, unsigned status, const char
                  (struct bytes){(const uint8_t *)text, strlen(text)});
 }
 
-static void serve_version(void *data, struct http_stream *stream) {
-    (void)data;
+static void serve_version(void *, struct http_stream *stream) {
     respond_json(stream, 200,
                  "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_CLUSTER_VERSION
                  "\",\"storage\":\"" ETCD_CLUSTER_VERSION "\"}");
@@ -127,7 +127,7 @@ void etcd_add_health_page(struct http_server *http, struct service *service) {
 }
 
 void etcd_add_health(struct etcd *etcd, struct rpc_server *server, struct http_server *http) {
-    rpc_server_add(server, methods, sizeof methods / sizeof *methods, etcd);
+    rpc_server_add(server, methods, countof(methods), etcd);
     http_server_add_page(http, "/version", serve_version, etcd);
     etcd_add_health_page(http, etcd->service);
 }

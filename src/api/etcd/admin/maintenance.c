@@ -129,10 +129,9 @@ static Etcd__AlarmResponse *select_alarms(struct etcd_call *call,
     return reply;
 }
 
-static void reply_alarms(struct etcd_call *call, const Raftkv__V1__Response *response) {
+static void reply_alarms(struct etcd_call *call, const Raftkv__V1__Response *) {
     Etcd__AlarmResponse *reply = call->data;
 
-    (void)response;
     reply->header = etcd_header(call, 0);
     etcd_reply(call, &reply->base);
 }
@@ -186,10 +185,9 @@ static void alarms_collected(struct etcd_call *call, const Raftkv__V1__Response 
         reply_alarms(call, response);
 }
 
-static void collect_alarms(struct etcd_call *call, const Raftkv__V1__Response *response) {
+static void collect_alarms(struct etcd_call *call, const Raftkv__V1__Response *) {
     Raftkv__V1__StatusRequest status = RAFTKV__V1__STATUS_REQUEST__INIT;
 
-    (void)response;
     status.cluster = true;
     etcd_submit(call, REQUEST_OF(STATUS, status, &status, .timeout_ms = ALARMS_TIMEOUT_MS),
                 alarms_collected);
@@ -239,8 +237,7 @@ static void handle_hash(struct etcd_call *call) {
                 reply_hash);
 }
 
-static void revision_exists(struct etcd_call *call, const Raftkv__V1__Response *response) {
-    (void)response;
+static void revision_exists(struct etcd_call *call, const Raftkv__V1__Response *) {
     handle_hash(call);
 }
 
@@ -261,8 +258,7 @@ static void handle_hash_kv(struct etcd_call *call) {
     etcd_submit(call, REQUEST_OF(GET, get, &get), revision_exists);
 }
 
-static void reply_defragmented(struct etcd_call *call, const Raftkv__V1__Response *response) {
-    (void)response;
+static void reply_defragmented(struct etcd_call *call, const Raftkv__V1__Response *) {
     etcd_reply_header(call, 0);
 }
 

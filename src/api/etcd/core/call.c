@@ -242,8 +242,7 @@ void etcd_call_dispatch(struct rpc_call *rpc, const ProtobufCMessage *request) {
     (*handler)(call);
 }
 
-void etcd_call_refuse(struct rpc_call *rpc, const ProtobufCMessage *request) {
-    (void)request;
+void etcd_call_refuse(struct rpc_call *rpc, const ProtobufCMessage *) {
     rpc_fail(rpc, RPC_UNIMPLEMENTED, rpc_method(rpc)->detail);
 }
 

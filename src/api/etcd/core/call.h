@@ -62,18 +62,25 @@ struct etcd_call {
  */
 #define ETCD_UNARY(...) ETCD_METHOD(RPC_UNARY, __VA_ARGS__)
 #define ETCD_SERVER_STREAM(...) ETCD_METHOD(RPC_SERVER_STREAM, __VA_ARGS__)
-#define ETCD_METHOD(kind_, path_, type, handler, ...)                                     \
-    {                                                                                     \
-        .path = (path_), .json_paths = {__VA_ARGS__}, .kind = (kind_),                    \
-        .request = &etcd__##type##__descriptor, .detail = &(const etcd_handler){handler}, \
-        .message = etcd_call_dispatch, .writable = etcd_call_writable,                    \
-        .cancelled = etcd_call_cancelled,                                                 \
+#define ETCD_METHOD(kind_, path_, type, handler, ...) \
+    {                                                 \
+        .path = (path_),                              \
+        .json_paths = {__VA_ARGS__},                  \
+        .kind = (kind_),                              \
+        .request = &etcd__##type##__descriptor,       \
+        .detail = &(const etcd_handler){handler},     \
+        .message = etcd_call_dispatch,                \
+        .writable = etcd_call_writable,               \
+        .cancelled = etcd_call_cancelled,             \
     }
 /* A row for a method that is answered with Unimplemented and this text. */
-#define ETCD_UNIMPLEMENTED(path_, text, ...)                                               \
-    {                                                                                      \
-        .path = (path_), .json_paths = {__VA_ARGS__}, .request = &etcd__empty__descriptor, \
-        .detail = (text), .message = etcd_call_refuse,                                     \
+#define ETCD_UNIMPLEMENTED(path_, text, ...) \
+    {                                        \
+        .path = (path_),                     \
+        .json_paths = {__VA_ARGS__},         \
+        .request = &etcd__empty__descriptor, \
+        .detail = (text),                    \
+        .message = etcd_call_refuse,         \
     }
 
 /* The gate that the rows of ETCD_METHOD() need; see rpc_server_set_gate(). */

@@ -1,5 +1,7 @@
 #include "api/etcd/core/errors.h"
 
+#include <stdcountof.h>
+
 #define TIMED_OUT "etcdserver: request timed out"
 
 /*
@@ -67,7 +69,7 @@ struct etcd_status etcd_status_of(const Raftkv__V1__Error *error, const struct a
     if (code == ERROR_PERMISSION_DENIED && asker->objection &&
         (asker->password_revision == 0 || asker->password_revision == PASSWORD_UNVERIFIED))
         return (struct etcd_status){RPC_PERMISSION_DENIED, error->message};
-    if (reason < sizeof by_reason / sizeof *by_reason && by_reason[reason].code != RPC_OK)
+    if (reason < countof(by_reason) && by_reason[reason].code != RPC_OK)
         status = by_reason[reason];
     else if (code < ERROR_CODE_COUNT && by_code[code].code != RPC_OK)
         status = by_code[code];

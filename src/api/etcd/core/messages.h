@@ -24,7 +24,7 @@ size_t etcd_copy_size(const ProtobufCMessage *message, size_t items);
 Etcd__KeyValue *etcd_item(struct arena *arena, const Raftkv__V1__KeyValue *item);
 Etcd__KeyValue **etcd_items(struct arena *arena, Raftkv__V1__KeyValue *const *items, size_t count);
 
-int etcd_compare_keys(ProtobufCBinaryData a, ProtobufCBinaryData b);
+[[nodiscard]] int etcd_compare_keys(ProtobufCBinaryData a, ProtobufCBinaryData b);
 /* Whether a request's key and range_end name one valid key. */
 bool etcd_is_single_key(ProtobufCBinaryData key, ProtobufCBinaryData end);
 /* Whether a request's key and range_end select only keys before `other`. */

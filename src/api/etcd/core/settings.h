@@ -1,7 +1,6 @@
 /* The settings of the etcd port, taken from the node's configuration. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

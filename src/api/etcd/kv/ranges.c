@@ -141,8 +141,7 @@ static void send_page(struct etcd_call *call, const Raftkv__V1__ListResponse *pa
 }
 
 static bool on_stream_page(struct etcd_call *call, const Raftkv__V1__ListResponse *page,
-                           const struct kv_extent *extent) {
-    (void)extent;
+                           const struct kv_extent *) {
     send_page(call, page, false);
     return rpc_has_capacity(call->rpc);
 }

@@ -178,11 +178,10 @@ static void read_remainder(struct etcd_call *call, struct etcd_list_stream strea
 static void send_to_next_gap(struct etcd_call *call);
 
 static bool on_page(struct etcd_call *call, const Raftkv__V1__ListResponse *page,
-                    const struct kv_extent *extent) {
+                    const struct kv_extent *) {
     ARENA_ON_STACK(arena, 1024);
     Etcd__RangeResponse *piece = etcd_list_response(&arena, page);
 
-    (void)extent;
     piece->more = false;
     rpc_send_piece(call->rpc, &piece->base, false);
     return rpc_has_capacity(call->rpc);
@@ -245,9 +244,8 @@ static void on_counted(struct etcd_call *call, const Raftkv__V1__Response *respo
     finish_measuring(call);
 }
 
-static bool on_extent(struct etcd_call *call, const Raftkv__V1__ListResponse *page,
+static bool on_extent(struct etcd_call *call, const Raftkv__V1__ListResponse *,
                       const struct kv_extent *extent) {
-    (void)page;
     current_operation(call)->gap->size = etcd_extent_size(extent);
     etcd_cancel(call);
     finish_measuring(call);

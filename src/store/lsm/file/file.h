@@ -48,7 +48,7 @@ bool file_is_marked_dead(const struct file *file, uint64_t id);
 
 /* Returns the error for a failed read of this file: -ENODATA for a history file, because a node can
  * run without it, and -EIO for other files. */
-int file_read_error(const struct file *file);
+[[nodiscard]] int file_read_error(const struct file *file);
 
 /* Returns the file's path, which the caller frees. */
 char *file_path(const struct file *file, const char *directory);
@@ -61,7 +61,7 @@ struct file_list {
         struct file *file;
         uint64_t dead;  /* of a value file: the weight of values that no row refers to */
         bool uncounted; /* `dead` may be too low: old versions were dropped without being read */
-    } * items;
+    } *items;
     size_t count, capacity;
 };
 

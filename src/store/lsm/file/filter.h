@@ -2,7 +2,6 @@
  * only one block of the filter. With 10 bits per key, about 1% of absent keys pass. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { FILTER_LINE_SIZE = 64, FILTER_KEYS_PER_LINE = 51, FILTER_PROBES = 6 };

@@ -63,8 +63,8 @@ static bool has_library_checksum(uint8_t *page, size_t page_size) {
 /* In a file without Berkeley DB's checksum, the headers of a page and of its record depend only on
  * the page's number. */
 static bool has_expected_headers(const uint8_t *page, uint32_t number) {
-    uint8_t expected[] = {
-        [PAGE_TYPE_AT] = TYPE_QUEUE_DATA, [PAGE_HEADER_SIZE] = RECORD_VALID_AND_SET};
+    uint8_t expected[] = {[PAGE_TYPE_AT] = TYPE_QUEUE_DATA,
+                          [PAGE_HEADER_SIZE] = RECORD_VALID_AND_SET};
 
     memcpy(expected + PAGE_LSN_OFFSET_AT, &(uint32_t){LSN_NOT_LOGGED}, sizeof(uint32_t));
     memcpy(expected + PAGE_NUMBER_AT, &number, sizeof number);

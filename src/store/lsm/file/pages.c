@@ -92,10 +92,7 @@ int pages_read_failed(struct pages *pages, const struct file *file, int result) 
     return file_read_error(file);
 }
 
-static void ignore_message(const DB_ENV *environment, const char *prefix, const char *message) {
-    (void)environment;
-    (void)prefix;
-    (void)message;
+static void ignore_message(const DB_ENV *, const char *, const char *) {
 }
 
 /* Berkeley DB panics at a wrong checksum. Immutable files need no recovery, so the environment

@@ -39,17 +39,17 @@ void pages_share(struct pages *pages);
 void pages_use_raw(struct pages *pages, struct raw_pages *raw);
 
 /* Marks a file as damaged, records why, and returns file_read_error(). */
-int pages_damaged(struct pages *pages, const struct file *file, const char *reason);
+[[nodiscard]] int pages_damaged(struct pages *pages, const struct file *file, const char *reason);
 /* Handles a failed read. `result` comes from Berkeley DB: an errno, or one of the library's
  * negative codes. */
-int pages_read_failed(struct pages *pages, const struct file *file, int result);
+[[nodiscard]] int pages_read_failed(struct pages *pages, const struct file *file, int result);
 
 /* Checks that the file exists, and that its size is file->size. */
-int pages_check_size(struct pages *pages, const struct file *file);
+[[nodiscard]] int pages_check_size(struct pages *pages, const struct file *file);
 /* Reads a part of a file's content. After pages_share(), returns -EAGAIN if the read would have to
  * wait and `may_wait` is false. */
-int pages_read(struct pages *pages, const struct file *file, uint64_t offset, uint8_t *data,
-               size_t size, bool may_wait);
+[[nodiscard]] int pages_read(struct pages *pages, const struct file *file, uint64_t offset,
+                             uint8_t *data, size_t size, bool may_wait);
 /* Closes the file if it is open for reading. */
 void pages_close(struct pages *pages, const struct file *file);
 /* Closes all files and the environment; the next use opens them again. Must be called between
@@ -60,10 +60,10 @@ void pages_close_all(struct pages *pages);
 /* Starts to write a file. End with a successful pages_finish() or with pages_discard(). Only one
  * file is written at a time. Pages go to the disk in batches, whose size in bytes depends on
  * `usual_page_size`, even if this file has smaller pages. */
-int pages_create(struct pages *pages, struct file *file, struct page_format format,
-                 size_t usual_page_size);
-int pages_append(struct pages *pages, struct bytes data);
+[[nodiscard]] int pages_create(struct pages *pages, struct file *file, struct page_format format,
+                               size_t usual_page_size);
+[[nodiscard]] int pages_append(struct pages *pages, struct bytes data);
 /* Makes the file's content durable, but not its directory entry. Sets file->size. */
-int pages_finish(struct pages *pages);
+[[nodiscard]] int pages_finish(struct pages *pages);
 /* Removes the file being written, if there is one. */
 void pages_discard(struct pages *pages);

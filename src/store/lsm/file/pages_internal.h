@@ -39,6 +39,6 @@ struct pages {
 };
 
 /* Opens the file's database for reading. If `format` is not NULL, creates it instead. */
-int pages_open_database(struct pages *pages, const struct file *file,
-                        const struct page_format *format, DB **ret);
+[[nodiscard]] int pages_open_database(struct pages *pages, const struct file *file,
+                                      const struct page_format *format, DB **ret);
 void pages_close_file(struct pages *pages, struct open_file *open);

@@ -8,7 +8,7 @@
 #include "store/fs/sync.h"
 #include "store/fs/uncached.h"
 
-#define MEMORY_OFFSET (UINT64_MAX / 4) /* beyond the end of every file */
+constexpr uint64_t MEMORY_OFFSET = UINT64_MAX / 4; /* beyond the end of every file */
 
 /* Copies data from the page that holds `offset`, and returns the number of bytes copied. Returns 0
  * if the page is damaged, or if the file has another page format. */

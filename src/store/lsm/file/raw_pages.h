@@ -7,7 +7,7 @@
 #include "store/lsm/file/page_format.h"
 
 /* An offset at which no file can be read. */
-#define RAW_PAGES_NOWHERE (UINT64_MAX / 2)
+constexpr uint64_t RAW_PAGES_NOWHERE = UINT64_MAX / 2;
 
 /* Ready for use when zeroed. */
 struct raw_pages {

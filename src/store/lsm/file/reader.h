@@ -25,7 +25,7 @@ struct file_reader {
 };
 
 /* More work than any attempt may do. */
-#define WORK_UNBOUNDED UINT64_MAX
+constexpr uint64_t WORK_UNBOUNDED = UINT64_MAX;
 
 /* Charges `work` to the current attempt, if there is one. Returns -EAGAIN if the attempt has too
  * little work left. One unit of work is about one row. */
@@ -40,11 +40,11 @@ static inline int file_reader_spend(struct file_reader *reader, uint64_t work) {
 }
 
 /* Reads stored bytes, bypassing the cache. */
-int file_read_content(struct file_reader *reader, const struct file *file, uint64_t offset,
-                      uint8_t *data, size_t size);
+[[nodiscard]] int file_read_content(struct file_reader *reader, const struct file *file,
+                                    uint64_t offset, uint8_t *data, size_t size);
 /* Checks the file's Bloom filter. Returns 0 if the file may have a key whose row_key_hash() is
  * `hash`. */
-int file_may_have(struct file_reader *reader, const struct file *file, uint32_t hash);
+[[nodiscard]] int file_may_have(struct file_reader *reader, const struct file *file, uint32_t hash);
 
 enum { LEVEL_ROOT, LEVEL_INDEX, LEVEL_DATA, FILE_LEVELS };
 
@@ -60,16 +60,17 @@ struct file_cursor {
 /* Releases the cursor's blocks. It can seek again afterwards, also in another file. */
 void file_cursor_deinit(struct file_cursor *cursor);
 /* Moves to the first entry at or after `key`; backwards, to the last one before it. */
-int file_cursor_seek(struct file_cursor *cursor, const struct row_key *key, bool backwards);
-int file_cursor_step(struct file_cursor *cursor, bool backwards);
+[[nodiscard]] int file_cursor_seek(struct file_cursor *cursor, const struct row_key *key,
+                                   bool backwards);
+[[nodiscard]] int file_cursor_step(struct file_cursor *cursor, bool backwards);
 /* Finds the data block that may have `key`, without reading it. It is quickest if `key` is the last
  * key of a block shortly after the previous result. Afterwards, the cursor has no entry until it
  * seeks. */
-int file_cursor_find_block(struct file_cursor *cursor, const struct row_key *key,
-                           struct block_address *ret);
+[[nodiscard]] int file_cursor_find_block(struct file_cursor *cursor, const struct row_key *key,
+                                         struct block_address *ret);
 /* Like a forward file_cursor_seek() in `file`, for a cursor that moves between value files. */
-int file_cursor_seek_value(struct file_cursor *cursor, const struct file *file,
-                           const struct row_key *key);
+[[nodiscard]] int file_cursor_seek_value(struct file_cursor *cursor, const struct file *file,
+                                         const struct row_key *key);
 
 /* Return the key and the payload of the cursor's entry. Both point into blocks[LEVEL_DATA]. */
 static inline struct row_key file_cursor_key(const struct file_cursor *cursor) {
@@ -80,4 +81,4 @@ static inline struct bytes file_cursor_payload(const struct file_cursor *cursor)
     return block_payload(cursor->blocks[LEVEL_DATA], cursor->positions[LEVEL_DATA]);
 }
 
-int file_cursor_row(const struct file_cursor *cursor, struct row *ret);
+[[nodiscard]] int file_cursor_row(const struct file_cursor *cursor, struct row *ret);

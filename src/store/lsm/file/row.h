@@ -21,7 +21,7 @@ enum row_space {
 };
 
 /* The number of a key's current version, and of a shared record. */
-#define ROW_CURRENT UINT64_MAX
+constexpr uint64_t ROW_CURRENT = UINT64_MAX;
 
 /* Ordered by space, bytes and number. */
 struct row_key {

@@ -22,8 +22,8 @@ void file_writer_fit_pages(struct file_writer *writer, size_t payload_size);
 void file_writer_deinit(struct file_writer *writer);
 
 /* Keys must ascend. The payload is `header` followed by `value`. */
-int file_writer_add(struct file_writer *writer, const struct row_key *key, struct bytes header,
-                    struct bytes value);
-int file_writer_add_row(struct file_writer *writer, const struct row *row);
+[[nodiscard]] int file_writer_add(struct file_writer *writer, const struct row_key *key,
+                                  struct bytes header, struct bytes value);
+[[nodiscard]] int file_writer_add_row(struct file_writer *writer, const struct row *row);
 /* Makes the content durable. The file must have a row. */
-int file_writer_finish(struct file_writer *writer);
+[[nodiscard]] int file_writer_finish(struct file_writer *writer);

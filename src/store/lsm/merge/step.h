@@ -63,16 +63,16 @@ void step_unlink(const char *directory, struct file_list *files);
 
 /* One file is written at a time. Key and history files are written row by row. */
 void step_begin_file(struct merge_step *step, enum file_kind kind);
-int step_add_current(struct merge_step *step, const struct row *row);
-int step_add_history(struct merge_step *step, const struct row *row);
+[[nodiscard]] int step_add_current(struct merge_step *step, const struct row *row);
+[[nodiscard]] int step_add_history(struct merge_step *step, const struct row *row);
 /* Finishes the file that is being written. Unless the file is empty, inserts it at `index` into
  * `list`, which belongs to the layout. */
-int step_finish_file(struct merge_step *step, struct file_list *list, size_t index);
+[[nodiscard]] int step_finish_file(struct merge_step *step, struct file_list *list, size_t index);
 
 /* Writes a whole value file, and inserts it into the layout's value files at `index`. Does nothing
  * if `rows` is empty. `rows` is an array of struct row, and is reordered. If a row lacks its value,
  * the value is read from the layout. */
-int step_write_values(struct merge_step *step, struct buffer *rows, size_t index);
+[[nodiscard]] int step_write_values(struct merge_step *step, struct buffer *rows, size_t index);
 
 /* Adds to the step's progress, for work other than adding a row. */
 void step_count_progress(struct merge_step *step, uint64_t weight);
