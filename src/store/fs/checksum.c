@@ -76,3 +76,7 @@ uint32_t store_checksum(void *, const void *data, uint32_t size) {
         sum = sum * 33 + *at++;
     return sum;
 }
+
+/* The override. raftkv's own callers must use the other name, which makes the linker take this
+ * file: the library would satisfy a reference to this one. */
+[[gnu::alias("store_checksum")]] typeof(store_checksum) __ham_func4;

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "store/fs/checksum.h"
 #include "store/fs/fetch.h"
 #include "store/fs/gather.h"
 #include "store/fs/sync.h"
@@ -76,9 +75,6 @@ static void set_hooks(void) {
     db_env_set_func_malloc(xmalloc);
     db_env_set_func_realloc(xrealloc);
 }
-
-/* Only Berkeley DB calls this function, so the linker would omit it without a reference. */
-__attribute__((used)) static __typeof__(store_checksum) *const checksum = store_checksum;
 
 void store_hooks_init(void) {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
