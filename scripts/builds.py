@@ -60,12 +60,9 @@ def cores() -> int:
 
 
 def test_flags() -> str:
-    """The compiler flags of build-test, with _FORTIFY_SOURCE as in the shipped programs. A whole run builds
-    the packages with the same flags, so that ccache has their objects."""
-    # Set _FORTIFY_SOURCE only if the compiler does not. Ubuntu's sets a higher level by itself.
-    macros = subprocess.check_output(f"{os.environ.get('CC', 'cc')} -O2 -dM -E - < /dev/null", shell=True)
-    fortify = "" if b"_FORTIFY_SOURCE" in macros else " -D_FORTIFY_SOURCE=2"
-    return "-O2 -g" + fortify + ("" if "RAFTKV_WARNINGS_PASS" in os.environ else " -Werror")
+    """The compiler flags of build-test. A whole run builds the packages with the same flags, so that ccache
+    has their objects."""
+    return "-O2 -g" + ("" if "RAFTKV_WARNINGS_PASS" in os.environ else " -Werror")
 
 
 def options_of(name: str) -> list[str]:

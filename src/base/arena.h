@@ -21,6 +21,6 @@ size_t arena_allocated(const struct arena *arena);
 void arena_deinit(struct arena *arena);
 
 /* Declares an arena that starts with `size` bytes of stack, and is freed with its scope. */
-#define ARENA_ON_STACK(name, size)            \
-    _Alignas(16) uint8_t name##_memory[size]; \
+#define ARENA_ON_STACK(name, size)                                           \
+    __attribute__((uninitialized)) _Alignas(16) uint8_t name##_memory[size]; \
     __attribute__((cleanup(arena_deinit))) struct arena name = {NULL, name##_memory, (size), (size)}

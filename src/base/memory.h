@@ -28,6 +28,9 @@ static inline void free_pointer(void *pointer) {
 #define _cleanup_free_ __attribute__((cleanup(free_pointer)))
 #define _cleanup_(function) __attribute__((cleanup(function)))
 
+/* The build clears every local variable. This exempts a large one on the path of each request. */
+#define _uninitialized_ __attribute__((uninitialized))
+
 /* Takes the value of a pointer variable and leaves NULL. */
 #define TAKE(pointer)                         \
     ({                                        \

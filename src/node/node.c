@@ -37,13 +37,15 @@ char *node_advise_salvage(const struct node *node) {
 
 /* The newest configuration says whom to have links with, and where this node should be. */
 static void update_peers(struct node *node) {
+    if (!member_has_right(node->member, MAY_LINK) ||
+        member_peers_version(node->member) == node->peers->version)
+        return;
+
+    /* Declared after the guard, because they are large, and are cleared where they are declared. */
     struct configuration configuration;
     struct peer peers[MEMBERS_MAX];
     size_t count = 0;
 
-    if (!member_has_right(node->member, MAY_LINK) ||
-        member_peers_version(node->member) == node->peers->version)
-        return;
     node->peers->version = member_peers_version(node->member);
     member_peers(node->member, &configuration);
     announce_update_peers(node, &configuration);

@@ -143,10 +143,16 @@ static bool position_valid(uint64_t index, uint64_t entry_term, uint64_t term) {
     return index < CODEC_NUMBER_LIMIT && entry_term <= term;
 }
 
-static const char *check_entry_data(const Raftkv__V1__Entry *entry) {
+/* L9: libraft's own decoder reads out of bounds. A function of its own, so that other entries do
+ * not pay for clearing the large variable. */
+static const char *check_configuration(const ProtobufCBinaryData *data) {
     struct configuration configuration;
     const char *reason;
 
+    return configuration_decode(data->data, data->len, &configuration, &reason) < 0 ? reason : NULL;
+}
+
+static const char *check_entry_data(const Raftkv__V1__Entry *entry) {
     switch (entry->type) {
     case RAFTKV__V1__ENTRY_TYPE__ENTRY_TYPE_COMMAND:
         if (entry->data.len < 1 || entry->data.len > ENTRY_SIZE_MAX) {
@@ -156,11 +162,7 @@ static const char *check_entry_data(const Raftkv__V1__Entry *entry) {
     case RAFTKV__V1__ENTRY_TYPE__ENTRY_TYPE_BARRIER:
         return entry->data.len > BARRIER_SIZE_MAX ? "a barrier is too large" : NULL;
     case RAFTKV__V1__ENTRY_TYPE__ENTRY_TYPE_CHANGE:
-        /* L9: libraft's own decoder reads out of bounds. */
-        if (configuration_decode(entry->data.data, entry->data.len, &configuration, &reason) < 0) {
-            return reason;
-        }
-        return NULL;
+        return check_configuration(&entry->data);
     default:
         return "an entry has an unknown type";
     }
