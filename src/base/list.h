@@ -40,6 +40,10 @@ static inline void list_append(struct list *list, struct list *element) {
     list->previous = element;
 }
 
+static inline void list_prepend(struct list *list, struct list *element) {
+    list_append(list->next, element);
+}
+
 /* The first element, taken out; NULL when there is none. */
 static inline struct list *list_pop(struct list *list) {
     struct list *element = list->next;
@@ -63,7 +67,12 @@ static inline void list_move(struct list *to, struct list *from) {
     list_init(from);
 }
 
-/* ---- loops over the items of a list, each of which is linked through `member` ---- */
+/* ---- the items of a list, each of which is linked through `member` ---- */
+
+/* The first and the last item; NULL if the list is empty. */
+#define LIST_FRONT(type, list, member) ((type *)list_item_after(list, list, offsetof(type, member)))
+#define LIST_BACK(type, list, member) \
+    (list_empty(list) ? NULL : (type *)((char *)(list)->previous - offsetof(type, member)))
 
 /* The body may remove or free its item, but no other. */
 #define LIST_EACH(type, item, list, member)                                                  \

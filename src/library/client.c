@@ -23,7 +23,7 @@ static struct connection *connection_for(const struct raftkv_pending *call) {
 static void dispatch(struct raftkv_client *client) {
     struct raftkv_pending *call;
 
-    if (client->current && !TAILQ_EMPTY(&client->waiting))
+    if (client->current && !list_empty(&client->waiting))
         connection_refresh(client->current);
     if (!client->current)
         return;
@@ -37,7 +37,7 @@ static void dispatch(struct raftkv_client *client) {
 static bool on_expected(struct loop *loop) {
     const struct raftkv_client *client = container_of(loop, struct raftkv_client, loop);
 
-    return client->current && !TAILQ_EMPTY(&client->current->sent) &&
+    return client->current && !list_empty(&client->current->sent) &&
            connection_receive(client->current);
 }
 
@@ -52,10 +52,11 @@ static void on_woken(struct loop *loop) {
 }
 
 static bool is_idle(const struct connection *connection) {
-    const struct raftkv_pending *last = TAILQ_LAST(&connection->output, call_list);
+    const struct raftkv_pending *last =
+        LIST_BACK(struct raftkv_pending, &connection->output, entry);
 
-    return (!last || last->is_rest) && TAILQ_EMPTY(&connection->sent) &&
-           TAILQ_EMPTY(&connection->watches) && list_empty(&connection->late_answers) &&
+    return (!last || last->is_rest) && list_empty(&connection->sent) &&
+           list_empty(&connection->watches) && list_empty(&connection->late_answers) &&
            connection != connection->client->backup_source;
 }
 
@@ -69,8 +70,8 @@ static void close_if_unused(struct connection *connection, uint64_t now) {
 static void free_closed(struct raftkv_client *client) {
     struct connection *connection;
 
-    while ((connection = TAILQ_FIRST(&client->closed))) {
-        TAILQ_REMOVE(&client->closed, connection, entry);
+    while ((connection = LIST_FRONT(struct connection, &client->closed, entry))) {
+        list_remove(&connection->entry);
         connection_free(connection);
     }
 }
@@ -100,7 +101,6 @@ static void note_process(struct raftkv_client *client) {
 
 static void on_turned(struct loop *loop) {
     struct raftkv_client *client = container_of(loop, struct raftkv_client, loop);
-    struct connection *connection, *next;
     uint64_t now = loop_now();
 
     note_process(client);
@@ -110,28 +110,27 @@ static void on_turned(struct loop *loop) {
         watches_turn(client, now);
         sessions_turn(client, now);
         locks_turn(client);
-    } while (!TAILQ_EMPTY(&client->ended));
-    client->after_callback = LIST_EMPTY(&client->sessions) ? NULL : after_callback;
+    } while (!list_empty(&client->ended));
+    client->after_callback = list_empty(&client->sessions) ? NULL : after_callback;
     spare_trim(client, now);
     replaced_turn(client);
     trials_turn(client, now);
     leader_check(client, now);
     dispatch(client);
     search_turn(client, now);
-    for (connection = TAILQ_FIRST(&client->connections); connection; connection = next) {
-        next = TAILQ_NEXT(connection, entry);
+    LIST_EACH (struct connection, connection, &client->connections, entry) {
         connection_flush(connection);
         connection_check(connection, now);
         close_if_unused(connection, now);
     }
     /* Keep closed connections while there are ended calls, which may still point to them. */
-    if (TAILQ_EMPTY(&client->ended))
+    if (list_empty(&client->ended))
         free_closed(client);
     else
         loop_wake(&client->loop, 0);
 }
 
-static int turn(struct raftkv_client *client, int milliseconds) {
+int client_turn(struct raftkv_client *client, int milliseconds) {
     int r = loop_turn(&client->loop, milliseconds);
 
     if (!client->freed)
@@ -143,8 +142,6 @@ static int turn(struct raftkv_client *client, int milliseconds) {
 /* ---- lifetime ---- */
 
 int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) {
-    static const struct inner_clients inner = {client_new_for_renewals, raftkv_client_descriptor,
-                                               turn, raftkv_client_free};
     struct raftkv_client *client = xcalloc(1, sizeof *client);
     int r = endpoints_init(client, endpoints);
 
@@ -155,17 +152,18 @@ int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) {
         free(client);
         return r;
     }
-    client->inner = &inner;
     client->process = getpid();
     client->loop.expect = on_expected;
     client->loop.woken = on_woken;
     client->loop.turned = on_turned;
-    TAILQ_INIT(&client->connections);
-    TAILQ_INIT(&client->closed);
-    TAILQ_INIT(&client->waiting);
-    TAILQ_INIT(&client->delayed);
-    TAILQ_INIT(&client->ended);
-    TAILQ_INIT(&client->locks);
+    list_init(&client->connections);
+    list_init(&client->closed);
+    list_init(&client->waiting);
+    list_init(&client->delayed);
+    list_init(&client->ended);
+    list_init(&client->locks);
+    list_init(&client->sessions);
+    list_init(&client->mirrors);
     list_init(&client->due_locks);
     list_init(&client->registrations);
     list_init(&client->unserved_watches);
@@ -178,18 +176,15 @@ int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) {
     return 0;
 }
 
-static void free_calls(struct call_list *list) {
+static void free_calls(struct list *list) {
     struct raftkv_pending *call;
 
-    while ((call = TAILQ_FIRST(list)))
+    while ((call = calls_first(list)))
         call_free(call);
 }
 
-static void keep_only_parting(struct call_list *list) {
-    struct raftkv_pending *call, *next;
-
-    for (call = TAILQ_FIRST(list); call; call = next) {
-        next = TAILQ_NEXT(call, entry);
+static void keep_only_parting(struct list *list) {
+    LIST_EACH (struct raftkv_pending, call, list, entry) {
         if (!call->send_on_close && !call->is_rest)
             call_free(call);
     }
@@ -206,7 +201,7 @@ static void end_sessions(struct raftkv_client *client) {
     keep_only_parting(&client->waiting);
     keep_only_parting(&client->delayed);
     keep_only_parting(&client->current->output);
-    while ((call = TAILQ_FIRST(&client->waiting) ?: TAILQ_FIRST(&client->delayed)))
+    while ((call = calls_first(&client->waiting) ?: calls_first(&client->delayed)))
         connection_send_call(client->current, call);
     connection_prepare_close(client->current);
 }
@@ -226,13 +221,13 @@ static void drop(struct raftkv_client *client) {
     free_calls(&client->waiting);
     free_calls(&client->delayed);
     free_calls(&client->ended);
-    while ((connection = TAILQ_FIRST(&client->connections))) {
+    while ((connection = LIST_FRONT(struct connection, &client->connections, entry))) {
         loop_close(&client->loop, &connection->source);
         free_calls(&connection->sent);
         free_calls(&connection->watches);
         free_calls(&connection->output);
-        TAILQ_REMOVE(&client->connections, connection, entry);
-        TAILQ_INSERT_TAIL(&client->closed, connection, entry);
+        list_remove(&connection->entry);
+        list_append(&client->closed, &connection->entry);
     }
 }
 
@@ -312,15 +307,15 @@ int raftkv_client_wait(struct raftkv_client *client, int milliseconds) {
 
     if (client->loop.turning)
         return -EDEADLK;
-    if (LIST_EMPTY(&client->sessions))
-        return turn(client, milliseconds);
+    if (list_empty(&client->sessions))
+        return client_turn(client, milliseconds);
     /* A timer that is overdue shows for how long the program has been busy. */
     until = catch_up_until(client->loop.due);
     if (milliseconds > 0)
         until = MIN(until, loop_now() + (uint64_t)milliseconds);
-    r = turn(client, milliseconds);
+    r = client_turn(client, milliseconds);
     while (r == 0 && (now = loop_now()) < until && sessions_await_renewal(client, now))
-        r = turn(client, (int)(until - now));
+        r = client_turn(client, (int)(until - now));
     return r;
 }
 

@@ -84,7 +84,7 @@ int raftkv_client_configure(struct raftkv_client *client, const char *file) {
 int client_new_for_renewals(struct raftkv_client **ret, const struct raftkv_client *model) {
     const struct secure_files *files = &model->files;
     struct raftkv_client *client;
-    int r = raftkv_client_new(&client, TAILQ_FIRST(&model->endpoints)->address);
+    int r = raftkv_client_new(&client, endpoints_first(model)->address);
 
     if (r < 0)
         return r;
@@ -106,7 +106,7 @@ int client_new_for_renewals(struct raftkv_client **ret, const struct raftkv_clie
 int raftkv_client_new_like(struct raftkv_client **ret, const struct raftkv_client *model) {
     const struct secure_files *files = &model->files;
     struct raftkv_client *client;
-    int r = raftkv_client_new(&client, TAILQ_FIRST(&model->endpoints)->address);
+    int r = raftkv_client_new(&client, endpoints_first(model)->address);
 
     if (r < 0)
         return r;

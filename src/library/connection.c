@@ -63,7 +63,7 @@ static ssize_t read_bytes(const struct connection *connection, struct buffer *re
 
 static bool has_output(const struct connection *connection) {
     return (connection->tls && tls_output(connection->tls)->size > 0) ||
-           (!connection_in_handshake(connection) && !TAILQ_EMPTY(&connection->output));
+           (!connection_in_handshake(connection) && !list_empty(&connection->output));
 }
 
 /* ---- sending ---- */
@@ -157,14 +157,14 @@ static void take_written(struct connection *connection, size_t size) {
 
     size += connection->written;
     connection->written = 0;
-    while ((call = TAILQ_FIRST(&connection->output)) && size >= frame_size(call)) {
+    while ((call = calls_first(&connection->output)) && size >= frame_size(call)) {
         size -= frame_size(call);
         if (call->is_rest) {
             call_free(call);
             continue;
         }
         call_move(call, call->streams ? &connection->watches : &connection->sent);
-        LIST_INSERT_HEAD(&connection->buckets[call->id % BUCKETS], call, bucket);
+        list_append(&connection->buckets[call->id % BUCKETS], &call->bucket);
         call->in_bucket = true;
     }
     connection->written = size;
@@ -201,12 +201,11 @@ static void refuse_answer(struct connection *connection, const char *reason) {
  * number. */
 static size_t gather(const struct connection *connection,
                      struct iovec pieces[static FRAMES_AT_ONCE]) {
-    const struct raftkv_pending *call;
     size_t count = 0, skip = connection->written;
 
     if (connection_in_handshake(connection))
         return 0;
-    TAILQ_FOREACH (call, &connection->output, entry) {
+    LIST_EACH (const struct raftkv_pending, call, &connection->output, entry) {
         pieces[count++] = (struct iovec){call->frame + call->begin + skip, frame_size(call) - skip};
         skip = 0;
         if (count == FRAMES_AT_ONCE)
@@ -234,9 +233,7 @@ void connection_flush(struct connection *connection) {
 /* ---- receiving ---- */
 
 static struct raftkv_pending *find(struct connection *connection, uint64_t id) {
-    struct raftkv_pending *call;
-
-    LIST_FOREACH (call, &connection->buckets[id % BUCKETS], bucket)
+    LIST_EACH (struct raftkv_pending, call, &connection->buckets[id % BUCKETS], bucket)
         if (call->id == id)
             return call;
     return NULL;
@@ -244,7 +241,7 @@ static struct raftkv_pending *find(struct connection *connection, uint64_t id) {
 
 /* Handles a response with id 0, which a node sends before it closes the connection. */
 static void take_last_word(struct connection *connection, const Raftkv__V1__Response *response) {
-    struct raftkv_pending *last = TAILQ_LAST(&connection->sent, call_list);
+    struct raftkv_pending *last = LIST_BACK(struct raftkv_pending, &connection->sent, entry);
     struct failure failure;
 
     if (!response->error) {
@@ -374,7 +371,7 @@ bool connection_receive(struct connection *connection) {
 }
 
 void connection_refresh(struct connection *connection) {
-    if (TAILQ_EMPTY(&connection->sent) && loop_now() - connection->heard >= PAUSE_MS)
+    if (list_empty(&connection->sent) && loop_now() - connection->heard >= PAUSE_MS)
         connection_receive(connection);
 }
 
@@ -433,9 +430,11 @@ struct connection *connection_new(struct raftkv_client *client, int fd, const ch
     connection->client = client;
     connection->stage = STAGE_ANSWER;
     connection->address = xstrdup(address);
-    TAILQ_INIT(&connection->output);
-    TAILQ_INIT(&connection->sent);
-    TAILQ_INIT(&connection->watches);
+    list_init(&connection->output);
+    list_init(&connection->sent);
+    list_init(&connection->watches);
+    for (size_t i = 0; i < BUCKETS; i++)
+        list_init(&connection->buckets[i]);
     list_init(&connection->late_answers);
     connection->next_id = 1; /* id 0 is for errors about the connection itself */
     connection->heard = connection->checked_at = connection->line.opened_at = loop_now();

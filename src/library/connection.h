@@ -7,7 +7,7 @@
 #include "library/line.h"
 #include "library/socket_address.h"
 
-enum { BUCKETS = 1024 };
+enum { BUCKETS = 512 };
 
 /* How far a failed connection attempt got. If several addresses fail, the client reports the error
  * from the highest stage, because that is the most informative. */
@@ -41,16 +41,16 @@ struct trial {
 struct connection {
     struct source source;
     struct tls *tls; /* NULL: plain */
-    TAILQ_ENTRY(connection) entry;
+    struct list entry;
     struct raftkv_client *client;
     char *address;
     union socket_address peer;
-    struct call_list output; /* calls that are being sent */
-    size_t written;          /* bytes sent of the first call in `output` */
-    bool blocked;            /* sending waits until the socket is writable */
-    struct call_list sent;
-    struct call_list watches; /* watches that have been sent */
-    LIST_HEAD(, raftkv_pending) buckets[BUCKETS];
+    struct list output; /* calls that are being sent */
+    size_t written;     /* bytes sent of the first call in `output` */
+    bool blocked;       /* sending waits until the socket is writable */
+    struct list sent;
+    struct list watches; /* watches that have been sent */
+    struct list buckets[BUCKETS];
     struct list late_answers; /* in the order of their ids; they keep the connection open */
     uint64_t next_id;
     uint32_t protocol; /* the protocol version that the node is known to support */

@@ -155,7 +155,7 @@ static void change_client(struct keeper *keeper) {
         raftkv_mirror_free(TAKE(lock->mirror));
     LIST_EACH (struct kept_lease, lease, &keeper->leases, entry)
         raftkv_session_free(TAKE(lease->adopted));
-    keeper->client->inner->free(keeper->client);
+    raftkv_client_free(keeper->client);
     keeper->client = TAKE(keeper->successor);
 }
 
@@ -197,12 +197,12 @@ static void *run(void *data) {
 
     while (look_after_all(keeper)) {
         struct pollfd entries[] = {
-            {.fd = keeper->client->inner->descriptor(keeper->client), .events = POLLIN},
+            {.fd = raftkv_client_descriptor(keeper->client), .events = POLLIN},
             {.fd = keeper->wakes_thread, .events = POLLIN}};
 
         poll(entries, 2, -1);
         eventfd_read(keeper->wakes_thread, &(eventfd_t){0});
-        keeper->client->inner->turn(keeper->client, 0);
+        client_turn(keeper->client, 0);
     }
     return NULL;
 }
@@ -215,9 +215,9 @@ static void on_woken(struct source *source, uint32_t) {
 
 static void deinit(struct keeper *keeper, struct raftkv_client *client) {
     if (keeper->client)
-        keeper->client->inner->free(keeper->client);
+        raftkv_client_free(keeper->client);
     if (keeper->successor)
-        client->inner->free(keeper->successor);
+        raftkv_client_free(keeper->successor);
     loop_close(&client->loop, &keeper->wakes_program);
     if (keeper->wakes_thread >= 0)
         close(keeper->wakes_thread);
@@ -225,7 +225,7 @@ static void deinit(struct keeper *keeper, struct raftkv_client *client) {
 }
 
 static int copy_client(struct raftkv_client **ret, struct raftkv_client *client) {
-    int r = client->inner->create(ret, client);
+    int r = client_new_for_renewals(ret, client);
 
     if (r < 0)
         return r;
@@ -242,7 +242,7 @@ static void update(struct raftkv_client *client) {
         return;
     pthread_mutex_lock(&keeper->mutex);
     if (keeper->successor)
-        client->inner->free(keeper->successor);
+        raftkv_client_free(keeper->successor);
     keeper->successor = copy;
     pthread_mutex_unlock(&keeper->mutex);
     eventfd_write(keeper->wakes_thread, 1);

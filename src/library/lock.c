@@ -18,7 +18,7 @@ typedef Raftkv__V1__Response Response;
 struct raftkv_lock {
     struct raftkv_client *client;
     struct raftkv_session *session;
-    TAILQ_ENTRY(raftkv_lock) entry;
+    struct list entry;
     struct list due;    /* link in client->due_locks */
     bool has_successor; /* another lock waits to use the same key */
     /* The program has freed the lock; it is destroyed once its key is deleted. */
@@ -75,7 +75,7 @@ static void destroy(struct raftkv_lock *lock) {
     if (lock->call)
         call_free(lock->call);
     raftkv_pending_cancel(lock->watch);
-    TAILQ_REMOVE(&lock->client->locks, lock, entry);
+    list_remove(&lock->entry);
     session_let_go(lock->session);
     free(lock->folder);
     free(lock->key);
@@ -405,11 +405,9 @@ uint64_t raftkv_lock_token(const struct raftkv_lock *lock) {
 }
 
 static struct raftkv_lock *next_due(struct raftkv_client *client) {
-    struct raftkv_lock *lock;
-
     if (client->all_locks_due) {
         client->all_locks_due = false;
-        TAILQ_FOREACH (lock, &client->locks, entry) {
+        LIST_EACH (struct raftkv_lock, lock, &client->locks, entry) {
             make_due(lock);
         }
     }
@@ -450,7 +448,7 @@ struct raftkv_lock *raftkv_lock_new(struct raftkv_session *session, const char *
         lock->value = bytes_field(xmemdup(value.data, value.size), value.size);
     lock->callback = callback;
     lock->data = data;
-    TAILQ_INSERT_TAIL(&lock->client->locks, lock, entry);
+    list_append(&lock->client->locks, &lock->entry);
     list_append(&lock->client->due_locks, &lock->due);
     loop_wake(&lock->client->loop, 0);
     return lock;
@@ -467,19 +465,14 @@ struct raftkv_lock *raftkv_lock_free(struct raftkv_lock *lock) {
 }
 
 void locks_give_up(const struct raftkv_session *session) {
-    struct raftkv_lock *lock;
-
-    TAILQ_FOREACH (lock, &session_client(session)->locks, entry) {
+    LIST_EACH (struct raftkv_lock, lock, &session_client(session)->locks, entry) {
         if (lock->session == session)
             lock->kept = keeper_remove(lock->kept);
     }
 }
 
 void locks_drop(struct raftkv_client *client) {
-    struct raftkv_lock *lock, *next;
-
-    for (lock = TAILQ_FIRST(&client->locks); lock; lock = next) {
-        next = TAILQ_NEXT(lock, entry);
+    LIST_EACH (struct raftkv_lock, lock, &client->locks, entry) {
         destroy(lock);
     }
 }

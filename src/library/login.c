@@ -38,10 +38,7 @@ static bool is_refusal(enum error_code code) {
  * error if they time out. */
 static void tell_waiting(struct raftkv_client *client, const struct failure *failure,
                          uint64_t retry_at) {
-    struct raftkv_pending *call, *next;
-
-    for (call = TAILQ_FIRST(&client->waiting); call; call = next) {
-        next = TAILQ_NEXT(call, entry);
+    LIST_EACH (struct raftkv_pending, call, &client->waiting, entry) {
         if (!client->user && !call->has_password)
             continue;
         call->reached_node = true;
@@ -79,11 +76,10 @@ static void login_failed(struct connection *connection, const struct failure *fa
  * that the node's error arrives in time to be reported. */
 static uint32_t login_timeout(const struct raftkv_client *client) {
     uint64_t now = loop_now(), end = now + LOGIN_SLOW_MS;
-    const struct raftkv_pending *call;
 
-    if (TAILQ_EMPTY(&client->waiting))
+    if (list_empty(&client->waiting))
         return client->timeout_ms;
-    TAILQ_FOREACH (call, &client->waiting, entry) {
+    LIST_EACH (const struct raftkv_pending, call, &client->waiting, entry) {
         if (call->deadline > end)
             end = call->deadline;
     }
@@ -183,9 +179,8 @@ void connection_log_in(struct connection *connection) {
  * little for the login, so that they normally still report a wrong password. */
 static struct raftkv_pending *next_public_call(struct connection *connection) {
     uint64_t started = connection->login_started;
-    struct raftkv_pending *call;
 
-    TAILQ_FOREACH (call, &connection->client->waiting, entry) {
+    LIST_EACH (struct raftkv_pending, call, &connection->client->waiting, entry) {
         uint64_t quarter = (call->deadline - started) / 4;
         uint64_t due = started + (quarter < LOGIN_SLOW_MS ? quarter : LOGIN_SLOW_MS);
 
@@ -198,7 +193,7 @@ static struct raftkv_pending *next_public_call(struct connection *connection) {
 }
 
 struct raftkv_pending *login_next_call(struct connection *connection) {
-    struct raftkv_pending *call = TAILQ_FIRST(&connection->client->waiting);
+    struct raftkv_pending *call = calls_first(&connection->client->waiting);
 
     if (call && connection->login_is_outdated) {
         connection->login_is_outdated = false;

@@ -6,13 +6,13 @@
 
 /* A response of the watch, with the events that have not been applied yet. */
 struct batch {
-    STAILQ_ENTRY(batch) entry;
+    struct list entry;
     Raftkv__V1__Response *response;
 };
 
 struct raftkv_mirror {
     struct raftkv_client *client;
-    LIST_ENTRY(raftkv_mirror) entry;
+    struct list entry;
     raftkv_mirror_callback callback;
     void *data;
     struct mirror_options options;
@@ -32,7 +32,7 @@ struct raftkv_mirror {
     uint64_t revision;        /* the revision that the copy reflects; 0 while it is incomplete */
     struct raftkv_answer *failed;
     struct ordered items;
-    STAILQ_HEAD(, batch) batches;
+    struct list batches;
 };
 
 static void begin_list(struct raftkv_mirror *mirror);
@@ -123,27 +123,31 @@ static void add_batch(struct raftkv_mirror *mirror, Raftkv__V1__Response **respo
     struct batch *batch = xcalloc(1, sizeof *batch);
 
     batch->response = TAKE(*response);
-    STAILQ_INSERT_TAIL(&mirror->batches, batch, entry);
+    list_append(&mirror->batches, &batch->entry);
+}
+
+static struct batch *first_batch(const struct raftkv_mirror *mirror) {
+    return LIST_FRONT(struct batch, &mirror->batches, entry);
 }
 
 static void drop_first_batch(struct raftkv_mirror *mirror) {
-    struct batch *batch = STAILQ_FIRST(&mirror->batches);
+    struct batch *batch = first_batch(mirror);
 
-    STAILQ_REMOVE_HEAD(&mirror->batches, entry);
+    list_remove(&batch->entry);
     response_release(batch->response);
     free(batch);
 }
 
 static void drop_batches(struct raftkv_mirror *mirror) {
-    while (!STAILQ_EMPTY(&mirror->batches))
+    while (!list_empty(&mirror->batches))
         drop_first_batch(mirror);
 }
 
 /* Applies the events of the revisions that have arrived completely. A large revision arrives in
  * several responses, and the program must not see half a transaction. */
 static void apply_whole_revisions(struct raftkv_mirror *mirror) {
-    while (!STAILQ_EMPTY(&mirror->batches)) {
-        Raftkv__V1__WatchResponse *changes = STAILQ_FIRST(&mirror->batches)->response->watch;
+    while (!list_empty(&mirror->batches)) {
+        Raftkv__V1__WatchResponse *changes = first_batch(mirror)->response->watch;
 
         for (; changes->n_events > 0; changes->events++, changes->n_events--) {
             if (mirror->freed || changes->events[0]->item->modify_revision > mirror->watched)
@@ -170,7 +174,7 @@ struct raftkv_mirror *raftkv_mirror_free(struct raftkv_mirror *mirror) {
         return NULL;
     raftkv_pending_cancel(mirror->listing);
     raftkv_pending_cancel(mirror->watching);
-    LIST_REMOVE(mirror, entry);
+    list_remove(&mirror->entry);
     client_forget(mirror->client, mirror);
     mirror->freed = true;
     if (!mirror->busy)
@@ -179,10 +183,7 @@ struct raftkv_mirror *raftkv_mirror_free(struct raftkv_mirror *mirror) {
 }
 
 void mirrors_drop(struct raftkv_client *client) {
-    struct raftkv_mirror *mirror, *next;
-
-    for (mirror = LIST_FIRST(&client->mirrors); mirror; mirror = next) {
-        next = LIST_NEXT(mirror, entry);
+    LIST_EACH (struct raftkv_mirror, mirror, &client->mirrors, entry) {
         raftkv_mirror_free(mirror);
     }
 }
@@ -304,10 +305,10 @@ struct raftkv_mirror *mirror_new(struct raftkv_client *client, struct raftkv_ran
     mirror->callback = callback;
     mirror->data = data;
     mirror->options = options;
-    STAILQ_INIT(&mirror->batches);
+    list_init(&mirror->batches);
     mirror->list = raftkv_list(range);
     mirror->watch = raftkv_watch(range);
-    LIST_INSERT_HEAD(&client->mirrors, mirror, entry);
+    list_prepend(&client->mirrors, &mirror->entry);
     begin_list(mirror);
     return mirror;
 }

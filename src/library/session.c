@@ -12,7 +12,7 @@ enum { RENEWALS = 3, /* per TTL */ RENEW_AGAIN_MS = 100 };
 
 struct raftkv_session {
     struct raftkv_client *client;
-    LIST_ENTRY(raftkv_session) entry; /* in client->sessions until the program frees the session */
+    struct list entry; /* in client->sessions until the program frees the session */
     bool freed;
     bool eager;       /* see session_set_eager() */
     bool is_adopted;  /* see session_adopt() */
@@ -48,7 +48,7 @@ struct raftkv_session {
     raftkv_session_callback callback;
     void *data;
 
-    struct call_list waiting; /* writes that wait for the grant or for earlier writes */
+    struct list waiting; /* writes that wait for the grant or for earlier writes */
     uint64_t last_number;
     uint64_t answered;
     /* Which of the writes with numbers above `answered` have ended, indexed by number modulo the
@@ -65,7 +65,7 @@ static void number_writes(struct raftkv_session *session) {
     struct raftkv_pending *call;
 
     while (session->lease && session->last_number - session->answered < SESSION_WRITES_MAX &&
-           (call = TAILQ_FIRST(&session->waiting))) {
+           (call = calls_first(&session->waiting))) {
         call->number = ++session->last_number;
         call_move(call, &session->client->waiting);
     }
@@ -155,9 +155,7 @@ void session_take(struct raftkv_session *session, struct raftkv_pending *call) {
 }
 
 void sessions_expire(struct raftkv_client *client, uint64_t now) {
-    struct raftkv_session *session;
-
-    LIST_FOREACH (session, &client->sessions, entry)
+    LIST_EACH (struct raftkv_session, session, &client->sessions, entry)
         calls_expire(&session->waiting, now);
 }
 
@@ -189,7 +187,7 @@ static void end(struct raftkv_session *session, const struct failure *failure) {
     set_state(session, RAFTKV_SESSION_ENDED);
     session->failure = *failure;
     session->explained = failure_for_program(&session->failure);
-    while ((call = TAILQ_FIRST(&session->waiting)))
+    while ((call = calls_first(&session->waiting)))
         fail_write(session, call);
 }
 
@@ -426,9 +424,7 @@ void session_end_at_restore(struct raftkv_session *session) {
 }
 
 static void end_outdated(struct raftkv_client *client) {
-    struct raftkv_session *session;
-
-    LIST_FOREACH (session, &client->sessions, entry) {
+    LIST_EACH (struct raftkv_session, session, &client->sessions, entry) {
         if (session->ends_at_restore && session->lease)
             abandon(session,
                     "The cluster was restored, and may have outdated keys of the session.");
@@ -482,21 +478,17 @@ static void check_time(struct raftkv_session *session, uint64_t now) {
 /* Returns the first session whose state has not been reported to its callback, or NULL. Searches
  * from the start each time, because a callback may free any session. */
 static struct raftkv_session *first_untold(const struct raftkv_client *client) {
-    struct raftkv_session *session;
-
-    LIST_FOREACH (session, &client->sessions, entry)
+    LIST_EACH (struct raftkv_session, session, &client->sessions, entry)
         if (session->told != session->state)
             return session;
     return NULL;
 }
 
 static void check_all(struct raftkv_client *client, uint64_t now) {
-    struct raftkv_session *session;
-
     client->sessions_at = LOOP_NEVER;
-    LIST_FOREACH (session, &client->sessions, entry)
+    LIST_EACH (struct raftkv_session, session, &client->sessions, entry)
         check_time(session, now);
-    while ((session = first_untold(client))) {
+    for (struct raftkv_session *session; (session = first_untold(client));) {
         session->told = session->state;
         if (session->callback)
             session->callback(session->data, session, (int)session->state);
@@ -513,9 +505,7 @@ void sessions_turn(struct raftkv_client *client, uint64_t now) {
 }
 
 bool sessions_any_alive(const struct raftkv_client *client) {
-    const struct raftkv_session *session;
-
-    LIST_FOREACH (session, &client->sessions, entry) {
+    LIST_EACH (const struct raftkv_session, session, &client->sessions, entry) {
         if (session->state == RAFTKV_SESSION_ALIVE)
             return true;
     }
@@ -523,9 +513,7 @@ bool sessions_any_alive(const struct raftkv_client *client) {
 }
 
 bool sessions_any_late(const struct raftkv_client *client, uint64_t now) {
-    const struct raftkv_session *session;
-
-    LIST_FOREACH (session, &client->sessions, entry) {
+    LIST_EACH (const struct raftkv_session, session, &client->sessions, entry) {
         if (has_lease(session) && now >= late_at(session))
             return true;
     }
@@ -533,10 +521,9 @@ bool sessions_any_late(const struct raftkv_client *client, uint64_t now) {
 }
 
 bool sessions_await_renewal(const struct raftkv_client *client, uint64_t now) {
-    const struct raftkv_session *session;
     bool is_any_due = false;
 
-    LIST_FOREACH (session, &client->sessions, entry) {
+    LIST_EACH (const struct raftkv_session, session, &client->sessions, entry) {
         if (session->state == RAFTKV_SESSION_UNSURE)
             return false;
         is_any_due |= has_lease(session) && now >= due_at(session);
@@ -545,9 +532,7 @@ bool sessions_await_renewal(const struct raftkv_client *client, uint64_t now) {
 }
 
 void sessions_leave_spare(struct raftkv_client *client) {
-    struct raftkv_session *session;
-
-    LIST_FOREACH (session, &client->sessions, entry)
+    LIST_EACH (struct raftkv_session, session, &client->sessions, entry)
         leave_spare(session);
 }
 
@@ -560,8 +545,8 @@ static struct raftkv_session *create(struct raftkv_client *client, uint64_t ttl_
     session->ttl_ms = ttl_ms;
     session->late.take = take_late_renewed;
     raftkv__v1__pending_grant__init(&session->pending);
-    TAILQ_INIT(&session->waiting);
-    LIST_INSERT_HEAD(&client->sessions, session, entry);
+    list_init(&session->waiting);
+    list_prepend(&client->sessions, &session->entry);
     return session;
 }
 
@@ -667,7 +652,7 @@ struct raftkv_session *raftkv_session_free(struct raftkv_session *session) {
         locks_give_up(session);
     failure_set(&freed, ERROR_SESSION_ENDED, "The program freed the session.");
     end(session, &freed);
-    LIST_REMOVE(session, entry);
+    list_remove(&session->entry);
     client_forget(session->client, session);
     session->freed = true;
     free_if_unused(session);
@@ -675,10 +660,7 @@ struct raftkv_session *raftkv_session_free(struct raftkv_session *session) {
 }
 
 void sessions_drop(struct raftkv_client *client) {
-    struct raftkv_session *session, *next;
-
-    for (session = LIST_FIRST(&client->sessions); session; session = next) {
-        next = LIST_NEXT(session, entry);
+    LIST_EACH (struct raftkv_session, session, &client->sessions, entry) {
         raftkv_session_free(session);
     }
 }

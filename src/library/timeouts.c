@@ -3,10 +3,8 @@
 
 /* Returns a connection under test (trial.c) that still awaits an answer from its node, or NULL. */
 static const struct connection *silent_trial(const struct raftkv_client *client) {
-    const struct connection *connection;
-
-    TAILQ_FOREACH (connection, &client->connections, entry) {
-        if (connection_is_attempt(connection) && !TAILQ_EMPTY(&connection->sent))
+    LIST_EACH (const struct connection, connection, &client->connections, entry) {
+        if (connection_is_attempt(connection) && !list_empty(&connection->sent))
             return connection;
     }
     return NULL;
@@ -67,9 +65,7 @@ static void expire(struct raftkv_pending *call) {
 
 /* Gives a patient call the time that its line needs. */
 static void extend(struct raftkv_pending *call) {
-    const struct connection *connection;
-
-    TAILQ_FOREACH (connection, &call->client->connections, entry) {
+    LIST_EACH (const struct connection, connection, &call->client->connections, entry) {
         bool carries_it = connection == call->connection || connection == call->late->connection;
         uint64_t until = carries_it ? line_transfers_until(&connection->line) : 0;
 
@@ -80,11 +76,8 @@ static void extend(struct raftkv_pending *call) {
     }
 }
 
-void calls_expire(struct call_list *list, uint64_t now) {
-    struct raftkv_pending *call, *next;
-
-    for (call = TAILQ_FIRST(list); call; call = next) {
-        next = TAILQ_NEXT(call, entry);
+void calls_expire(struct list *list, uint64_t now) {
+    LIST_EACH (struct raftkv_pending, call, list, entry) {
         if (call->is_rest)
             continue;
         if (call->deadline <= now && call->is_patient)
@@ -97,25 +90,20 @@ void calls_expire(struct call_list *list, uint64_t now) {
 }
 
 static void send_delayed(struct raftkv_client *client, uint64_t now) {
-    struct raftkv_pending *call, *next;
-
-    for (call = TAILQ_FIRST(&client->delayed); call; call = next) {
-        next = TAILQ_NEXT(call, entry);
+    LIST_EACH (struct raftkv_pending, call, &client->delayed, entry) {
         if (loop_is_due(&client->loop, call->not_before, now))
             call_move(call, &client->waiting);
     }
 }
 
 bool calls_woken(struct raftkv_client *client, uint64_t now) {
-    struct connection *connection;
-
     send_delayed(client, now);
     if (!loop_is_due(&client->loop, client->deadline, now))
         return false;
     client->deadline = LOOP_NEVER;
     calls_expire(&client->waiting, now);
     calls_expire(&client->delayed, now);
-    TAILQ_FOREACH (connection, &client->connections, entry) {
+    LIST_EACH (struct connection, connection, &client->connections, entry) {
         calls_expire(&connection->output, now);
         calls_expire(&connection->sent, now);
         calls_expire(&connection->watches, now);

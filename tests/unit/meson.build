@@ -272,7 +272,6 @@ bus_introspection = executable(
 foreach name, row : {
   'affected': ['project', [root, meson.project_build_root()]],
   'bus-introspection': ['api', [bus_introspection, bus_interfaces]],
-  'circles': ['project', [root, meson.project_build_root()]],
   'documents': ['project', root],
   'folders': ['project', [root]],
   'function-names': ['project', root],

@@ -119,9 +119,7 @@ bool candidates_have_member(const struct raftkv_client *client,
 }
 
 struct connection *candidate_attempt(const struct candidate *candidate) {
-    struct connection *connection;
-
-    TAILQ_FOREACH (connection, &candidate->endpoint->client->connections, entry) {
+    LIST_EACH (struct connection, connection, &candidate->endpoint->client->connections, entry) {
         if (connection_is_attempt(connection) &&
             socket_addresses_equal(&connection->peer, &candidate->address))
             return connection;

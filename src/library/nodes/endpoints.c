@@ -14,9 +14,7 @@
 enum { KEPT_MS = 5000 };
 
 struct endpoint *endpoints_find(const struct raftkv_client *client, const char *address) {
-    struct endpoint *endpoint;
-
-    TAILQ_FOREACH (endpoint, &client->endpoints, entry) {
+    LIST_EACH (struct endpoint, endpoint, &client->endpoints, entry) {
         if (strcmp(endpoint->address, address) == 0)
             return endpoint;
     }
@@ -32,7 +30,7 @@ static struct endpoint *endpoint_new(struct raftkv_client *client, const char *a
     endpoint->client = client;
     endpoint->address = xstrdup(address);
     endpoint->origin = origin;
-    TAILQ_INSERT_TAIL(&client->endpoints, endpoint, entry);
+    list_append(&client->endpoints, &endpoint->entry);
     check(address_split(address, host, &endpoint->port) == 0);
     if (resolve_literal(host, &found)) {
         candidates_set_found(endpoint, &found);
@@ -63,8 +61,8 @@ void endpoint_stop_lookup(struct endpoint *endpoint) {
     endpoint->lookup = lookup_free(endpoint->lookup);
 }
 
-static void drop(struct raftkv_client *client, struct endpoint *endpoint) {
-    TAILQ_REMOVE(&client->endpoints, endpoint, entry);
+static void drop(struct endpoint *endpoint) {
+    list_remove(&endpoint->entry);
     endpoint_stop_lookup(endpoint);
     candidates_set(endpoint, NULL, 0);
     free(endpoint->name);
@@ -86,7 +84,7 @@ int endpoints_init(struct raftkv_client *client, const char *text) {
     _cleanup_free_ char *copy = xstrdup(given ? given : DEFAULT_ENDPOINT);
     char *rest = copy, *address;
 
-    TAILQ_INIT(&client->endpoints);
+    list_init(&client->endpoints);
     list_init(&client->candidates);
     while ((address = strsep(&rest, ", \t\n"))) {
         if (!*address)
@@ -97,13 +95,11 @@ int endpoints_init(struct raftkv_client *client, const char *text) {
     }
     client->has_default_endpoint = !given;
     client->inherits_endpoints = given && !text;
-    return TAILQ_EMPTY(&client->endpoints) ? -EINVAL : 0;
+    return list_empty(&client->endpoints) ? -EINVAL : 0;
 }
 
 void endpoints_copy(struct raftkv_client *client, const struct raftkv_client *other) {
-    const struct endpoint *endpoint;
-
-    TAILQ_FOREACH (endpoint, &other->endpoints, entry) {
+    LIST_EACH (const struct endpoint, endpoint, &other->endpoints, entry) {
         candidates_copy(add(client, endpoint->address, endpoint->origin), endpoint);
     }
     client->members = other->members ? xstrdup(other->members) : NULL;
@@ -112,11 +108,8 @@ void endpoints_copy(struct raftkv_client *client, const struct raftkv_client *ot
 }
 
 void endpoints_deinit(struct raftkv_client *client) {
-    struct endpoint *endpoint, *next;
-
-    for (endpoint = TAILQ_FIRST(&client->endpoints); endpoint; endpoint = next) {
-        next = TAILQ_NEXT(endpoint, entry);
-        drop(client, endpoint);
+    LIST_EACH (struct endpoint, endpoint, &client->endpoints, entry) {
+        drop(endpoint);
     }
     free(client->members);
 }
@@ -165,20 +158,17 @@ static void add_saved(struct raftkv_client *client) {
 }
 
 void endpoints_refresh(struct raftkv_client *client) {
-    struct endpoint *endpoint, *next;
-
     if (client->follow_members) {
-        TAILQ_FOREACH (endpoint, &client->endpoints, entry) {
+        LIST_EACH (struct endpoint, endpoint, &client->endpoints, entry) {
             if (endpoint->origin != ORIGIN_GIVEN)
                 endpoint->origin = ORIGIN_NONE;
         }
         add_saved(client);
         add_list(client, client->members, ORIGIN_LEARNED);
     }
-    for (endpoint = TAILQ_FIRST(&client->endpoints); endpoint; endpoint = next) {
-        next = TAILQ_NEXT(endpoint, entry);
+    LIST_EACH (struct endpoint, endpoint, &client->endpoints, entry) {
         if (endpoint->origin == ORIGIN_NONE && !is_in_use(endpoint))
-            drop(client, endpoint);
+            drop(endpoint);
     }
 }
 
@@ -213,7 +203,7 @@ void client_leave(struct connection *connection) {
     const struct raftkv_client *client = connection->client;
 
     if (candidates_count(client) > 1 ||
-        strcmp(connection->address, TAILQ_FIRST(&client->endpoints)->address) != 0)
+        strcmp(connection->address, endpoints_first(client)->address) != 0)
         client_keep(connection);
 }
 

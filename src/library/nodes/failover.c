@@ -42,7 +42,7 @@ static const struct failure *most_telling(const struct candidate *best) {
 
 /* Once all candidates have failed, fails the calls that are not meant to wait for a node. */
 static void give_up_if_exhausted(struct raftkv_client *client) {
-    struct call_list *const lists[] = {&client->waiting, &client->delayed};
+    struct list *const lists[] = {&client->waiting, &client->delayed};
 
     CANDIDATES_EACH (candidate, client) {
         if (candidate->endpoint->origin != ORIGIN_NONE && !candidate->is_exhausted)
@@ -52,12 +52,9 @@ static void give_up_if_exhausted(struct raftkv_client *client) {
         candidate->is_exhausted = false;
     }
     for (size_t i = 0; i < 2; i++) {
-        struct raftkv_pending *call, *next;
-
-        for (call = TAILQ_FIRST(lists[i]); call; call = next) {
+        LIST_EACH (struct raftkv_pending, call, lists[i], entry) {
             bool awaits_outcome = call->outcome_unknown && call->retry == RETRY_ALWAYS;
 
-            next = TAILQ_NEXT(call, entry);
             if (call->give_up >= GIVE_UP_IF_UNREACHABLE && !awaits_outcome &&
                 !client->waits_for_nodes)
                 client_call_fail(call, &client->unreachable);
@@ -95,17 +92,15 @@ static void fail_if_refused(struct raftkv_client *client) {
     if (loop_now() < client->refused_since + REFUSED_MS)
         return;
     failure.code = ERROR_UNAUTHENTICATED;
-    while ((call = TAILQ_FIRST(&client->waiting) ?: TAILQ_FIRST(&client->delayed)))
+    while ((call = calls_first(&client->waiting) ?: calls_first(&client->delayed)))
         client_call_fail(call, &failure);
 }
 
 /* Gives the waiting calls the reason why they have no node. */
 static void tell_waiting(const struct candidate *candidate) {
     struct raftkv_client *client = candidate->endpoint->client;
-    struct raftkv_pending *call, *next;
 
-    for (call = TAILQ_FIRST(&client->waiting); call; call = next) {
-        next = TAILQ_NEXT(call, entry);
+    LIST_EACH (struct raftkv_pending, call, &client->waiting, entry) {
         if (candidate->failures == 1 && call_missed(call))
             continue;
         call->reached_node = client->unreachable.code != ERROR_UNAVAILABLE &&
@@ -186,19 +181,15 @@ static void note_unanswered(const struct connection *connection, const struct fa
 /* ---- connections that fail ---- */
 
 void client_abandon(struct connection *connection, const struct failure *failure) {
-    struct call_list *const lists[] = {&connection->sent, &connection->watches,
-                                       &connection->output};
+    struct list *const lists[] = {&connection->sent, &connection->watches, &connection->output};
 
     connection->abandoned = true;
     connection->client->seeks_leader |= connection->client->current == connection;
     client_release(connection);
     for (size_t i = 0; i < 3; i++) {
-        struct raftkv_pending *call, *next;
-
-        for (call = TAILQ_FIRST(lists[i]); call; call = next) {
+        LIST_EACH (struct raftkv_pending, call, lists[i], entry) {
             bool untouched = !call_is_sent(call);
 
-            next = TAILQ_NEXT(call, entry);
             if (call->is_rest || !call_may_retry(call, call->may_move || untouched))
                 continue;
             late_expect(call);
@@ -208,11 +199,9 @@ void client_abandon(struct connection *connection, const struct failure *failure
 }
 
 void client_suspect(struct connection *connection, const struct failure *failure) {
-    struct raftkv_pending *call;
-
     if (connection->client->current == connection) {
         connection->trial.is_wanted = true;
-        TAILQ_FOREACH (call, &connection->watches, entry) {
+        LIST_EACH (struct raftkv_pending, call, &connection->watches, entry) {
             /* Cancel the watch at this node, which could otherwise serve it twice. */
             call->hooks->cancelled(call);
         }
@@ -222,10 +211,8 @@ void client_suspect(struct connection *connection, const struct failure *failure
 
 /* Shortens the deadlines of the writes in the list. A write without a session cannot move to
  * another node, and would block its program for the whole timeout. */
-static void limit_writes(struct call_list *list, uint64_t limit) {
-    struct raftkv_pending *call;
-
-    TAILQ_FOREACH (call, list, entry) {
+static void limit_writes(struct list *list, uint64_t limit) {
+    LIST_EACH (struct raftkv_pending, call, list, entry) {
         if (fits_a_session(call->kind))
             call_set_deadline(call, MIN(call->deadline, limit));
     }
@@ -233,14 +220,13 @@ static void limit_writes(struct call_list *list, uint64_t limit) {
 
 void client_evacuate(struct raftkv_client *client, uint64_t allowance) {
     uint64_t now = loop_now(), limit = now + LAST_CHANCE_MS + allowance;
-    struct connection *connection;
     struct failure failure = {0};
 
     if (client->current) {
         failure_set(&failure, ERROR_NO_LEADER, "%s has no leader.", client->current->address);
         client_abandon(client->current, &failure);
     }
-    TAILQ_FOREACH (connection, &client->connections, entry) {
+    LIST_EACH (struct connection, connection, &client->connections, entry) {
         if (!connection->abandoned || line_transfers_until(&connection->line) > now)
             continue;
         limit_writes(&connection->sent, limit);
@@ -248,11 +234,8 @@ void client_evacuate(struct raftkv_client *client, uint64_t allowance) {
     }
 }
 
-static void fail_watches(struct call_list *list, const struct failure *failure) {
-    struct raftkv_pending *call, *next;
-
-    for (call = TAILQ_FIRST(list); call; call = next) {
-        next = TAILQ_NEXT(call, entry);
+static void fail_watches(struct list *list, const struct failure *failure) {
+    LIST_EACH (struct raftkv_pending, call, list, entry) {
         if (!call_is_running_watch(call))
             continue;
         call->hooks->cancelled(call);
@@ -262,11 +245,9 @@ static void fail_watches(struct call_list *list, const struct failure *failure) 
 }
 
 void client_fail_watches(struct raftkv_client *client, const struct failure *failure) {
-    struct connection *connection;
-
     fail_watches(&client->waiting, failure);
     fail_watches(&client->delayed, failure);
-    TAILQ_FOREACH (connection, &client->connections, entry) {
+    LIST_EACH (struct connection, connection, &client->connections, entry) {
         fail_watches(&connection->output, failure);
         fail_watches(&connection->watches, failure);
     }
@@ -280,16 +261,16 @@ void client_lost(struct connection *connection, const struct failure *failure, b
     if (connection->source.fd < 0)
         return;
     loop_close(&client->loop, &connection->source);
-    TAILQ_REMOVE(&client->connections, connection, entry);
-    TAILQ_INSERT_TAIL(&client->closed, connection, entry);
+    list_remove(&connection->entry);
+    list_append(&client->closed, &connection->entry);
     late_forget_all(connection);
     if (client->backup_source == connection)
         client->backup_source = NULL;
-    while ((call = TAILQ_FIRST(&connection->sent)))
+    while ((call = calls_first(&connection->sent)))
         call_lost(call, failure, untouched);
-    while ((call = TAILQ_FIRST(&connection->watches)))
+    while ((call = calls_first(&connection->watches)))
         call_lost(call, failure, untouched);
-    while ((call = TAILQ_FIRST(&connection->output)))
+    while ((call = calls_first(&connection->output)))
         call_lost(call, failure, true);
     /* Answers that precede a login do not show that the node serves this user. */
     if (connection->logs_in)

@@ -80,14 +80,14 @@ void connection_check(struct connection *connection, uint64_t now) {
 
     if (connection->abandoned || connection->on_trial || connection->check_started)
         return;
-    oldest = TAILQ_FIRST(&connection->sent);
+    oldest = calls_first(&connection->sent);
     if (!oldest && connection->blocked)
-        oldest = TAILQ_FIRST(&connection->output);
+        oldest = calls_first(&connection->output);
     if (connection->check_due)
         due = now;
     else if (oldest)
         due = MAX(oldest->sent_at, connection->checked_at) + ANSWER_MS + allowance;
-    else if (!TAILQ_EMPTY(&connection->watches))
+    else if (!list_empty(&connection->watches))
         due = MAX(connection->heard, connection->checked_at) + SILENCE_MS + allowance;
     else
         return;

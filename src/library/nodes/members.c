@@ -106,9 +106,8 @@ void members_check(struct connection *connection) {
     const struct raftkv_client *client = connection->client;
     /* Answers to this function's own requests do not count as traffic. Otherwise health.c would
      * never find a watch silent. */
-    bool is_busy =
-        !TAILQ_EMPTY(&client->waiting) ||
-        (!TAILQ_EMPTY(&connection->watches) && connection->heard > connection->members_heard);
+    bool is_busy = !list_empty(&client->waiting) || (!list_empty(&connection->watches) &&
+                                                     connection->heard > connection->members_heard);
     bool is_wanted = client->follow_members || connection->needs_cluster_id ||
                      (client->detects_restores && connection->cluster_id == 0);
 

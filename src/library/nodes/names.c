@@ -71,12 +71,10 @@ static bool is_due(const struct endpoint *endpoint, bool is_searching, uint64_t 
 }
 
 void names_refresh(struct raftkv_client *client, bool is_searching, uint64_t now) {
-    struct endpoint *endpoint;
-
     if (!is_searching && now < client->names_at)
         return;
     client->names_at = now + SEARCHING_MS;
-    TAILQ_FOREACH (endpoint, &client->endpoints, entry) {
+    LIST_EACH (struct endpoint, endpoint, &client->endpoints, entry) {
         if (!endpoint->name)
             continue;
         if (is_due(endpoint, is_searching, now))

@@ -27,7 +27,7 @@ enum endpoint_origin {
 };
 
 struct endpoint {
-    TAILQ_ENTRY(endpoint) entry;
+    struct list entry;
     struct raftkv_client *client;
     char *address; /* HOST:PORT */
     enum endpoint_origin origin;
@@ -109,6 +109,11 @@ void endpoints_copy(struct raftkv_client *client, const struct raftkv_client *ot
 void endpoints_refresh(struct raftkv_client *client);
 void endpoints_deinit(struct raftkv_client *client);
 struct endpoint *endpoints_find(const struct raftkv_client *client, const char *address);
+
+static inline const struct endpoint *endpoints_first(const struct raftkv_client *client) {
+    return LIST_FRONT(struct endpoint, &client->endpoints, entry);
+}
+
 void endpoint_stop_lookup(struct endpoint *endpoint);
 /* Makes the client switch to the node at this address. It keeps using the current node until the
  * new connection works. Returns false if the address is invalid. */

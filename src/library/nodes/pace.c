@@ -73,7 +73,6 @@ static uint32_t grow(struct delay delay, size_t count) {
 uint64_t pace_next_attempt(const struct raftkv_client *client, enum pace pace) {
     const struct delay delay = paces[pace].other_address;
     struct unanswered dials = {0}, accepted = {0};
-    const struct connection *connection;
     uint64_t due = 0;
 
     if (client->seeks_leader && pace != PACE_URGENT)
@@ -81,7 +80,7 @@ uint64_t pace_next_attempt(const struct raftkv_client *client, enum pace pace) {
     CANDIDATES_EACH (candidate, client) {
         add_dials(&dials, candidate);
     }
-    TAILQ_FOREACH (connection, &client->connections, entry) {
+    LIST_EACH (const struct connection, connection, &client->connections, entry) {
         if (connection_is_attempt(connection) && !connection->trial.lacks_leader)
             add(&accepted, MAX(connection->heard, connection->trial.started));
     }
@@ -94,7 +93,6 @@ uint64_t pace_next_attempt_at(const struct candidate *candidate, enum pace pace)
     const struct raftkv_client *client = candidate->endpoint->client;
     bool is_one_node = client->members ? candidates_have_member(client, &candidate->address)
                                        : client->current != NULL;
-    const struct connection *connection;
     struct unanswered all = {0};
     uint64_t earliest = 0;
     uint32_t delay;
@@ -102,7 +100,7 @@ uint64_t pace_next_attempt_at(const struct candidate *candidate, enum pace pace)
     add_dials(&all, candidate);
     if (all.count == ATTEMPTS_MAX)
         return LOOP_NEVER;
-    TAILQ_FOREACH (connection, &client->connections, entry) {
+    LIST_EACH (const struct connection, connection, &client->connections, entry) {
         if (!socket_addresses_equal(&connection->peer, &candidate->address))
             continue;
         if (is_one_node && connection == client->current)

@@ -123,12 +123,9 @@ bool replaced_refuse(struct connection *connection, uint64_t cluster_id) {
 }
 
 void replaced_turn(struct raftkv_client *client) {
-    struct connection *connection, *next;
-
     if (!client->replaced || client->replaced->known.count == 0)
         return;
-    for (connection = TAILQ_FIRST(&client->connections); connection; connection = next) {
-        next = TAILQ_NEXT(connection, entry);
+    LIST_EACH (struct connection, connection, &client->connections, entry) {
         if (is_remembered(connection))
             replaced_refuse(connection, connection->cluster_id);
     }

@@ -28,16 +28,16 @@ enum {
 
 enum demand { DEMAND_NONE, DEMAND_WATCHES, DEMAND_CALLS };
 
-static void add_demand(enum demand *demand, const struct call_list *list) {
-    const struct raftkv_pending *call;
-
-    for (call = TAILQ_FIRST(list); call && *demand != DEMAND_CALLS; call = TAILQ_NEXT(call, entry))
+static void add_demand(enum demand *demand, const struct list *list) {
+    LIST_EACH (const struct raftkv_pending, call, list, entry) {
+        if (*demand == DEMAND_CALLS)
+            return;
         if (call->retry != RETRY_NEVER && !call->is_rest)
             *demand = call_is_running_watch(call) ? DEMAND_WATCHES : DEMAND_CALLS;
+    }
 }
 
 static enum demand find_demand(const struct raftkv_client *client) {
-    const struct connection *connection;
     enum demand demand = DEMAND_NONE;
 
     if (client->current && !client->seeks_leader)
@@ -51,7 +51,7 @@ static enum demand find_demand(const struct raftkv_client *client) {
         return demand;
     /* Calls that have to stay with a silent node count too; see client_evacuate(). */
     add_demand(&demand, &client->delayed);
-    TAILQ_FOREACH (connection, &client->connections, entry) {
+    LIST_EACH (const struct connection, connection, &client->connections, entry) {
         add_demand(&demand, &connection->output);
         add_demand(&demand, &connection->sent);
         add_demand(&demand, &connection->watches);
@@ -70,10 +70,10 @@ static enum pace choose_pace(const struct raftkv_client *client, enum demand dem
 /* Limits the open attempts to the candidate's address. The oldest ones keep their places in the
  * node's queue, and the newest ones get time for a slow line. */
 static void make_room(const struct candidate *candidate) {
-    struct connection *connection, *middle = NULL;
+    struct connection *middle = NULL;
     size_t count = 0;
 
-    TAILQ_FOREACH (connection, &candidate->endpoint->client->connections, entry) {
+    LIST_EACH (struct connection, connection, &candidate->endpoint->client->connections, entry) {
         if (connection_is_attempt(connection) &&
             socket_addresses_equal(&connection->peer, &candidate->address) &&
             count++ == OLDEST_KEPT)
@@ -104,7 +104,7 @@ static void on_dialled(struct dial *dial, int result) {
     }
     make_room(candidate);
     connection->peer = candidate->address;
-    TAILQ_INSERT_TAIL(&endpoint->client->connections, connection, entry);
+    list_append(&endpoint->client->connections, &connection->entry);
     trial_begin(connection);
 }
 
@@ -112,11 +112,9 @@ static void on_dialled(struct dial *dial, int result) {
  * connections that still have watches: the node may have refused a further watch there because the
  * connection is at its limit, and would refuse it again. */
 static struct connection *find_kept(const struct candidate *candidate, uint64_t now) {
-    struct connection *connection;
-
-    TAILQ_FOREACH (connection, &candidate->endpoint->client->connections, entry) {
+    LIST_EACH (struct connection, connection, &candidate->endpoint->client->connections, entry) {
         if (connection->kept_until > now && !connection->on_trial && !connection->abandoned &&
-            TAILQ_EMPTY(&connection->watches) &&
+            list_empty(&connection->watches) &&
             socket_addresses_equal(&connection->peer, &candidate->address))
             return connection;
     }
@@ -125,9 +123,7 @@ static struct connection *find_kept(const struct candidate *candidate, uint64_t 
 
 /* A TLS handshake has large packets too. */
 static bool awaits_handshake(const struct raftkv_client *client) {
-    const struct connection *connection;
-
-    TAILQ_FOREACH (connection, &client->connections, entry) {
+    LIST_EACH (const struct connection, connection, &client->connections, entry) {
         if (connection_in_handshake(connection))
             return true;
     }

@@ -21,19 +21,19 @@ enum { PAUSE_MAX_TTLS = 16 };
 static void on_ready(struct source *source, uint32_t) {
     struct raftkv_client *spare = container_of(source, struct spare, source)->client;
 
-    spare->inner->turn(spare, 0);
+    client_turn(spare, 0);
 }
 
 /* Does nothing if no file descriptor is available. */
 static void open_spare(struct raftkv_client *client) {
     struct raftkv_client *spare;
 
-    if (client->inner->create(&spare, client) < 0)
+    if (client_new_for_renewals(&spare, client) < 0)
         return;
     spare->replaced = client->replaced;
     client->spare.source = (struct source){.fd = spare->loop.epoll, .ready = on_ready};
     if (loop_add(&client->loop, &client->spare.source, EPOLLIN) < 0)
-        client->inner->free(spare);
+        raftkv_client_free(spare);
     else
         client->spare.client = spare;
 }
@@ -89,7 +89,7 @@ void spare_run(struct raftkv_client *client, uint64_t callback_started) {
     struct raftkv_client *spare = client->spare.client;
     const uint64_t until = catch_up_until(callback_started);
 
-    while (spare && spare->calls > 0 && spare->inner->turn(spare, loop_timeout(until)) == 0 &&
+    while (spare && spare->calls > 0 && client_turn(spare, loop_timeout(until)) == 0 &&
            loop_now() < until)
         continue;
 }
@@ -98,10 +98,10 @@ void spare_trim(struct raftkv_client *client, uint64_t now) {
     struct spare *spare = &client->spare;
 
     if (!spare->client ||
-        (!LIST_EMPTY(&client->sessions) && !loop_is_due(&client->loop, spare->needed_until, now)))
+        (!list_empty(&client->sessions) && !loop_is_due(&client->loop, spare->needed_until, now)))
         return;
     sessions_leave_spare(client);
     loop_remove(&client->loop, &spare->source);
-    client->inner->free(spare->client);
+    raftkv_client_free(spare->client);
     *spare = (struct spare){0};
 }

@@ -34,15 +34,13 @@ static void end(struct connection *connection) {
 }
 
 void trials_stop(struct raftkv_client *client) {
-    struct connection *connection;
-
     client->seeks_leader = false;
     client->preferred = NULL;
     client->attempt_at = client->refresh_at = 0;
     CANDIDATES_EACH (candidate, client) {
         candidate_stop_dials(candidate);
     }
-    TAILQ_FOREACH (connection, &client->connections, entry) {
+    LIST_EACH (struct connection, connection, &client->connections, entry) {
         end(connection);
     }
 }
@@ -200,9 +198,7 @@ static void report_silence(struct connection *connection, uint64_t now) {
 }
 
 void trials_turn(struct raftkv_client *client, uint64_t now) {
-    struct connection *connection;
-
-    TAILQ_FOREACH (connection, &client->connections, entry) {
+    LIST_EACH (struct connection, connection, &client->connections, entry) {
         if (connection->trial.is_wanted)
             trial_begin(connection);
         if (connection->trial.awaits_handshake && !connection_in_handshake(connection))
@@ -213,9 +209,7 @@ void trials_turn(struct raftkv_client *client, uint64_t now) {
 }
 
 void trials_ask_again(struct raftkv_client *client, uint64_t now) {
-    struct connection *connection;
-
-    TAILQ_FOREACH (connection, &client->connections, entry) {
+    LIST_EACH (struct connection, connection, &client->connections, entry) {
         if (connection->trial.is_accepted &&
             loop_is_due(&client->loop, connection->trial.ask_at, now))
             ask_for_leader(connection);

@@ -122,9 +122,9 @@ def test_the_library_alone_compiles_with_musl(directory):
     """musl-gcc sees only musl's headers, so it gets copies of those that Alpine has in other packages.
     Nothing is linked, because Debian builds OpenSSL and protobuf-c only for glibc."""
     multiarch = run("gcc", "-print-multiarch").stdout.strip()
-    (directory / "include/sys").mkdir(parents=True)
+    (directory / "include").mkdir()
     for top in Path("/usr/include"), Path("/usr/include", multiarch):
-        for name in "linux", "asm", "asm-generic", "openssl", "protobuf-c", "sys/queue.h":
+        for name in "linux", "asm", "asm-generic", "openssl", "protobuf-c":
             if (top / name).exists():
                 assert run("cp", "-rLT", top / name, directory / "include" / name).returncode == 0
     build, flags = directory / "build", f"-Dc_args=-isystem{directory}/include -Werror"
