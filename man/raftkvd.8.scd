@@ -92,7 +92,7 @@ terminal and as a service.
 	Predict whether the running node with the process ID *$MAINPID* would start again, and exit with 0 if so, or else with 78.
 	Unlike *--check-config*, this depends on the machine. Each listen address must resolve, belong to this machine, be allowed for
 	the user, and be free or held only by that node. The data directory must be the one that the node uses, and no other
-	member may run a release before 0.11.0. Without TLS and _AllowPlain=yes_, the kernel must tell who owns a connection, and
+	member may run a release before 0.13.0. Without TLS and _AllowPlain=yes_, the kernel must tell who owns a connection, and
 	each member that is linked to the node must run as root or as the node's account. The unit runs this check at each reload, and
 	upgrades use its result; see _guide/upgrades.md#what-the-packages-do_.
 

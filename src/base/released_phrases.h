@@ -22,8 +22,6 @@
 #define CLOCK_WAS_SET "The cluster's clock was set"
 /* Ends the message of a D-Bus error if the request may still take effect. */
 #define BUS_OUTCOME_UNKNOWN " The outcome is unknown: the write may or may not take effect."
-/* Begins the error message for a kind of request that the node is too old to know. */
-#define REQUEST_HAS_NO_BODY "The request has no body "
 /* How every release refuses a peer whose protocol versions are all newer than its own. */
 #define NO_COMMON_PROTOCOL \
     "No common version of the peer protocol: one side speaks %u to %u, the other %u to %u."

@@ -1,5 +1,5 @@
 /* The key that a member holds while it restarts or reboots. The first word of its value names the
- * holder. Users' copies of the script reboot-in-turn take the same key. */
+ * holder. */
 #pragma once
 
 #define TURN_KEY "reboot/turn"

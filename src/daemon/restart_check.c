@@ -12,7 +12,7 @@
 
 #include "base/address.h"
 #include "base/cleanup.h"
-#include "cluster/old_release.h"
+#include "base/limits.h"
 #include "base/journal.h"
 #include "base/resolver.h"
 #include "daemon/ports/certificates.h"

@@ -57,12 +57,3 @@ void response_set_failure(Raftkv__V1__Response *response, const struct failure *
     error->outcome_unknown = failure->outcome_unknown;
     error->message = memcpy(arena_take(&memory->parts, size), failure->message, size);
 }
-
-char *too_old_message(bool needs_leader) {
-    static char of_node[] = "The node is too old for this request. Nothing was changed. Upgrade "
-                            "raftkv on it, then try again.";
-    static char of_either[] = "The node or its leader is too old for this request. Nothing was "
-                              "changed. Upgrade raftkv on all members, then try again.";
-
-    return needs_leader ? of_either : of_node;
-}

@@ -13,8 +13,3 @@ Raftkv__V1__Response *response_unpack(const uint8_t *data, size_t size, const ch
 void response_set_failure(Raftkv__V1__Response *response, const struct failure *failure);
 /* Frees a response from response_unpack(). Takes NULL. */
 void response_release(Raftkv__V1__Response *response);
-
-/* Returns the error message for a request that a node is too old to support. With `needs_leader`,
- * the message says "the node or its leader". Do not change or free the string: it lacks const only
- * to fit protobuf-c's fields. */
-char *too_old_message(bool needs_leader);

@@ -28,7 +28,6 @@ enum { REQUEST_BODY_LIMIT = 80 };
 
 struct request_kind {
     const char *name;                      /* in messages, statistics and the journal */
-    uint32_t protocol;                     /* the first protocol version that has it */
     Raftkv__V1__Response__BodyCase answer; /* the body of a successful response */
     unsigned flags;
 };

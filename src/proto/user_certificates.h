@@ -24,8 +24,7 @@ bool user_certificate_is_revoked(const Raftkv__V1__User *user,
 bool user_has_revocations(const Raftkv__V1__User *user);
 
 /* The revocations that belong to no current user are the certificates of a user with this name.
- * No real user can have it, and it sorts after all others. Release 0.12.0 carries that record like
- * any other, and its "certificate update-crl" turns it into the right CRL. */
+ * No real user can have it, and it sorts after all others. */
 #define REVOCATION_LIST "~revoked"
 
 /* Both add to a set, and leave it unsorted. A certificate without a serial number is skipped. */

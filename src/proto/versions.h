@@ -1,5 +1,5 @@
 /*
- * versions: which protocol version a node needs to understand the options of a request.
+ * versions: which protocol version a node needs to understand a request and its options.
  *
  * A node refuses a kind of request that it does not know, but protobuf makes it skip an unknown
  * field: a conditional delete would become a plain delete. So the library, and a node that forwards
@@ -12,20 +12,27 @@
 #include "base/error.h"
 #include "raftkv.pb-c.h"
 
+struct request_addition {
+    const ProtobufCMessageDescriptor *message;
+    uint32_t number;
+    uint32_t protocol;  /* the first version that has it; PROTOCOL_MIN: older nodes may ignore it */
+    bool is_translated; /* the leader turns it into older commands, so it never reaches the log */
+};
+
+/* Ends with a zeroed row. It has a file of its own, so that a test can link another table. */
+extern const struct request_addition request_additions[];
+
 struct request_option {
     uint32_t protocol; /* the first version that has it */
     const char *name;  /* of the field; static */
-    /* The version that all members need to apply the write. It is below `protocol` if the leader
-     * translates the field into older commands. */
+    bool is_kind;      /* the field is the request's body */
+    /* The version that all members need to apply the options of a write. The handler of a new kind
+     * of write decides itself what its command needs. */
     uint32_t log_protocol;
 };
 
-/* The first protocol version that has this field of a request, or of a message inside one. */
-uint32_t field_protocol(const ProtobufCMessageDescriptor *message, uint32_t number);
-
 /* Of the fields that are set in the request, at any depth, returns the one that needs the highest
- * protocol version. The result's `protocol` is 0 if every node that knows this kind of request also
- * knows all those fields. */
+ * protocol version. The result is zeroed if every supported release may get the request. */
 struct request_option request_newest_option(const Raftkv__V1__Request *request);
 
 /* Explains that a node is too old for the option. Returns ERROR_UNSUPPORTED. */

@@ -72,7 +72,6 @@ static uint8_t *encode_append_result(const struct raft_append_entries_result *ar
     result.unusable_capacity = sender->unusable_capacity;
     result.handicaps = sender->condition.impairments;
     result.disk_delay_ms = sender->condition.disk_delay_ms;
-    result.reports_lost_grants = true;
     return pack(&PEER_MESSAGE_OF(APPEND_ENTRIES_RESULT, append_entries_result, &result)->base, 0,
                 ret_size);
 }

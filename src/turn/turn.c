@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/utsname.h>
 #include <systemd/sd-id128.h>
 #include <sys/param.h>
 
@@ -116,7 +115,6 @@ bool turn_take(struct turn *turn, bool reboots) {
         return false;
     turn->lease = granted->grant_lease->lease;
     free(turn->value);
-    /* Without the last word, reboot-in-turn on this machine would take the turn for its own. */
     turn->value = reboots ? xasprintf("%s %s %s reboot", turn->node, boot.machine, boot.id)
                           : xasprintf("%s restart", turn->node);
     is_free.target_case = RAFTKV__V1__COMPARE__TARGET_EXISTS;
@@ -176,17 +174,14 @@ bool turn_release(struct turn *turn) {
     return !turn->may_be_permanent;
 }
 
-/* Cloned machines may share their ID, so the name must match too. The script reboot-in-turn gives
- * the host's name, which may have arrived only now, from DHCP. */
+/* Cloned machines may share their ID, so the name must match too. */
 static bool is_of_earlier_boot(const struct turn *turn, const char *value) {
     const struct boot boot = this_boot();
     char name[65], machine[65], id[65];
-    struct utsname host;
 
-    check(uname(&host) == 0);
     return sscanf(value, "%64s %64s %64s", name, machine, id) == 3 &&
            strcmp(machine, boot.machine) == 0 && strcmp(id, boot.id) != 0 &&
-           (strcmp(name, turn->node) == 0 || strcmp(name, host.nodename) == 0);
+           strcmp(name, turn->node) == 0;
 }
 
 bool turn_release_leftover(struct turn *turn) {

@@ -4,8 +4,7 @@
  * check and the restart of a unit to raftkv-try-restart. May use client's transports, and proto.
  *
  * The turn is the key TURN_KEY. It has a lease, so that it ends with its holder. Only a reboot that
- * is under way keeps it without one, as "NAME MACHINE-ID BOOT-ID reboot". Users' copies of the
- * script reboot-in-turn write it without the last word, and without a lease.
+ * is under way keeps it without one, as "NAME MACHINE-ID BOOT-ID reboot".
  */
 #pragma once
 

@@ -8,7 +8,7 @@ from lib.backup_file import crc32c
 from lib.client import Client
 from lib.protocol import peer
 
-PROTOCOL = 9  # the oldest version that a node links to
+PROTOCOL = 10  # the oldest version that a node links to
 
 FRAGMENT_MAX = 60 << 10
 

@@ -13,7 +13,7 @@ IGNORE = "ignore"  # neither passes the write on nor answers it
 LOSE_REQUEST = "lose the request"  # closes the connection before the node has the write
 LOSE_ANSWER = "lose the answer"  # closes the connection after the node has answered
 DOUBT = "doubt"  # replaces the node's answer with Unavailable and an unknown outcome
-OLD_DOUBT = "old doubt"  # replaces the answer with the error that 0.8.0 sends if its retry finds no leader
+OLD_DOUBT = "old doubt"  # replaces the answer with an error whose code and text deny the doubt
 LAST_WORD = "last word"  # replaces the answer with an error of the whole connection
 
 REPLACEMENTS = {

@@ -29,8 +29,8 @@ RELEASES = {
     "00a60164": 10,
 }
 OLDEST, LAST_0_1, *_, LATEST = RELEASES
-COMPATIBLE = [commit for commit, protocol in RELEASES.items() if protocol >= 9]  # their nodes link with ours
-TOO_OLD = "c808d954"  # the newest release whose nodes are refused
+COMPATIBLE = [commit for commit, protocol in RELEASES.items() if protocol >= 10]  # they link with ours
+TOO_OLD = "ea18798a"  # the newest release whose nodes are refused
 WITH_KNOWN_FAULTS = ["8426d4df", "fbf9cda7"]  # long tests show that they find the faults of 0.5.0 and 0.6.0
 EXIT_STATUS_NO_HISTORY = 77
 

@@ -55,7 +55,7 @@ def make_network():
 def after_upgrade(package):
     """The command with which dpkg ends an upgrade of the package."""
     variables = f"DPKG_MAINTSCRIPT_PACKAGE={package}", "DPKG_MAINTSCRIPT_NAME=postinst"
-    return "env", *variables, "sh", f"/var/lib/dpkg/info/{package}.postinst", "configure", "0.12.0"
+    return "env", *variables, "sh", f"/var/lib/dpkg/info/{package}.postinst", "configure", "0.13.0"
 
 
 class Host:

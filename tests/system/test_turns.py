@@ -192,8 +192,7 @@ def test_a_reboot_that_is_cancelled_while_the_node_is_slow_to_answer_does_not_ha
     await_no_reboot(host)
 
 
-def test_a_downgrade_ends_waiting_and_automatic_reboots(site):
-    """The latest release could not give their turns back."""
+def test_an_upgrade_and_a_downgrade_keep_waiting_and_automatic_reboots(site):
     [host] = site.form(count=1)
     host.run("systemd-run", "systemd-inhibit", "--what=shutdown", "sleep", "infinity")
     wait_until("reboots are inhibited", lambda: "sleep" in host.run("systemd-inhibit", "--list"))
@@ -203,9 +202,9 @@ def test_a_downgrade_ends_waiting_and_automatic_reboots(site):
     upgrade(host)
     assert host.show("raftkv-reboot", "ActiveState") == "active"
     in_directory(build_release(LATEST, "packages")).install(host)
-    assert host.run("systemctl", "list-units", "--no-legend", "raftkv-reboot*") == ""
-    site.packages.install(host)
-    host.run("systemctl", "is-enabled", "raftkv-reboot.path", ok=(1,))
+    assert host.show("raftkv-reboot", "ActiveState") == "active"
+    host.run("systemctl", "is-enabled", "raftkv-reboot.path")
+    host.run("systemctl", "stop", "raftkv-reboot")
     await_no_reboot(host)
 
 
@@ -224,7 +223,7 @@ def test_needrestart_takes_turns_with_an_edited_rule_of_the_latest_release(site,
 
     def edit_and_upgrade(host):
         install(host, "needrestart")
-        host.run("sh", "-c", "echo '# reviewed' >> /etc/needrestart/conf.d/raftkv-nodes.conf")
+        host.run("sh", "-c", "echo '# reviewed' >> /etc/needrestart/conf.d/raftkv-turns.conf")
         command = INSTALL.replace("install", "-y -o Dpkg::Options::=--force-confold install")
         host.run("sh", "-c", f"cd /root; {command}", limit=ROLLOUT)
 
@@ -416,70 +415,15 @@ def test_one_of_two_voters_is_restarted_at_once_and_the_upgrade_says_that_it_has
     assert not runs_old_files(host) and "is not back after its restart: it has no leader" in said, said
 
 
-def set_up_the_released_script(host):
-    """Follows the guide of the latest release, whose users copy reboot-in-turn."""
-    released = in_directory(build_release(LATEST, "packages")).files[1]
-    host.copy_in(released, "/root/released.deb")
-    host.run("dpkg", "--extract", "/root/released.deb", "/old")
-    host.run("install", "/old/usr/share/doc/raftkv-client/examples/reboot-in-turn", "/usr/local/sbin")
-    old_guide = host.run("cat", "/old/usr/share/doc/raftkv-client/docs/guide/reboots.md")
-    for text in blocks(old_guide, "ini"):
-        host.write(text.split()[1], text)
-    host.run("systemctl", "enable", "reboot-in-turn.service")
-    host.run("systemctl", "enable", "--now", "reboot-required.path")
-
-
-@pytest.mark.long
-def test_the_released_script_does_not_use_the_turn_of_the_unit_on_its_machine(site):
-    """Its reboot would stop the unit, which would give the turn back while the machine goes down."""
-    host, _, _ = site.form()
-    set_up_the_released_script(host)
-    host.run("systemctl", "start", "raftkv-reboot")
-    wait_until("the unit has the turn", lambda: "it has the turn" in host.show("raftkv-reboot", "StatusText"))
-    host.freeze("raftkv-reboot.service")
-    host.write("/run/reboot-required", "")
-    reason = f"Waiting: {host.name} has the turn"
-    wait_until("it acts", lambda: not host.is_on() or reason in host.journal("--unit=reboot-required"))
-    assert host.is_on()
-    host.freeze("raftkv-reboot.service", False)
-    wait_until("the machine is down", lambda: not host.is_on())
-
-
-@pytest.mark.long
-def test_the_only_ill_voter_waits_for_the_released_script_until_its_turn_is_deleted(site):
-    """The script's machine may already be shutting down, so nothing passes its turn by."""
-    ill, rebooting, _ = site.form()
-    set_up_the_released_script(rebooting)
-    ill.run("raftkvctl", "put", TURN, "lost-machine 1 1")
-    rebooting.write("/run/reboot-required", "")
-    wait_until("it queues", lambda: "lost-machine has" in rebooting.journal("--unit=reboot-required"))
-    ill.write("/etc/raftkv/conf.d/reserve.conf", "[Node]\nReserveBytes=16G\n")
-    ill.run("systemctl", "restart", unit(ill))
-    wait_until("it is ill", lambda: "no-space" in rebooting.run("raftkvctl", "status"))
-    rebooting.run("raftkvctl", "delete", TURN)
-    wait_until("the script has the turn", lambda: rebooting.name in rebooting.run("raftkvctl", "get", TURN))
-    before = process(ill)
-    ill.run("rm", "/etc/raftkv/conf.d/reserve.conf")
-    request_restart(ill)
-    wait_until("the wait is logged", lambda: f"{rebooting.name} has the turn" in errors(ill), ROLLOUT)
-    ill.run("sleep", "15")  # past its patience, and the time for which it would hold a turn
-    assert process(ill) == before and rebooting.is_on()
-    rebooting.run("raftkvctl", "delete", TURN)
-    wait_until("it is restarted", lambda: process(ill) not in ("0", before))
-    wait_until("the machine is down", lambda: not rebooting.is_on(), ROLLOUT)
-
-
 @pytest.mark.long
 def test_a_reboot_and_a_restart_wait_for_each_other(site):
-    """The rebooting machine has the released copy of reboot-in-turn."""
     restarting, rebooting, third = site.form()
-    set_up_the_released_script(rebooting)
     before_each_start([restarting], "sh -c 'until test -e /srv/go; do sleep 1; done'")
     request_restart(restarting)
     wait_until("the node is down", lambda: process(restarting) == "0")
-    rebooting.write("/run/reboot-required", "")
+    rebooting.run("systemctl", "start", "raftkv-reboot")
     reason = f"{restarting.name} (has the turn|does not answer)"
-    wait_until("the reboot waits", lambda: re.search(reason, rebooting.journal("--unit=reboot-required")))
+    wait_until("the reboot waits", lambda: re.search(reason, rebooting.show("raftkv-reboot", "StatusText")))
     restarting.write("/srv/go", "")
     wait_until("the reboot has the turn", lambda: rebooting.name in third.run("raftkvctl", "get", TURN))
     before = process(third)
@@ -489,7 +433,7 @@ def test_a_reboot_and_a_restart_wait_for_each_other(site):
     assert process(third) == before
     rebooting.boot()
     wait_until("the node is restarted", lambda: process(third) != before)
-    assert rebooting.show("reboot-required.service", "ActiveState") == "inactive"
+    assert rebooting.show("raftkv-reboot", "ActiveState") == "inactive"
 
 
 @pytest.mark.long

@@ -93,7 +93,7 @@ unit_tests = [
 
   {
     'folder': 'library',
-    'names': ['library', 'library_line', 'library_login', 'library_mirror'],
+    'names': ['library', 'library_line', 'library_login', 'library_mirror', 'library_probe'],
     'link': [support['library_node'], lib_library, lib_config, lib_tls, proto_libraries],
   },
 

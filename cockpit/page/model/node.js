@@ -5,7 +5,7 @@ import { call } from "./bus.js";
 const BUS_PREFIX = "org.raftkv1.";
 const STATUS_TIMEOUT_MS = 5000;
 const CHANGE_TIMEOUT_MS = 3700 * 1000; // longer than the node's own limit
-const NO_HISTORY = ["Compacted", "Unavailable", "Unsupported"];
+const NO_HISTORY = ["Compacted", "Unavailable"];
 const OPTION_TYPES = { limit: "u", roles: "as", sort: "s" };
 
 function variant(value, type) {
@@ -79,7 +79,7 @@ export class Node {
         return (await this.call("org.raftkv1.Node.GetStatus"))[0].map(toMember);
     }
 
-    // The verdict, and each member's times in microseconds. A node of 0.12.0 reports no times.
+    // The verdict, and each member's times in microseconds.
     async health() {
         const { health, members = [] } = await this.request("Node.GetStatusWithOptions", { cluster: true });
         const { state, tolerated_failures: tolerated, problems, warnings = [], slowness } = health;

@@ -310,23 +310,11 @@ static const char *history_obstacle(enum error_code code) {
     switch (code) {
     case ERROR_COMPACTED:
         return "The history has been compacted";
-    case ERROR_UNSUPPORTED:
-        return "A member runs an older version";
     case ERROR_UNAVAILABLE:
-        return "A member runs an older version or is unavailable";
+        return "A member is unavailable";
     default:
         return NULL;
     }
-}
-
-/* Returns the error with which a transaction was refused, or ERROR_OK. `r` is the result of
- * writes_try(). */
-static enum error_code refusal_of(int r, const Response *response) {
-    /* If r is not 0, no node has responded. ERROR_UNSUPPORTED still counts as a refusal: libraftkv
-     * returns it if the node is too old for an option of the request. */
-    if (r != 0)
-        return r == ERROR_UNSUPPORTED ? ERROR_UNSUPPORTED : ERROR_OK;
-    return response_code(response);
 }
 
 int batch_send(struct batch *batch, Request *request, Response **ret, struct failure *failure) {
@@ -352,7 +340,7 @@ static int try_write(struct batch *batch, bool *ret_again) {
     if (batch->guard.key.size > 0)
         add_guard(batch, message);
     r = batch_send(batch, &message->request, &response, &failure);
-    refusal = batch->outcome_unknown ? ERROR_OK : refusal_of(r, response);
+    refusal = r != 0 || batch->outcome_unknown ? ERROR_OK : response_code(response);
     if (refusal == ERROR_COMPARE_FAILED)
         return fail_code(invocation, refusal,
                          "Another push, revert or delete has taken over the keys below %s.",

@@ -42,8 +42,7 @@ static int has_existed(struct invocation *invocation, const char *key, bool *ret
     body.limit = 1;
     r = invocation_try(invocation, REQUEST_OF(HISTORY, history, &body), &response, &failure);
     code = r ?: (int)response_code(response);
-    if (code != 0 && code != ERROR_NOT_FOUND && code != ERROR_UNSUPPORTED &&
-        code != ERROR_PERMISSION_DENIED)
+    if (code != 0 && code != ERROR_NOT_FOUND && code != ERROR_PERMISSION_DENIED)
         return fail_call(invocation, r, response, &failure);
     *ret = code == 0 && response->history->n_events > 0;
     return 0;

@@ -262,23 +262,11 @@ static int revoke_invitation(struct local_cluster *cluster, uint64_t id) {
                        id);
 }
 
-/* Whether a member runs a release that stores the revocations of nodes and removed users, but does
- * not enforce them. */
-static bool has_older_member(const Raftkv__V1__StatusResponse *status) {
-    for (size_t i = 0; i < status->n_members; i++)
-        if (status->members[i]->answers && strverscmp(status->members[i]->version, "0.13") < 0)
-            return true;
-    return false;
-}
-
 /* Revokes what belongs to no current user. */
 static int revoke_in_list(struct local_cluster *cluster, const struct buffer *set) {
     _cleanup_free_ Raftkv__V1__UserCertificate **list = certificates_of_revoked_set(set);
     Raftkv__V1__UpdateCertificatesRequest body;
 
-    if (has_older_member(cluster->status->status))
-        return failure_set(&cluster->failure, ERROR_UNSUPPORTED,
-                           "A member runs a release before 0.13.0.");
     raftkv__v1__update_certificates_request__init(&body);
     body.revocations = list;
     body.n_revocations = revoked_set_count(set);

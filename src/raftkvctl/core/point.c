@@ -117,7 +117,7 @@ int point_confirm_archived(struct invocation *invocation, struct point point,
     if (found->doubtful_time)
         return refuse_time(invocation, "the cluster's clock was set afterwards",
                            found->position.revision);
-    /* Ignore errors, because a cluster of an old release records no times. */
+    /* Ignore errors, because a cluster records no time before its first write. */
     (void)ask(invocation, 0, &response, &skew, &failure);
     return skew != 0 ? refuse_skew(invocation, skew, found->position.revision) : 0;
 }

@@ -148,7 +148,8 @@ static int interpret_error(const struct bus_transport *t, const sd_bus_error *er
         return 0;
     }
     if (sd_bus_error_has_name(error, SD_BUS_ERROR_UNKNOWN_METHOD))
-        message = too_old_message(false);
+        message = "The node is too old for this request. Nothing was changed. Upgrade raftkv on "
+                  "it, then try again.";
     if (code != ERROR_OK) {
         *ret = bus_error_response(code, message);
         return 0;

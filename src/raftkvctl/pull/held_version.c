@@ -6,8 +6,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 
-/* A file in the work directory, with the installed revision and version as "REVISION ID". It is
- * separate from the manifest, whose format must stay readable for release 0.7.0. */
+/* A file in the work directory, with the installed revision and version as "REVISION ID". */
 #define HELD_VERSION "version"
 #define TRIAL_MARK "trial" /* an empty file in the work directory */
 

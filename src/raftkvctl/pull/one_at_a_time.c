@@ -89,7 +89,7 @@ static bool is_void(const struct pull *pull, const struct rollout_report *trial)
  * report in its trial key. Otherwise returns NULL. */
 static const struct rollout_report *find_stop(const struct pull *pull) {
     const struct rollout *records = &pull->turn.records;
-    const struct rollout_report *trial = &records->trials[TRIAL_VERSION].report;
+    const struct rollout_report *trial = &records->trial.report;
 
     if (!version_equal(trial->wanted, pull->version.id))
         return NULL;
@@ -105,15 +105,6 @@ static bool wait_for_others(struct pull *pull) {
         rollout_find_earlier(&pull->turn.records, &pull->reporter.report);
     _cleanup_free_ char *problem = NULL;
 
-    /* The rollout may have stopped at this machine while it still ran release 0.8.0, whose reports
-     * have no ID. That release does not record a failed rollback on disk. If the user's command has
-     * still not succeeded, record the failure now, so that this broken machine tries the next
-     * version first. */
-    if (stop && !*stop->id.text && pull->target.command_due &&
-        report_is_same_machine(stop, &pull->reporter.report)) {
-        trial_mark_set(&pull->target, true);
-        pull->reporter.report.place = PLACE_FIRST;
-    }
     if (stop)
         problem = xasprintf("The rollout of version %s has stopped at %s: %s", stop->wanted.text,
                             stop->host, report_reason(stop));
@@ -206,7 +197,7 @@ static int before_prepare(void *data, struct failure *failure) {
         pull_set_state(pull, MACHINE_UPDATING);
     if (!attempt->is_trial)
         return 0;
-    r = turn_set_trial(&pull->turn, TRIAL_VERSION, &attempt->trial, failure);
+    r = turn_set_trial(&pull->turn, &attempt->trial, failure);
     attempt->is_announced = r == 0;
     return r;
 }
@@ -227,19 +218,15 @@ static int before_switch(void *data, const struct tree_listing *old_files,
     return pull_target_keep_previous(&pull->target, old_files, failure);
 }
 
-/* After a successful update, deletes the trial keys, which record attempts to install a version.
- * Only a key that records a failure of the current version is kept. Failures of earlier versions
- * are thus forgotten, and such a version gets a new attempt if it is pushed again. */
-static int delete_trials(struct attempt *attempt) {
+/* After a successful update, deletes the trial key, unless it records a failure of the current
+ * version. Failures of earlier versions are thus forgotten, and such a version gets a new attempt
+ * if it is pushed again. */
+static int delete_trial(struct attempt *attempt) {
     struct rollout_turn *turn = &attempt->pull->turn;
-    const struct rollout_entry *trials = turn->records.trials;
     int r = 0;
 
-    if (trials[TRIAL_LEASED].key)
-        r = turn_set_trial(turn, TRIAL_LEASED, NULL, &attempt->failure);
-    if (r == 0 &&
-        (attempt->is_announced || (trials[TRIAL_VERSION].key && !find_stop(attempt->pull))))
-        r = turn_set_trial(turn, TRIAL_VERSION, NULL, &attempt->failure);
+    if (attempt->is_announced || (turn->records.trial.key && !find_stop(attempt->pull)))
+        r = turn_set_trial(turn, NULL, &attempt->failure);
     return r;
 }
 
@@ -269,7 +256,7 @@ static enum machine_state install(struct attempt *attempt) {
     if (pull->version.key_count > 0 &&
         key_files_note_pushed(attempt->update.keys, &attempt->failure) != 0)
         return MACHINE_FAILED;
-    if (delete_trials(attempt) != 0)
+    if (delete_trial(attempt) != 0)
         return MACHINE_FAILED;
     if (runs_command && pull_finish_command(pull, &attempt->failure) != 0)
         return MACHINE_FAILED;
@@ -407,9 +394,9 @@ static int read_records(struct pull *pull, struct failure *failure) {
     struct rollout_turn *turn = &pull->turn;
     int r = turn_read_records(turn, &pull->version, failure);
 
-    if (r != 0 || !is_void(pull, &turn->records.trials[TRIAL_VERSION].report))
+    if (r != 0 || !is_void(pull, &turn->records.trial.report))
         return r;
-    r = turn_set_trial(turn, TRIAL_VERSION, NULL, failure);
+    r = turn_set_trial(turn, NULL, failure);
     return r != 0 ? r : turn_read_records(turn, &pull->version, failure);
 }
 

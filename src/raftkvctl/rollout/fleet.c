@@ -132,7 +132,7 @@ static bool is_up_to_date(const struct fleet *fleet, const struct rollout *rollo
 }
 
 static void find_stop(struct rollout *rollout) {
-    struct rollout_entry *entry = &rollout->trials[TRIAL_VERSION];
+    struct rollout_entry *entry = &rollout->trial;
     const struct rollout_report *trial = &entry->report;
     bool is_running = trial->state == MACHINE_UPDATING && trial->token == rollout->token;
 
@@ -142,7 +142,7 @@ static void find_stop(struct rollout *rollout) {
 }
 
 const struct rollout_report *rollout_stop(const struct rollout *rollout) {
-    return rollout->trials[TRIAL_VERSION].problem;
+    return rollout->trial.problem;
 }
 
 static void judge_running(const struct fleet *fleet, const struct rollout *rollout,
@@ -221,7 +221,7 @@ int fleet_read(struct fleet *fleet) {
     if (status != 0)
         return status;
     ROLLOUT_EACH (rollout, fleet) {
-        if (fleet->only_trials && !rollout->trials[TRIAL_VERSION].key)
+        if (fleet->only_trials && !rollout->trial.key)
             continue;
         merge_reports(rollout);
         status = read_version(fleet, rollout);

@@ -18,10 +18,6 @@ bool rollout_is_own_prefix(const char *prefix) {
     return starts_with(prefix, ROLLOUT_ROOT);
 }
 
-const char *trial_key_name(enum trial_kind kind) {
-    return kind == TRIAL_VERSION ? ROLLOUT_TRIALS "version" : ROLLOUT_TRIALS "leased";
-}
-
 const char *machine_state_name(enum machine_state state) {
     static const char *const names[] = {
         [MACHINE_WAITING] = "waiting", [MACHINE_UPDATING] = "updating",

@@ -14,19 +14,14 @@
 #define ROLLOUT_LAST "last/"
 /* The lock that a machine holds while it installs a version with --one-at-a-time. */
 #define ROLLOUT_QUEUE "queue"
-/* The trial keys. Each holds the report of a machine that is trying a new version, or has tried one
+/* The trial key. It holds the report of a machine that is trying a new version, or has tried one
  * and failed. */
-#define ROLLOUT_TRIALS "trial/"
+#define ROLLOUT_TRIAL "trial/version"
 /* Records the last version that was rolled out completely. The value is a copy of a machine's
  * report, whose `held` names that version. */
 #define ROLLOUT_COMPLETED "completed"
 /* Records who made the last push. The value is an encoded struct push_record. */
 #define ROLLOUT_PUSH "push"
-
-/* A trial key records that a machine is trying a change. TRIAL_VERSION is for a new version of the
- * pushed files. TRIAL_LEASED is for a change to keys that have a lease. Only pulls of release 0.8.0
- * wrote that key; it stops nothing, and is deleted after the next update. */
-enum trial_kind { TRIAL_VERSION, TRIAL_LEASED, TRIAL_KIND_COUNT };
 
 /* Whether a machine tries a new version before or after the other machines. The numeric values are
  * stored in the cluster, and must not change. */
@@ -54,7 +49,7 @@ enum { REPORT_OUTPUT_MAX = 1000 };
 
 struct rollout_report {
     char host[256], directory[1024];
-    /* Distinguishes machines that have the same host name. Release 0.8.0 leaves it empty. */
+    /* Distinguishes machines that have the same host name. */
     struct version_id id;
     struct version_id held; /* the version that is in the directory */
     uint64_t revision;      /* the revision that is in the directory */
@@ -84,7 +79,6 @@ char *record_key_text(const struct raftkv_item *item);
 /* Whether the prefix is below ROLLOUT_ROOT, where rollouts keep their own records. A push or pull
  * of such a prefix writes no records, because they could change the very keys that it copies. */
 bool rollout_is_own_prefix(const char *prefix);
-const char *trial_key_name(enum trial_kind kind);
 const char *machine_state_name(enum machine_state state);
 
 bool report_is_same_machine(const struct rollout_report *a, const struct rollout_report *b);

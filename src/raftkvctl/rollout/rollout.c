@@ -104,16 +104,14 @@ static int retry(const struct fleet *fleet) {
     size_t count = 0;
 
     ROLLOUT_EACH (rollout, fleet) {
-        for (enum trial_kind kind = 0; kind < TRIAL_KIND_COUNT; kind++) {
-            int status;
+        int status;
 
-            if (!rollout->trials[kind].problem || strcmp(rollout->prefix, fleet->prefix) != 0)
-                continue;
-            status = delete_entry(fleet->invocation, &rollout->trials[kind]);
-            if (status != 0)
-                return status;
-            count++;
-        }
+        if (!rollout_stop(rollout) || strcmp(rollout->prefix, fleet->prefix) != 0)
+            continue;
+        status = delete_entry(fleet->invocation, &rollout->trial);
+        if (status != 0)
+            return status;
+        count++;
     }
     if (count == 0)
         return fail_code(fleet->invocation, ERROR_NOT_FOUND, "The rollout of %s is not stopped.",

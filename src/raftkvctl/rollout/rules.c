@@ -43,16 +43,14 @@ void rollout_add_record(struct rollout *rollout, const char *name, const struct 
         push_record_decode(item->value, &rollout->push);
     else if (strcmp(name, ROLLOUT_COMPLETED) == 0)
         decode_entry(item, &rollout->completed);
-    for (enum trial_kind kind = 0; kind < TRIAL_KIND_COUNT; kind++)
-        if (strcmp(name, trial_key_name(kind)) == 0)
-            decode_entry(item, &rollout->trials[kind]);
+    else if (strcmp(name, ROLLOUT_TRIAL) == 0)
+        decode_entry(item, &rollout->trial);
 }
 
 void rollout_drop_records(struct rollout *rollout) {
     for (size_t i = 0; i < rollout->machine_count; i++)
         free(rollout->machines[i].key);
-    for (enum trial_kind kind = 0; kind < TRIAL_KIND_COUNT; kind++)
-        free(rollout->trials[kind].key);
+    free(rollout->trial.key);
     free(rollout->completed.key);
     free(rollout->machines);
     *rollout = (struct rollout){
@@ -61,9 +59,6 @@ void rollout_drop_records(struct rollout *rollout) {
 
 /* ---- the completed version ---- */
 
-/* A pull of release 0.8.0 records no completed version. Nor does it report whether it runs with
- * --one-at-a-time. The other machines assume that it does, and so wait for it to install a version
- * before they count that version as completed. */
 static bool takes_turns(const struct rollout_entry *machine) {
     return machine->state != MACHINE_ABSENT && machine->report.place != PLACE_NONE;
 }
@@ -80,22 +75,13 @@ static bool is_awaited(const struct rollout_entry *other, const struct rollout_e
     return other->report.place != PLACE_LAST && other->report.state != MACHINE_DENIED;
 }
 
-/* Whether the rollout of `version` may have stopped. A stop is recorded in the trial key, which a
- * later trial overwrites. So while that key exists, any version may have stopped.
- *
- * This rule hides no completed version, because a pull records the completed version before it
- * writes the trial key. Release 0.8.0 does not record it first. A trial key from that release,
- * which has no machine ID, therefore counts only against the version that it names. */
-static bool may_have_stopped(const struct rollout *rollout, struct version_id version) {
-    const struct rollout_report *trial = &rollout->trials[TRIAL_VERSION].report;
-
-    return *trial->id.text || version_equal(version, trial->wanted);
-}
-
+/* A stop is recorded in the trial key, which a later trial overwrites. So while that key exists,
+ * any version may have stopped. This rule hides no completed version, because a pull records the
+ * completed version before it writes the trial key. */
 static bool holds_completed(const struct rollout *rollout, const struct rollout_entry *holder) {
     struct version_id held = holder->report.held;
 
-    if (!takes_turns(holder) || !*held.text || may_have_stopped(rollout, held))
+    if (!takes_turns(holder) || !*held.text || rollout->trial.key)
         return false;
     /* A machine that was offline may come back with outdated files. Their version must not replace
      * a newer one that is already recorded as completed. */

@@ -30,7 +30,7 @@ struct rollout {
     struct push_record push; /* zeroed: no push is recorded */
     struct rollout_entry *machines;
     size_t machine_count;
-    struct rollout_entry trials[TRIAL_KIND_COUNT], completed;
+    struct rollout_entry trial, completed;
     uint64_t token; /* the fencing token of the rollout's lock; 0: no machine holds it */
 };
 

@@ -100,14 +100,14 @@ static int write_in_turn(struct rollout_turn *turn, const char *name,
     return r;
 }
 
-int turn_set_trial(struct rollout_turn *turn, enum trial_kind kind,
-                   const struct rollout_report *trial, struct failure *failure) {
-    return write_in_turn(turn, trial_key_name(kind), trial, failure);
+int turn_set_trial(struct rollout_turn *turn, const struct rollout_report *trial,
+                   struct failure *failure) {
+    return write_in_turn(turn, ROLLOUT_TRIAL, trial, failure);
 }
 
 void turn_amend_trial(struct rollout_turn *turn, const struct rollout_report *before,
                       const struct rollout_report *after) {
-    _cleanup_free_ char *key = rollout_key(turn->reporter->prefix, trial_key_name(TRIAL_VERSION));
+    _cleanup_free_ char *key = rollout_key(turn->reporter->prefix, ROLLOUT_TRIAL);
     _cleanup_free_ char *old = report_encode(before);
     struct raftkv_request *write = put_or_delete(key, after);
     struct failure ignored;
@@ -167,7 +167,7 @@ int turn_read_records(struct rollout_turn *turn, const struct rollout_version *c
     turn->records.files = FILES_READ;
     turn->records.version = *current;
     turn->revision = 0;
-    r = list_records(turn, ROLLOUT_TRIALS, failure)
+    r = list_records(turn, ROLLOUT_TRIAL, failure)
             ?: list_records(turn, ROLLOUT_COMPLETED, failure);
     if (r != 0 || version_equal(recorded->held, current->id))
         return r;

@@ -47,8 +47,8 @@ bool turn_is_due(const struct rollout_turn *turn);
 [[nodiscard]] int turn_verify(struct rollout_turn *turn, struct failure *failure);
 /* Writes `trial` to the trial key, which records that a machine is trying a version. If `trial` is
  * NULL, deletes the key. Fails if this machine no longer holds the rollout's lock. */
-[[nodiscard]] int turn_set_trial(struct rollout_turn *turn, enum trial_kind kind,
-                                 const struct rollout_report *trial, struct failure *failure);
+[[nodiscard]] int turn_set_trial(struct rollout_turn *turn, const struct rollout_report *trial,
+                                 struct failure *failure);
 /* Changes this machine's trial key from the report `before` to `after`. The caller need not hold
  * the rollout's lock. Does nothing if the key no longer holds `before`, or if the cluster cannot be
  * reached. */

@@ -24,7 +24,7 @@
 #include "raftkvctl/setup/setup.h"
 #include "raftkvctl/transport/machine.h"
 
-enum { CALLER_WAIT_MS = 2200 }; /* members of 0.12.0 dial a missing peer every 2 s */
+enum { CALLER_WAIT_MS = 1200 }; /* members dial a missing peer every 500 ms */
 /* A rehearsal avoids the default port, which programs without configured endpoints would try. */
 enum { REHEARSAL_PORT = 4721 };
 

@@ -186,8 +186,7 @@ static bool has_other_address(const struct call *call, const Certificate *record
 
     if (!*reported || !*joined || host_is_loopback(joined))
         return false;
-    return strcmp(joined, reported) != 0 &&
-           strcmp(joined, host_unmapped(call->caller.asker.address)) != 0;
+    return strcmp(joined, reported) != 0 && strcmp(joined, call->caller.asker.address) != 0;
 }
 
 /* Fails the call and returns false if a clone is trying to revoke its certificate. A cloned machine

@@ -11,9 +11,7 @@
  * backup reveals no ticket, and a ticket does not let its holder make one for another time or
  * cluster. A new password has a new salt, which invalidates the ticket.
  *
- * Unbound tickets, USER:SECRET, come from releases before 0.3.0. They have no time, and so are
- * accepted only while tickets have no lifetime. A password from before protocol 5 has no stored
- * SHA-256; its secret is derived from its hash.
+ * A password from before protocol 5 has no stored SHA-256; its secret is derived from its hash.
  */
 #pragma once
 
@@ -24,8 +22,8 @@ enum {
     TICKET_MAX = USER_NAME_MAX + 1 + 2 * (TICKET_SECRET_SIZE + sizeof(uint64_t)),
 };
 
-/* Makes this node refuse tickets older than `milliseconds`. It then also refuses unbound tickets.
- * With 0, tickets do not expire. If `is_renewed` is set, the age counts from the last use. */
+/* Makes this node refuse tickets older than `milliseconds`. With 0, tickets do not expire.
+ * If `is_renewed` is set, the age counts from the last use. */
 void ticket_set_lifetime(struct service *service, uint64_t milliseconds, bool is_renewed);
 
 /* Replaces the asker's user with the one in the ticket. An invalid ticket is refused later, when a

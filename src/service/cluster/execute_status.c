@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "cluster/old_release.h"
+#include "base/limits.h"
 #include "proto/reason.h"
 #include "base/memory.h"
 #include "base/version.h"

@@ -4,7 +4,6 @@
 
 #include "base/address.h"
 #include "base/limits.h"
-#include "base/released_phrases.h"
 #include "base/version.h"
 #include "kv/kv.h"
 #include "proto/reason.h"
@@ -126,7 +125,7 @@ int validate_request(const struct request_handler *handler, const Raftkv__V1__Re
     if (!handler || !request_body(request))
         return failure_set(
             failure, ERROR_UNSUPPORTED,
-            REQUEST_HAS_NO_BODY "that raftkv %s supports; exactly one must be set.",
+            "The request has no body that raftkv %s supports; exactly one must be set.",
             raftkv_version);
     if (request->timeout_ms > REQUEST_TIMEOUT_MAX_MS)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,

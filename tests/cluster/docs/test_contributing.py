@@ -70,7 +70,7 @@ def test_the_example_compiles(tree):
 
 def test_the_example_uses_the_newest_protocol_version():
     limits = (REPOSITORY / "src/base/limits.h").read_text()
-    assert re.findall(r'"size", (\d+),', EXAMPLE) == [re.search(r"PROTOCOL_MAX = \D*(\d+)", limits)[1]]
+    assert re.findall(r"PROTOCOL_V(\d+)", EXAMPLE) == [re.search(r"PROTOCOL_MAX = \D*(\d+)", limits)[1]]
 
 
 @pytest.mark.long

@@ -288,8 +288,8 @@ def test_a_peer_without_a_common_protocol_version_is_refused(cluster, node):
 
 
 def test_a_peer_of_a_release_that_is_too_old_is_told_the_remedy(cluster, node):
-    error = hello_refusal(node, hello(cluster, protocol_min=1, protocol_max=8))
-    assert error.code == "UNSUPPORTED" and "upgrade all members to 0.12.0 first" in error.message
+    error = hello_refusal(node, hello(cluster, protocol_min=1, protocol_max=9))
+    assert error.code == "UNSUPPORTED" and "upgrade all members to 0.13.0 first" in error.message
 
 
 def test_a_peer_with_a_name_that_is_taken_is_refused_by_the_leader(cluster):

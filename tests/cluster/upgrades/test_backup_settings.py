@@ -8,7 +8,7 @@ import pytest
 from lib.cluster import RAFTKVCTL, environment
 from lib.machines import add_user, set_up, stop, write
 from lib.processes import start_process
-from lib.releases import LATEST, build_release
+from lib.releases import LATEST, TOO_OLD, build_release
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
 
@@ -46,14 +46,15 @@ def test_the_latest_release_restores_users_with_revocations_and_later_changes(ne
 
 
 @pytest.mark.parametrize(
-    "is_old, lifetime, copied", [(True, None, None), (True, "1h", "1h"), (False, "0", "0s")]
+    "release, lifetime, copied",
+    [(TOO_OLD, None, None), (TOO_OLD, "1h", "1h"), (LATEST, "0", "0s"), (None, "0", "0s")],
 )
 def test_a_restore_copies_the_lifetime_of_tokens_unless_it_is_the_former_default(
-    network, directory, is_old, lifetime, copied
+    network, directory, release, lifetime, copied
 ):
     first = network.add()
-    if is_old:
-        first.use_programs(build_release(LATEST) / "src")
+    if release:
+        first.use_programs(build_release(release) / "src")
     if lifetime:
         write(first.etc / "conf.d/tokens.conf", "[Node]", f"EtcdTokenLifetimeSec={lifetime}")
     set_up(first, *INIT)

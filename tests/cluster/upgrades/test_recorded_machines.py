@@ -52,7 +52,9 @@ def test_a_backup_is_restored_with_the_settings_that_it_has(unpack_recording, ne
     assert result.returncode == 0, result.stderr
     has_settings = release in releases_with("setup")[releases_with("setup").index("c808d954") :]
     assert ("[unverified-ca]" in result.stderr) == ("--etcd-port=" in result.stderr) != has_settings
-    assert ("=30d" in (machine.etc / f"{machine.name}.conf").read_text()) == has_settings
+    settings = (machine.etc / f"{machine.name}.conf").read_text()
+    assert ("=30d" in settings) == has_settings
+    assert "EtcdTokenLifetimeSec" not in settings, "a former default was copied"
 
 
 @pytest.mark.parametrize("release", releases_with("rollout"))

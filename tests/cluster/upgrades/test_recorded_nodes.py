@@ -1,18 +1,18 @@
-"""Stopped clusters, unfinished repairs, archives and login tokens of releases still work."""
+"""Stopped clusters, unfinished repairs and archives of releases still work."""
 
 import os
 
 import pytest
 
 from lib.archiver import Archiver
-from lib.cluster import RAFTKVCTL, RAFTKVD, free_port, run
+from lib.cluster import RAFTKVCTL, run
 from lib.ctl import ctl
 from lib.damage import FINISHED
 from lib.recordings import FOR_EACH_RELEASE, releases_with
-from lib.recordings.nodes import REPAIRED, REPAIRS, archive_a_change, call_gateway, etcd_members
+from lib.recordings.nodes import REPAIRED, REPAIRS, archive_a_change, etcd_members
 from lib.releases import COMPATIBLE, LATEST
 from lib.secured import says
-from lib.waiting import PATIENT, wait_until
+from lib.waiting import PATIENT
 from lib.writers import Writers, assert_nothing_is_lost
 
 
@@ -51,7 +51,7 @@ def test_an_upgrade_restarts_only_a_node_that_would_keep_its_links(unpack_record
     if release in COMPATIBLE:
         assert result.returncode == 0, result.stderr
     else:
-        assert result.returncode == 78 and "upgrade all members to 0.12.0 first" in result.stderr
+        assert result.returncode == 78 and "upgrade all members to 0.13.0 first" in result.stderr
 
 
 @pytest.mark.parametrize("case", REPAIRS)
@@ -97,15 +97,3 @@ def test_members_of_raftkv_etcd_keep_their_ids_and_keys(unpack_recording, make_c
     assert [member.status().id for member in cluster.nodes] == recording.facts["ids"]
     assert all(member.contents() == recording.facts["contents"] for member in cluster.nodes)
     cluster.assert_serves()
-
-
-@each_recording("token")
-def test_an_unbound_login_token_works_unless_tokens_expire(unpack_recording, make_cluster, release):
-    recording, address = unpack_recording("token", release), f"127.0.0.1:{free_port()}"
-    (node,) = recording.cluster(make_cluster(0), 1).nodes
-    for lifetime, answer in ("0", "header"), ("1h", "error"):
-        node.settings = f"ListenEtcd={address}", f"EtcdTokenLifetimeSec={lifetime}"
-        node.write_configuration()
-        node.restart_as(RAFTKVD) if node.is_running() else node.start()
-        wait_until("it leads", lambda: node.status().leader)
-        assert answer in call_gateway(address, "kv/put", recording.facts["token"], key="a2V5")

@@ -135,60 +135,38 @@ def test_released_protobuf_fields_are_unchanged(release, tmp_path):
         assert {number: current[name].get(number) for number in fields} == fields
 
 
-def request_fields(messages):
-    """The message and number of each field that a request can contain, except for the bodies of Request."""
+def request_messages(messages):
+    """The names of the messages that a request can contain."""
     names = ["Request"]
     for name in names:
         inner = {field.type_name.rpartition(".")[2] for field in messages[name].values()}
         names += (inner & messages.keys()) - set(names)
-    bodies = {("Request", number) for number, field in messages["Request"].items() if is_body(field)}
-    return {(name, number) for name in names for number in messages[name]} - bodies
+    return names
 
 
-def is_body(field):
-    return field.HasField("oneof_index")
+def added_fields(sources, released):
+    """The message and number of each request field that a release lacks, although it has the message."""
+    current = messages_of(sources)
+    names = request_messages(released)
+    return {(name, number) for name in names for number in current[name].keys() - released[name].keys()}
 
 
-def fields_with_a_row(table, protocol):
-    """The fields that this text of src/proto/versions.c permits for a node that speaks the protocol."""
-    return {
-        (name.title().replace("_", ""), number)
-        for name, last, needed in re.findall(r"\{&raftkv__v1__(\w+)__descriptor, (\d+), (\d+)\}", table)
-        for number in range(1, int(last) + 1)
-        if int(needed) <= protocol
-    }
+def test_each_new_request_field_has_a_protocol_version(tmp_path):
+    """An older node would silently ignore a field that has no row in src/proto/additions.c."""
+    table = (REPOSITORY / "src/proto/additions.c").read_text().partition("[] = {")[2]
+    rows = re.findall(r"\{&raftkv__v1__(\w+)__descriptor,\s+(\d+),\s+\.protocol = PROTOCOL_V\d+", table)
+    assert len(rows) == table.count("&raftkv"), "a row needs a literal number and a fixed version"
+    listed = {(name.title().replace("_", ""), int(number)) for name, number in rows}
+    assert listed == added_fields(REPOSITORY, released_messages(COMPATIBLE[0], tmp_path))
 
 
-def test_the_table_of_option_versions_matches_the_released_schema(tmp_path):
-    upcoming = run(RAFTKVD, "--version").stdout.split()[1]
-    table = (REPOSITORY / "src/proto/versions.c").read_text().partition(f"/* Since {upcoming}.")[0]
-    assert fields_with_a_row(table, RELEASES[LATEST]) == request_fields(released_messages(LATEST, tmp_path))
-
-
-def unguarded_fields(sources, protocol_max):
-    """The request fields that a release could silently ignore. A field without a row in src/proto/versions.c
-    needs PROTOCOL_MAX, which protects it only if no release speaks that version."""
-    if protocol_max > max(RELEASES.values()):
-        return set()
-    table = (sources / "src/proto/versions.c").read_text()
-    return request_fields(messages_of(sources)) - fields_with_a_row(table, protocol_max)
-
-
-def test_the_schema_has_no_option_that_a_release_would_ignore_by_accident():
-    limits = (REPOSITORY / "src/base/limits.h").read_text()
-    protocol_max = int(re.search(r"PROTOCOL_MAX = PROTOCOL_V(\d+)", limits)[1])
-    advice = "Raise PROTOCOL_MAX, or add a row to src/proto/versions.c if older nodes may ignore the field."
-    assert not unguarded_fields(REPOSITORY, protocol_max), advice
-
-
-@pytest.mark.parametrize("message", ["DeleteRequest", "KeyRange", "Request"])
+@pytest.mark.parametrize("message", ["DeleteRequest", "KeyRange", "Request", "VerifyLeaderRequest"])
 @pytest.mark.parametrize("kind", ["bool", "KeyRange"])
-def test_a_new_field_in_the_schema_needs_a_new_protocol_version(message, kind, tmp_path):
+def test_a_new_field_in_the_schema_is_noticed(message, kind, tmp_path):
     schema = shutil.copytree(REPOSITORY / "proto", tmp_path / "proto") / "raftkv.proto"
-    start, released = f"message {message} {{", max(RELEASES.values())
+    start = f"message {message} {{"
     schema.write_text(schema.read_text().replace(start, f"{start} {kind} an_option = 999;"))
-    assert (message, 999) in unguarded_fields(tmp_path, released)
-    assert not unguarded_fields(tmp_path, released + 1)
+    assert added_fields(tmp_path, messages_of(REPOSITORY)) == {(message, 999)}
 
 
 @pytest.mark.skipif(SANITIZED, reason="sanitizers add symbols")

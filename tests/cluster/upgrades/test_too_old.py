@@ -4,13 +4,12 @@ import pytest
 
 from lib.cluster import RAFTKVD, run
 from lib.ctl import ctl
-from lib.protocol import raftkv
 from lib.releases import LATEST, TOO_OLD, build_release
 from lib.secured import says
 from lib.waiting import wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
-REMEDY = "before 0.11.0; upgrade all members to 0.12.0 first, or stop all members and upgrade them together"
+REMEDY = "before 0.13.0; upgrade all members to 0.13.0 first, or stop all members and upgrade them together"
 CONFIGURATION_ERROR = 78
 
 
@@ -78,10 +77,6 @@ def test_a_single_upgraded_node_names_the_remedy_and_stopping_all_loses_nothing(
     assert ctl(first, "verify").returncode == 0
 
 
-def test_an_option_that_the_node_would_ignore_is_refused(released_cluster):
+def test_a_node_without_peers_may_restart(released_cluster):
     (node,) = released_cluster(TOO_OLD, 1).nodes
-    refused = ctl(node, "put", "key", "value", "--ttl=1h")
-    assert refused.returncode == 10 + raftkv.ERROR_CODE_UNSUPPORTED and "ttl" in refused.stderr
-    assert node.contents() == {}
-    assert ctl(node, "put", "key", "value", "--if-absent").returncode == 0
-    assert check_restart(node).returncode == 0, "it has no peer to lose"
+    assert check_restart(node).returncode == 0

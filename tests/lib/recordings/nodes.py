@@ -1,13 +1,11 @@
 """Recordings of nodes on loopback. Each recorder fills a directory, and returns the facts."""
 
-import json
 import shutil
 import time
 from contextlib import closing, contextmanager
-from http.client import HTTPConnection
 
 from lib.archiver import Archiver
-from lib.cluster import Cluster, free_port
+from lib.cluster import Cluster
 from lib.damage import FINISHED, lose_keys, lose_log, wait_until_flushed
 from lib.etcd_command import Member, initial_cluster
 from lib.proxy import Proxy
@@ -17,7 +15,6 @@ from lib.writers import Writers
 
 REPAIRS = [f"{lost}-{phase}" for lost in ("keys", "log") for phase in ("waiting", "receiving")]
 REPAIRED = {b"repaired/%d" % number: bytes([number]) * MIB for number in range(16)}  # more than sockets hold
-ETCD_LOGIN = {"name": "root", "password": "correct horse"}
 
 
 @contextmanager
@@ -161,32 +158,10 @@ def record_etcd(recording, programs, directory):
     return facts
 
 
-def call_gateway(address, path, token=None, **fields):
-    with closing(HTTPConnection(address)) as connection:
-        connection.request(
-            "POST", f"/v3/{path}", json.dumps(fields), {"Authorization": token} if token else {}
-        )
-        return json.load(connection.getresponse())
-
-
-def record_token(recording, programs, directory):
-    """A node with etcd's access control, and a login token that it has issued."""
-    address = f"127.0.0.1:{free_port()}"
-    with running_cluster(recording, programs, 1, [f"ListenEtcd={address}"]) as cluster:
-        call_gateway(address, "auth/user/add", **ETCD_LOGIN)
-        call_gateway(address, "auth/user/grant", user="root", role="root")
-        call_gateway(address, "auth/enable")
-        token = call_gateway(address, "auth/authenticate", **ETCD_LOGIN)["token"]
-        cluster.nodes[0].stop()
-        keep(directory, *cluster.nodes)
-    return dict(token=token)
-
-
 RECORDERS = {
     "archive": record_archive,
     "cluster": record_cluster,
     "etcd": record_etcd,
     "images": record_images,
     "repair": record_repair,
-    "token": record_token,
 }

@@ -84,7 +84,7 @@ static void note_command(uint64_t index, const Raftkv__V1__Command *command) {
     struct changes changes = model_changes(index);
     bool is_expiry = changes.ended_lease && command->end_lease->granted > 0;
 
-    must(command->protocol <= PROTOCOL_V8, "entry %" PRIu64 " prevents a downgrade", index);
+    must(command->protocol <= PROTOCOL_MIN, "entry %" PRIu64 " prevents a downgrade", index);
     if (changes.granted_lease)
         *renewed_at(changes.granted_lease) = world_now();
     for (unsigned key = 0; key < KEYS; key++) {

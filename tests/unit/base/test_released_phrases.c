@@ -19,7 +19,6 @@ static void the_phrases_are_those_that_were_released(void **state) {
     assert_string_equal(CLOCK_WAS_SET, "The cluster's clock was set");
     assert_string_equal(BUS_OUTCOME_UNKNOWN,
                         " The outcome is unknown: the write may or may not take effect.");
-    assert_string_equal(REQUEST_HAS_NO_BODY, "The request has no body ");
     assert_string_equal(
         NO_COMMON_PROTOCOL,
         "No common version of the peer protocol: one side speaks %u to %u, the other %u to %u.");

@@ -249,7 +249,6 @@ static void dialling_back_may_fail_while_the_members_link_is_silent(void **state
     snprintf(address, sizeof address, "127.0.0.1:%u", lost.plain.port);
     hello_init(&hello, 1);
     hello.identity.peer_address = address;
-    hello.hello.wants_receipts = true;
     wire_greet(&wire, &world->nodes[0], &hello);
     run_until(&world->loop, has_rejected_two_dials, &lost);
     wire_close(&wire);

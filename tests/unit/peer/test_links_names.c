@@ -251,7 +251,6 @@ static void open_silent_link(struct wire *wire, struct node *to, struct peer *fr
     hello_init(&hello, to->identity.member_id);
     hello.identity.member_id = from->member_id;
     hello.identity.peer_address = from->address;
-    hello.hello.wants_receipts = true;
     wire_greet(wire, to, &hello);
 }
 

@@ -14,9 +14,8 @@ from documents import anchor_of  # noqa: E402
 
 SOURCES = ["src", "proto", "tests", "bench", "dbus", "debian", "systemd", "scripts", "man", "python"]
 PRINTED_BY_RELEASES = """
-    guide/certificates.md guide/disk-space.md guide/keys.md guide/lost-majority.md guide/members.md
-    guide/recovery.md guide/replace-ca.md guide/restore.md guide/running.md guide/upgrades.md guide/verify.md
-    reference/damage.md reference/hazards.md reference/manual-certificates.md reference/packages.md
+    guide/certificates.md guide/disk-space.md guide/keys.md guide/members.md guide/recovery.md
+    guide/upgrades.md reference/hazards.md
 """.split()
 
 
@@ -60,13 +59,12 @@ def check_names(page, words, files):
 
 def check_printed_pages(repository, paths):
     """Checks that the pages named in messages, alerts and comments exist. That includes the pages that
-    released programs name, because those programs go on printing them."""
+    supported releases name, because their programs go on printing them."""
     named = set(PRINTED_BY_RELEASES)
     for path in paths:
         text = path.read_text(errors="replace")
         if path.name == "changelog":
             text = text.partition("\n -- ")[0]  # earlier entries name the pages of their releases
-        text = re.sub(r"/old/\S+", "", text)  # the system tests unpack an earlier release there
         named.update(re.findall(r"(?<![a-z])(?:guide|reference|internals)/[\w-]+\.md(?:#[a-z0-9-]+)?", text))
     for link in sorted(named):
         page, _, anchor = f"docs/{link}".partition("#")
