@@ -44,6 +44,8 @@ const char *error_name(enum error_code code);
 /* The exit status of raftkvctl for an error from a node: 10 + code. (1: other failures, 2: wrong
  * usage.) */
 int error_exit_status(enum error_code code);
+/* The exit status of any program that has left out a part of its job, or left it to the user. */
+enum { EXIT_STATUS_INCOMPLETE = 7 };
 
 /* What a data directory has lost, the worst last. The numbers are stored, and sent to peers. */
 enum damage {

@@ -136,3 +136,15 @@ bool escape_is_needed(const char *text) {
 
     return strcmp(escape_line(escaped, size, text), text) != 0;
 }
+
+char *text_put_hex(char *text, const void *data, size_t size) {
+    static const char digits[] = "0123456789abcdef";
+    const uint8_t *bytes = data;
+
+    for (size_t i = 0; i < size; i++) {
+        *text++ = digits[bytes[i] >> 4];
+        *text++ = digits[bytes[i] & 0xf];
+    }
+    *text = 0;
+    return text;
+}

@@ -23,6 +23,8 @@ bool escape_is_needed(const char *text);
  * rest becomes \\, \n, \r, \t or \xNN. Returns a malloc'd string.
  */
 char *text_escape(const uint8_t *data, size_t size);
+/* Writes two lower-case hexadecimal digits for each byte, and a NUL. Returns the NUL's address. */
+char *text_put_hex(char *text, const void *data, size_t size);
 /* Quotes `text` for a message, with the escapes of text_escape(). A text of more than `size_max`
  * bytes is truncated, and "..." follows the closing quote. Returns a malloc'd string. */
 char *escape_quoted(struct bytes text, size_t size_max);

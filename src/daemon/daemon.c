@@ -16,7 +16,6 @@
 #include "base/check.h"
 #include "base/journal.h"
 #include "base/memory.h"
-#include "daemon/exit_status.h"
 #include "daemon/host/host_uv.h"
 #include "daemon/ports/cluster_crl.h"
 #include "daemon/ports/ports.h"

@@ -6,7 +6,7 @@
 
 #include "base/command_line.h"
 #include "base/escape.h"
-#include "base/exit_status.h"
+#include "base/error.h"
 #include "base/starts_with.h"
 #include "daemon/arguments.h"
 #include "etcd_command/substitute.h"

@@ -15,7 +15,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
-#include "base/exit_status.h"
+#include "base/error.h"
 #include "base/temporary.h"
 #include "daemon/tools/original.h"
 #include "store/fs/owner.h"

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "base/exit_status.h"
+#include "base/error.h"
 #include "base/memory.h"
 #include "proto/bytes.h"
 #include "raftkvctl/core/options.h"

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/escape.h"
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/token.h"
@@ -235,8 +236,7 @@ char *password_generate(void) {
 
     check(getentropy(bits, sizeof bits) == 0);
     strcpy(token, TOKEN_PREFIX);
-    for (size_t i = 0; i < sizeof bits; i++)
-        snprintf(token + TOKEN_PREFIX_LENGTH + 2 * i, 3, "%02x", bits[i]);
+    text_put_hex(token + TOKEN_PREFIX_LENGTH, bits, sizeof bits);
     return token;
 }
 

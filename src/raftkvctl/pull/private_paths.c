@@ -11,6 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/environment.h"
+#include "base/escape.h"
 #include "base/file.h"
 #include "raftkvctl/input/walk.h"
 #include "raftkvctl/output/notice.h"
@@ -63,8 +64,7 @@ static char *lasting_file_of(const char *directory, const char *work_path) {
         (system.f_type != TMPFS_MAGIC && (uint32_t)system.f_type != RAMFS_MAGIC))
         return NULL;
     SHA256((const uint8_t *)directory, strlen(directory), digest);
-    for (size_t i = 0; i < sizeof digest; i++)
-        snprintf(name + 2 * i, 3, "%02x", digest[i]);
+    text_put_hex(name, digest, sizeof digest);
     state = user_state_directory();
     return xasprintf("%s/pull/%s", state ?: "/var/lib/misc/raftkv", name);
 }

@@ -6,6 +6,7 @@
 
 #include "base/base64.h"
 #include "base/check.h"
+#include "base/escape.h"
 #include "raftkvctl/output/text.h"
 
 /* Encrypted text is the nonce, the tag and the ciphertext of AES-256-GCM. */
@@ -36,8 +37,7 @@ struct rollout_version version_finish(struct version_builder *builder) {
     check(EVP_DigestFinal_ex(builder->digest, version.secret, NULL));
     EVP_MD_CTX_free(TAKE(builder->digest));
     check(SHA256(version.secret, sizeof version.secret, public));
-    for (size_t i = 0; i < sizeof version.id.text / 2; i++)
-        snprintf(version.id.text + 2 * i, 3, "%02x", public[i]);
+    text_put_hex(version.id.text, public, sizeof version.id.text / 2);
     return version;
 }
 

@@ -16,6 +16,7 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/escape.h"
 #include "base/resolver.h"
 #include "base/starts_with.h"
 #include "raftkvctl/transport/transport.h"
@@ -59,8 +60,7 @@ static bool is_short_lived(const struct in6_addr *address) {
     _cleanup_fclose_ FILE *file = fopen("/proc/net/if_inet6", "re");
     char wanted[33], found[33], flags[9];
 
-    for (size_t i = 0; i < sizeof address->s6_addr; i++)
-        snprintf(wanted + 2 * i, 3, "%02x", address->s6_addr[i]);
+    text_put_hex(wanted, address->s6_addr, sizeof address->s6_addr);
     while (file && fscanf(file, "%32s %*s %*s %*s %8s %*s", found, flags) == 2)
         if (strcmp(found, wanted) == 0)
             return strtoul(flags, NULL, 16) & (IFA_F_TEMPORARY | IFA_F_DEPRECATED);

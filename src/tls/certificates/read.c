@@ -235,8 +235,7 @@ struct certificate_text certificate_key_id(const X509 *certificate) {
     uint8_t hash[32];
 
     check(X509_pubkey_digest(certificate, EVP_sha256(), hash, NULL) == 1);
-    for (size_t i = 0; i < sizeof hash / 2; i++)
-        snprintf(id.text + 2 * i, 3, "%02x", hash[i]);
+    text_put_hex(id.text, hash, sizeof hash / 2);
     return id;
 }
 
