@@ -305,7 +305,8 @@ class Administrator:
         application = self.pick(a for a in self.site.applications if a.key in cluster.contents.admitted)
         if not server or not application:
             return False
-        name = application.user[:: -1 if self.chance(0.3) else 1]
+        # Each misspelling is new, because the cluster knows a name once a hint has led to --force.
+        name = f"{application.user[::-1]}{len(self.site.log)}" if self.chance(0.3) else application.user
         self.site.execute([command := Command(server, ["certificate", "revoke", "user", name])])
         is_confirmed = "Revoked all" in command.result.stderr
         require(name == application.user or not is_confirmed, "misspelling confirmed", name)
