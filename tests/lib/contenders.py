@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from documents import REPOSITORY
 from lib.cluster import RAFTKVCTL, Cluster, Node, environment, free_port
-from lib.processes import start_child
+from lib.processes import signal_process, start_child
 from lib.proxy import Proxy
 from lib.waiting import LIMIT, wait_until
 
@@ -57,7 +57,7 @@ class Holder(NamedTuple):
     def signal(self, *processes: int, number: int) -> None:
         for process in processes:
             with suppress(ProcessLookupError):
-                os.kill(process, number)
+                signal_process(process, number)
 
     def command_state(self) -> str:
         """The state of the holder's command, as in proc_pid_stat(5); "X" if the process is gone."""

@@ -10,6 +10,8 @@ import subprocess
 
 import pytest
 
+from lib.processes import Process
+
 SIGNALS = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV)
 SANITIZER_STATUS = 99
 # A shell or another wrapper reports a signal as 128 plus its number.
@@ -24,7 +26,7 @@ def record_crash(description):
     _crashes.append(description)
 
 
-class _CheckedProcess(subprocess.Popen):
+class _CheckedProcess(Process):
     def __setattr__(self, name, value):
         super().__setattr__(name, value)
         if name == "returncode" and value in STATUSES:

@@ -212,6 +212,9 @@ def small_disks(make_cluster):
     cluster.make_node = make_node_on_its_disk
     cluster.start(3)
     pids = [node.process.pid for node in cluster.nodes]
-    yield cluster, {node.name: Disk(node.process, node.data) for node in cluster.nodes}
+    disks = {node.name: Disk(node.process, node.data) for node in cluster.nodes}
+    for disk in disks.values():
+        disk.wait_for_ballast()  # or it would race with the test for the free space
+    yield cluster, disks
     assert [node.process.pid for node in cluster.nodes] == pids
     assert all(node.process.poll() in (None, 0) for node in cluster.nodes)

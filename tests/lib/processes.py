@@ -9,9 +9,11 @@ import subprocess
 import time
 import uuid
 from pathlib import Path
-from signal import SIGKILL, Signals
+from signal import SIGKILL, SIGSTOP, Signals
 
 import pytest
+
+from lib.waiting import wait_until
 
 AS_UNITS = "RAFTKV_AS_UNITS" in os.environ
 
@@ -33,6 +35,31 @@ User=
 StateDirectory=
 ReadWritePaths={writable}
 """
+
+
+def signal_process(pid, number):
+    """Sends a signal. After SIGSTOP, waits until every thread has stopped: on a busy machine, one may go on
+    answering or renaming files for a while."""
+
+    def has_stopped():
+        for thread in Path(f"/proc/{pid}/task").glob("*"):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended
+                if (thread / "stat").read_text().rpartition(") ")[2][0] not in "TtZX":
+                    return False
+        return True
+
+    os.kill(pid, number)
+    if number == SIGSTOP:
+        wait_until(f"the process {pid} has stopped", has_stopped, interval=0.002)
+
+
+class Process(subprocess.Popen):
+    """The plugin lib.crashes puts a subclass of this in the place of subprocess.Popen."""
+
+    def send_signal(self, number):
+        if self.poll() is None:
+            with contextlib.suppress(ProcessLookupError):  # another thread has waited for it
+                signal_process(self.pid, number)
 
 
 def start_child(command, env=None, **options):
@@ -124,7 +151,7 @@ class _Unit:
     def send_signal(self, number):
         if self.poll() is None:
             with contextlib.suppress(ProcessLookupError):  # it has ended, and that is not noted yet
-                os.kill(self.pid, number)
+                signal_process(self.pid, number)
 
     def kill(self):
         self.send_signal(SIGKILL)

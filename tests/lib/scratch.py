@@ -5,8 +5,10 @@ import re
 
 MEMORY = "/dev/shm"
 MEMORY_NEEDED = 4 << 30  # a container has only 64 MiB there
-# The tests in these folders are not about disks, and take less CPU time without one.
-WITHOUT_DISK = r"\bcluster/(cli|interfaces|outages|python|security|setup)/"
+# These tests are not about disks. Without one, they take less CPU time, and a sync that waits behind the writes
+# of other tests cannot make a leader step down.
+WITHOUT_DISK = r"\bcluster/(cli|docs|interfaces|members|outages|python|security|setup)/"
+WITHOUT_DISK += r"|\betcd/test_(?!snapshot)|\bclients/test_(?!figures|go_client)"
 
 
 def _memory_is_usable():

@@ -10,6 +10,7 @@ import pytest
 
 from lib.cluster import RAFTKVCTL, run
 from lib.locks import Program, ask_cluster, endpoints, waits_for
+from lib.processes import signal_process
 from lib.waiting import wait_until
 
 # Prints the ids of the supervisor and of an orphan in a session of its own.
@@ -144,7 +145,7 @@ def test_orphans_do_not_stay_zombies(lock, tmp_path):
 def test_the_command_is_killed_in_time_when_the_supervisor_is_stopped(lock, tmp_path):
     with Program(tmp_path, "job", *lock[:-2], "--ttl=3", "--", "sh", "-c", f"{DAEMON}; sleep 600") as job:
         supervisor, daemon = map(int, job.lines(1)[0].split())
-        os.kill(supervisor, SIGSTOP)
+        signal_process(supervisor, SIGSTOP)
         try:
             wait_for_state(daemon, "XZ")
         finally:

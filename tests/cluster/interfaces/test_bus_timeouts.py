@@ -11,6 +11,7 @@ import pytest
 from lib.bus import on_both_buses  # noqa: F401
 from lib.cluster import RAFTKVCTL, run
 from lib.locks import Program
+from lib.processes import signal_process
 from lib.waiting import LIMIT, wait_until
 
 NODE_LIMIT = 20  # seconds after which a node fails a call
@@ -24,7 +25,7 @@ def over_bus(node):
 
 @contextmanager
 def frozen(pid):
-    os.kill(pid, SIGSTOP)
+    signal_process(pid, SIGSTOP)
     try:
         yield
     finally:

@@ -133,8 +133,6 @@ def test_nodes_with_full_disks_come_back_by_themselves(small_disks):
 
 def test_a_node_that_waits_for_space_can_be_stopped(small_disks):
     cluster, disks = small_disks
-    for disk in disks.values():
-        disk.wait_for_ballast()
     full, leader = fill_leader(cluster, disks)
     disks[full.name].take_ballast()
     wait_until("it knows", lambda: ballast_of(full) == 0)
