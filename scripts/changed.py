@@ -59,7 +59,7 @@ def run_tests_with_other_systems(run: Run) -> None:
     if files := affected.pytest_files("vm"):
         suites.run_vm(run, files)
     if files := affected.pytest_files("system"):
-        suites.run_system(run, selected=files)
+        suites.run_system(run, files)
 
 
 def run_lint(run: Run) -> None:

@@ -14,10 +14,12 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import changed
+import long_set
 import sets
 import suites
 import unrun
 from builds import BUILD_ROOT, LOGS, REPOSITORY, test_flags, use_compiler_cache
+from long_parts import part_of
 
 # A whole run has five queues of suites, each with its niceness, which run side by side. The first four often
 # wait for timers and disks. The last one computes at a lower priority, and so uses the idle time.
@@ -138,8 +140,13 @@ class Scheduler:
             self.run_side_by_side([(nice, [n for n in names if n not in done]) for nice, names in QUEUES])
         declaring = BUILD_ROOT / "build-sanitize"  # its suite has failed if it is not set up
         if not self.arguments and (declaring / "options").exists():
-            for test in unrun.unrun(unrun.ledger_path(), suites.LONG_FOLDERS, declaring):
+            for test in unrun.unrun(unrun.ledger_path(), part_of, declaring):
                 self.counts.fail(f"no suite runs {test}")
+
+    def run_long(self) -> None:
+        if self.arguments:
+            sys.exit("test: options for pytest need one part, as in: scripts/test long-load -- -k wiped")
+        self.run_side_by_side([(0, list(long_set.SUITES))])
 
     def run(self, name: str) -> None:
         LOGS.mkdir(parents=True, exist_ok=True)
@@ -148,8 +155,13 @@ class Scheduler:
         print(*self.times, *self.failures, sep="\n")
 
 
-RUNS = {"short": Scheduler.run_short, "changed": Scheduler.run_changed, "all": Scheduler.run_all}
-SUITES = suites.SUITES | changed.SUITES
+RUNS = {
+    "short": Scheduler.run_short,
+    "changed": Scheduler.run_changed,
+    "all": Scheduler.run_all,
+    "long": Scheduler.run_long,
+}
+SUITES = suites.SUITES | changed.SUITES | long_set.SUITES
 
 
 def print_omissions(names: list[str]) -> None:
@@ -169,12 +181,10 @@ def main(names: list[str], arguments: list[str]) -> int:
     ledger = tempfile.NamedTemporaryFile(prefix="raftkv-ledger-")
     os.environ.setdefault("RAFTKV_LEDGER", ledger.name)  # the suites of a run share it
     os.environ["RAFTKV_PACKAGE_CFLAGS"] = test_flags()
-    if "long" in names:
-        os.environ["RAFTKV_FULL"] = "yes"
     os.environ["PATH"] += ":/usr/sbin"  # an ordinary user's lacks it
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or each of pytest's workers compiles all tests
     use_compiler_cache()
-    for name in ["all", "long"] if names == ["long"] and not arguments else names:
+    for name in names:
         with timed("the whole run" if name in RUNS else name):
             try:
                 if name in RUNS:

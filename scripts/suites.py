@@ -10,7 +10,7 @@ import sys
 import tempfile
 import xml.etree.ElementTree as ElementTree
 from collections.abc import Callable, Container, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 import coverage_report
@@ -22,7 +22,6 @@ from builds import BUILD_ROOT, PROFILES, REPOSITORY, build, build_for_tests, bui
 from lib import newer_etcdutl
 from lib.rights import refusal_of
 
-LONG_FOLDERS = ["cluster", "etcd", "clients", "vm", "system", "fresh"]
 # The time limits of single tests, where they differ from that in tests/pytest.ini.
 SHORT_LIMIT, LONG_LIMIT = "--timeout=300", "--timeout=14400"
 # How many files pytest runs at once. Tests wait most of the time, and those of one file share their nodes.
@@ -235,11 +234,16 @@ def run_faults(run: Run, name: str = "build-test") -> None:
     run_meson(run, build(name), "failing", LD_BIND_NOW="1")
 
 
-def run_clients(run: Run, directory: Path, selected: Sequence[str] = ()) -> None:
+def fetch_clients() -> None:
+    """Fetches the clients that Debian lacks, because the tests have no network."""
     sys.path.insert(0, str(REPOSITORY / "tests/clients"))
     import kubernetes_programs
 
-    kubernetes_programs.fetch()  # here, because the tests have no network
+    kubernetes_programs.fetch()
+
+
+def run_clients(run: Run, directory: Path, selected: Sequence[str] = ()) -> None:
+    fetch_clients()
     run_daemon_tests(run, directory, "clients", selected)
 
 
@@ -248,20 +252,17 @@ def run_vm(run: Run, arguments: Sequence[str] = ()) -> None:
     run_pytest(run, "vm", arguments, [], RAFTKV_BUILD=str(build("build-test", *VM_PROGRAMS)))
 
 
-def run_system(run: Run, marks: str = "not long", selected: Sequence[str] = ()) -> None:
+def run_system(run: Run, arguments: Sequence[str] = ()) -> None:
     """The tests run in namespaces of their own where that is possible; otherwise they skip themselves."""
     sys.path.insert(0, str(REPOSITORY / "tests/system"))
     import isolation
-    import kubelet_host
     import roots
 
     reason = isolation.why_not()
     if not reason:
         roots.pristine_root()  # here, because the tests have no network
-        if marks == "long":
-            kubelet_host.fetch()
     wrapper = [] if reason else ["/usr/bin/python3", "tests/system/isolation.py"]
-    run_pytest(run, "system", ["-m", marks, *([LONG_LIMIT] if marks == "long" else []), *selected], wrapper)
+    run_pytest(run, "system", ["-m", "not long", *arguments], wrapper)  # a later -m wins
 
 
 def build_packages(run: Run) -> None:
@@ -310,9 +311,9 @@ def run_coverage(run: Run) -> None:
     coverage_report.print_report(directory)
 
 
-def run_fresh(run: Run) -> None:
+def run_fresh(run: Run, arguments: Sequence[str] = ()) -> None:
     """These tests keep the network, to install packages."""
-    run_pytest(run, "fresh", ["-s", LONG_LIMIT], [])
+    run_pytest(run, "fresh", ["-s", LONG_LIMIT, *arguments], [])
 
 
 def run_commands(run: Run, commands: list[list[str]], **environment: str) -> None:
@@ -325,36 +326,18 @@ def run_commands(run: Run, commands: list[list[str]], **environment: str) -> Non
             run.counts.passed += 1
 
 
-def run_exploration(run: Run) -> None:
+def explore_seeds(run: Run) -> None:
     libraft = build_libraft("libraft-asserts")
     run_commands(run, explore.simulations(build_for_tests("sim")), LD_LIBRARY_PATH=str(libraft or ""))
+
+
+def explore_fuzz(run: Run) -> None:
     run_commands(run, explore.fuzz_runs(build("build-fuzz", "fuzz-targets")))
 
 
-def run_long(run: Run) -> None:
-    from lib import other_systems
-
-    directory = build("build-long")
-    try:
-        if not run.arguments or "other_systems" in " ".join(run.arguments):
-            other_systems.prepare(directory)  # here, because the tests have no network
-    except subprocess.CalledProcessError as error:
-        run.counts.fail(f"the preparation of other systems: {error}")
-    run.allows_empty_folders = bool(run.arguments)
-    before = replace(run.counts)
-    for folder in LONG_FOLDERS:
-        if folder == "system":
-            run_system(run, "long")
-        elif folder == "vm":
-            run_vm(run, ["-m", "long", LONG_LIMIT])
-        elif folder == "fresh":
-            run_fresh(run)
-        else:
-            run_pytest(run, folder, ["-m", "long", LONG_LIMIT], own_network(), RAFTKV_BUILD=str(directory))
-    if run.counts == before:
-        run.counts.fail("the arguments select no long test")
-    if not run.arguments:
-        run_exploration(run)
+def run_exploration(run: Run) -> None:
+    explore_seeds(run)
+    explore_fuzz(run)
 
 
 def build_releases(run: Run) -> None:
@@ -391,10 +374,11 @@ SUITES: dict[str, Callable[[Run], object]] = {
     "fuzz": lambda run: run_meson(run, build("build-sanitize"), "fuzz"),
     "vm": run_vm,
     "system": run_system,
-    "system-main": lambda run: run_system(run, selected=[f"--ignore={path}" for path in SYSTEM_GUIDES]),
-    "system-guides": lambda run: run_system(run, selected=SYSTEM_GUIDES),
+    "system-main": lambda run: run_system(run, [f"--ignore={path}" for path in SYSTEM_GUIDES]),
+    "system-guides": lambda run: run_system(run, SYSTEM_GUIDES),
     "coverage": run_coverage,
     "fresh": run_fresh,
     "explore": run_exploration,
-    "long": run_long,
+    "explore-seeds": explore_seeds,
+    "explore-fuzz": explore_fuzz,
 }

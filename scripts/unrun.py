@@ -3,6 +3,7 @@
 import json
 import os
 import re
+from collections.abc import Callable
 from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parent.parent
@@ -13,6 +14,8 @@ MACHINE_LACKS = ("needs ",)
 CI_MAY_LACK: tuple[str, ...] = ("needs btrfs", "needs IPv6", "needs a network namespace with IPv6")
 # The prefix of the reason for skipping a test that runs only before a release.
 LEFT_OUT = "left out: "
+# Takes a kind of part of the long set and a test, and returns the part that runs the test (tests/long.ini).
+PartOf = Callable[[str, str], str | None]
 
 
 def is_strict() -> bool:
@@ -56,15 +59,17 @@ def skipped_everywhere(ledger: Path) -> dict[str, list[str]]:
     return found
 
 
-def unrun_recorded_tests(ledger: Path, long_folders: list[str]) -> list[str]:
+def unrun_recorded_tests(ledger: Path, part_of: PartOf) -> list[str]:
     ran, skipped = read_ledger(ledger, "ran"), read_ledger(ledger, "skipped")
     found = [
         f"{test} ({skipped.get(test, 'never selected')})"
         for test in read_ledger(ledger, "found")
         if test not in ran and not is_accepted(skipped.get(test, ""))
     ]
-    long = [test for test in read_ledger(ledger, "long") if Path(test).parts[1] not in long_folders]
-    return found + [f"{test} (the suite long does not run its folder)" for test in long]
+    left_out = [test for test, reason in skipped.items() if test not in ran and reason.startswith(LEFT_OUT)]
+    later = [("long", test) for test in read_ledger(ledger, "long")]
+    later += [("releases", test) for test in left_out]
+    return found + [f"{test} (tests/long.ini lacks it)" for kind, test in later if not part_of(kind, test)]
 
 
 def introspect(build: Path, what: str) -> list[dict]:
@@ -107,10 +112,10 @@ def test_files() -> set[Path]:
     }
 
 
-def unrun(ledger: Path, long_folders: list[str], build: Path) -> list[str]:
+def unrun(ledger: Path, part_of: PartOf, build: Path) -> list[str]:
     """Returns the tests and test files that no suite has run. The directory `build` must declare all tests,
     including the fuzz targets."""
-    tests = unrun_recorded_tests(ledger, long_folders)
+    tests = unrun_recorded_tests(ledger, part_of)
     collected = read_ledger(ledger, "found", "long")
     files = test_files() - {REPOSITORY / test.partition("::")[0] for test in collected}
     files -= set((REPOSITORY / "tests/fresh").iterdir())  # only a long run collects them

@@ -5,8 +5,8 @@ import re
 
 MEMORY = "/dev/shm"
 MEMORY_NEEDED = 4 << 30  # a container has only 64 MiB there
-# These tests are not about disks. Without one, they take less CPU time, and a sync that waits behind the writes
-# of other tests cannot make a leader step down.
+# These tests are not about disks. Without one, they take less CPU time, and a sync that waits behind the
+# writes of other tests cannot make a leader step down.
 WITHOUT_DISK = r"\bcluster/(cli|docs|interfaces|members|outages|python|security|setup)/"
 WITHOUT_DISK += r"|\betcd/test_(?!snapshot)|\bclients/test_(?!figures|go_client)"
 

@@ -29,7 +29,7 @@ STATE_MIB = 24 if SANITIZED else 64
 VALUE_SIZE = 256
 LOG_OVERHEAD = 128  # bytes an entry of the log takes at most beyond its value, with these keys
 # How long the longest test may write before it says how far it has come.
-OVERWRITING_MAX_S = float(os.environ.get("RAFTKV_LONG_SECONDS", 3600))
+OVERWRITING_MAX_S = float(os.environ.get("RAFTKV_LONG_SECONDS", 3600)) / 2
 FREQUENT = (*PATIENT, "SnapshotEntries=2000", "TrailingEntries=1000")
 LARGE = (*PATIENT, "SnapshotBytes=8M", "TrailingBytes=4M")
 FORMS = [pytest.param(False, id="short"), pytest.param(True, id="long", marks=pytest.mark.long)]

@@ -116,7 +116,7 @@ class Scripts(unittest.TestCase):
         self.assertEqual(re.findall(r"^dbus.*", listed, re.MULTILINE), ["dbus-daemon"])
 
     def test_a_wrong_suite_is_refused_before_anything_is_installed(self):
-        for word in "bogus", "demo", "-k":
+        for word in "bogus", "demo", "-k", "long-bogus":
             result = subprocess.run(["sh", REPOSITORY / "scripts/test", word], capture_output=True, text=True)
             self.assertEqual((result.returncode, result.stdout), (2, ""))
             self.assertIn(f"unknown suite '{word}'", result.stderr)

@@ -23,8 +23,14 @@ EVENTS = [
     ("found", "tests/cluster/test_a.py::deselected", ""),
     ("long", "tests/cluster/test_a.py::long", ""),
     ("long", "tests/system/test_a.py::long", ""),
+    ("skipped", "tests/cluster/test_a.py::old", "left out: for a release"),
+    ("skipped", "tests/system/test_a.py::old", "left out: for a release"),
     ("meson", "unit", ""),
 ]
+
+
+def part_of(kind, test):
+    return "cluster" if test.startswith("tests/cluster/") else None
 
 
 def write(ledger, events):
@@ -37,7 +43,7 @@ def check_that_the_order_of_suites_does_not_matter(module, ledger):
         events = [("found", "a", ""), ("skipped", "a", reason), ("skipped", "a", "not under sanitizers")]
         for order in itertools.permutations(events):
             write(ledger, order)
-            found = module["unrun_recorded_tests"](ledger, [])
+            found = module["unrun_recorded_tests"](ledger, lambda kind, test: "a part")
             assert found == ([] if accepted else [f"a ({reason})"]), order
             assert module["skipped_everywhere"](ledger) == {reason: ["a"]}, order
 
@@ -45,7 +51,7 @@ def check_that_the_order_of_suites_does_not_matter(module, ledger):
 def check_findings(module, ledger, build):
     def find(strict):
         os.environ["RAFTKV_STRICT"] = strict
-        return [line.split()[0] for line in module["unrun"](ledger, ["cluster"], build)]
+        return [line.split()[0] for line in module["unrun"](ledger, part_of, build)]
 
     write(ledger, EVENTS)
     found, in_ci = find(""), find("yes")
@@ -54,6 +60,7 @@ def check_findings(module, ledger, build):
         "tests/cluster/test_a.py::always_skipped",
         "tests/cluster/test_a.py::deselected",
         "tests/system/test_a.py::long",
+        "tests/system/test_a.py::old",
     ], found
     assert {"replay", "tests/sim/test_replay.sh", "tests/cluster/keys/test_reads.py"} <= set(found), found
     for test in ("unrun", "tests/unit/project/test_unrun.py", "tests/unit/raft/test_member.c"):
