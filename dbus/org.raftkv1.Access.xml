@@ -109,7 +109,8 @@
         @results: roles, users (aa{sv}): in the format of SetRole and SetUser; each user also includes has_password (b),
             certificates (aa{sv}) and revoked_until (t), as in UpdateCertificates;
             disabled (b): roles exist, but are not enforced; enforced (b): roles exist, and are enforced;
-            revision (t): the revision of the last change; revocations (aa{sv}): those of nodes and removed users
+            revision (t): the revision of the last change; revocations (aa{sv}): those of nodes and removed users,
+            each with serial (ay) and revoked (t)
 
         Returns the users and roles. The options user and role require only_named.
     -->

@@ -22,6 +22,12 @@ void revoked_set_sort(struct buffer *set) {
 
     if (count == 0)
         return;
+    /* Most sets are sorted already, and the event loop handles long ones. */
+    while (last + 1 < count && compare(&entries[last], &entries[last + 1]) < 0)
+        last++;
+    if (last + 1 == count)
+        return;
+    last = 0;
     qsort(entries, count, sizeof *entries, compare);
     for (size_t i = 1; i < count; i++)
         if (compare(&entries[last], &entries[i]) == 0)
@@ -41,4 +47,33 @@ uint64_t revoked_set_date(const struct buffer *set,
     memcpy(wanted.serial, serial, sizeof wanted.serial);
     found = bsearch(&wanted, set->data, revoked_set_count(set), sizeof wanted, compare);
     return found ? found->date : 0;
+}
+
+bool revoked_set_covers(const struct buffer *set, const struct buffer *other) {
+    for (size_t i = 0; i < revoked_set_count(other); i++) {
+        const struct revoked_entry *entry = revoked_set_at(other, i);
+
+        if (entry->date > revoked_set_date(set, entry->serial))
+            return false;
+    }
+    return true;
+}
+
+static int compare_latest_first(const void *first, const void *second) {
+    const struct revoked_entry *a = first, *b = second;
+
+    return a->date != b->date ? (a->date < b->date ? 1 : -1) : compare(a, b);
+}
+
+bool revoked_set_shorten(struct buffer *set, size_t limit, uint64_t date) {
+    size_t count = revoked_set_count(set);
+
+    if (count <= limit)
+        return true;
+    qsort(set->data, count, sizeof(struct revoked_entry), compare_latest_first);
+    while (count > limit && revoked_set_at(set, count - 1)->date < date)
+        count--;
+    set->size = count * sizeof(struct revoked_entry);
+    revoked_set_sort(set);
+    return count <= limit;
 }

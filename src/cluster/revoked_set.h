@@ -7,6 +7,10 @@
 #include "cluster/certificate_id.h"
 #include "base/memory.h"
 
+/* Entries beyond REVOCATIONS_MAX that the removal of a user may not take, so that nodes can still
+ * be revoked. They fit into ACCESS_RECORD_MAX too. */
+constexpr int REVOCATIONS_RESERVED = 1000;
+
 struct revoked_entry {
     uint64_t date; /* in seconds since 1970; not 0 */
     uint8_t serial[CERTIFICATE_SERIAL_SIZE];
@@ -32,3 +36,8 @@ void revoked_set_sort(struct buffer *set);
 /* Returns 0 if the set lacks the serial number. */
 uint64_t revoked_set_date(const struct buffer *set,
                           const uint8_t serial[static CERTIFICATE_SERIAL_SIZE]);
+/* Whether `set`, which must be sorted, has each entry of `other` with the same or a later date. */
+bool revoked_set_covers(const struct buffer *set, const struct buffer *other);
+/* Removes entries from before `date`, the oldest first, until `limit` are left. Leaves the set
+ * sorted, and returns whether it is within the limit. */
+bool revoked_set_shorten(struct buffer *set, size_t limit, uint64_t date);

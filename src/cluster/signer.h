@@ -30,6 +30,9 @@ struct signer {
     uint64_t lifetime_ms;                  /* of the certificates that it issues */
     struct bytes trusted;                  /* the certificates of all CAs that the node trusts */
     bool is_rotating;                      /* the CA is being replaced */
+    /* Revocations from before this time, in seconds since 1970, concern only CAs that the node no
+     * longer trusts. It is 0 while the node trusts more than one CA. */
+    int64_t obsolete_before;
     /* `invitation_key` is a secret that is derived from the CA's key. Only a CA that was created by
      * "certificate rotate" has one. */
     bool has_invitation_key;

@@ -57,6 +57,12 @@ struct daemon {
     struct rotating rotating;
     struct refresh refresh;
     struct cluster_crl crl;
+    struct {
+        struct reload_reading reading;
+        bool runs;
+        bool is_wanted_again;
+        uint64_t replacements; /* certificates.reloads when the reading began */
+    } reload;
     uv_prepare_t prepare;
     uv_check_t check;
     uv_signal_t terminate, interrupt, hang_up;
@@ -471,28 +477,58 @@ static int open_bus(struct daemon *daemon) {
 
 /* ---- reloading ---- */
 
-static void told_to_reload(uv_signal_t *handle, int number) {
-    struct daemon *daemon = handle->data;
+static void apply_reload(struct daemon *daemon) {
+    struct certificates *newer = &daemon->reload.reading.newer;
     const struct options *options = daemon->options;
-    _cleanup_(certificates_release) struct certificates newer = {0};
     struct node_options limits;
 
-    (void)number;
-    if (daemon->phase != PHASE_RUNNING)
-        return;
-    if (daemon->notify.ready)
-        notify_reloading();
-    if (reload_certificates(&daemon->certificates, options, daemon->start->file, &newer) &&
+    if (reload_accepts_certificates(&daemon->reload.reading, &daemon->certificates) &&
         reload_options(daemon->options, daemon->start->file, daemon->start->report)) {
         limits = node_options(options);
         node_set_limits(daemon->node, &limits);
         configure_service(node_service(daemon->node), daemon->options);
-        ports_reload(&daemon->ports, &newer);
-        certificates_replace(&daemon->certificates, &newer);
+        ports_reload(&daemon->ports, newer);
+        certificates_replace(&daemon->certificates, newer);
         renewal_start(&daemon->renewal, &daemon->host.host);
         source_record_write_later(options, daemon->start->file, &daemon->host.host);
     }
     notify_reloaded(&daemon->notify);
+}
+
+static void begin_reload(struct daemon *daemon);
+
+static void finish_reload(struct job *job) {
+    struct daemon *daemon = container_of(job, struct daemon, reload.reading.job);
+    /* A rotation may have installed newer files meanwhile. */
+    bool is_outdated = daemon->reload.is_wanted_again ||
+                       daemon->reload.replacements != daemon->certificates.reloads;
+
+    if (daemon->phase == PHASE_RUNNING && !is_outdated)
+        apply_reload(daemon);
+    certificates_release(&daemon->reload.reading.newer);
+    daemon->reload.runs = false;
+    if (daemon->phase == PHASE_RUNNING && is_outdated)
+        begin_reload(daemon);
+}
+
+static void begin_reload(struct daemon *daemon) {
+    daemon->reload.is_wanted_again = daemon->reload.runs;
+    if (daemon->reload.runs)
+        return;
+    daemon->reload.runs = true;
+    daemon->reload.replacements = daemon->certificates.reloads;
+    reload_read_certificates(&daemon->reload.reading, daemon->options, daemon->start->file,
+                             &daemon->host.host, finish_reload);
+}
+
+static void told_to_reload(uv_signal_t *handle, int) {
+    struct daemon *daemon = handle->data;
+
+    if (daemon->phase != PHASE_RUNNING)
+        return;
+    if (daemon->notify.ready)
+        notify_reloading();
+    begin_reload(daemon);
 }
 
 /* ---- the whole ---- */

@@ -56,15 +56,36 @@ bool reload_options(struct options *options, const char *file, option_report rep
     return true;
 }
 
-bool reload_certificates(const struct certificates *certificates, const struct options *options,
-                         const char *file, struct certificates *ret) {
-    struct journal_event refused = JOURNAL_EVENT(MESSAGE_NODE_NOT_RELOADED);
-    struct failure failure;
+static void read_certificates(struct job *job) {
+    struct reload_reading *reading = container_of(job, struct reload_reading, job);
 
-    if (certificates_read(options, file, ret, &failure) == 0 &&
-        certificates_prepare(certificates, options, ret, &failure) == 0)
+    reading->result =
+        certificates_read(&reading->options, reading->file, &reading->newer, &reading->failure);
+}
+
+void reload_read_certificates(struct reload_reading *reading, const struct options *options,
+                              const char *file, struct host *host, void (*done)(struct job *job)) {
+    reading->job = (struct job){.run = read_certificates, .done = done};
+    reading->options = *options;
+    reading->file = file;
+    reading->newer = (struct certificates){0};
+    if (tls_sides_have_long_crls(options, file)) {
+        host->submit(host, LANE_BACKGROUND, &reading->job);
+        return;
+    }
+    read_certificates(&reading->job);
+    done(&reading->job);
+}
+
+bool reload_accepts_certificates(struct reload_reading *reading,
+                                 const struct certificates *current) {
+    struct journal_event refused = JOURNAL_EVENT(MESSAGE_NODE_NOT_RELOADED);
+
+    if (reading->result == 0 &&
+        certificates_prepare(current, &reading->options, &reading->newer, &reading->failure) == 0)
         return true;
     journal_with(LOG_ERR, refused.fields,
-                 "%s The node keeps its current certificates and settings.", failure.message);
+                 "%s The node keeps its current certificates and settings.",
+                 reading->failure.message);
     return false;
 }

@@ -3,6 +3,7 @@
 
 #include <stdbool.h>
 
+#include "cluster/host.h"
 #include "daemon/ports/certificates.h"
 #include "config/options.h"
 
@@ -13,9 +14,19 @@
  */
 bool reload_options(struct options *options, const char *file, option_report report);
 
-/*
- * Reads the TLS files again. The caller releases *ret in any case.
- * With anything wrong in them, says so and returns false.
- */
-bool reload_certificates(const struct certificates *certificates, const struct options *options,
-                         const char *file, struct certificates *ret);
+/* Reads the TLS files again. Long CRLs are read on the background lane. */
+struct reload_reading {
+    struct job job;
+    struct options options; /* a copy, for the job */
+    const char *file;
+    struct certificates newer; /* the caller releases it in any case */
+    int result;
+    struct failure failure;
+};
+
+/* done() gets reading->job, and may be called before this function returns. */
+void reload_read_certificates(struct reload_reading *reading, const struct options *options,
+                              const char *file, struct host *host, void (*done)(struct job *job));
+/* Validates reading->newer. With anything wrong in the files, logs that and returns false. */
+bool reload_accepts_certificates(struct reload_reading *reading,
+                                 const struct certificates *current);

@@ -37,6 +37,7 @@ Raftkv__V1__Response *response_unpack(const uint8_t *data, size_t size, const ch
 
     limits.size = CLIENT_FRAME_SIZE_MAX; /* an event may have two values of the largest size */
     limits.fields = unpack_peer_limits.fields;
+    limits.repeated = unpack_peer_limits.repeated;
     if (unpack_into((struct decode_memory){.arena = &memory->parts},
                     &raftkv__v1__response__descriptor, (struct bytes){data, size}, &limits,
                     &decoded, ret_reason) < 0) {

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "base/varint.h"
+#include "cluster/revoked_set.h"
 #include "proto/wire.h"
 #include "proto/encode.h"
 
@@ -29,7 +30,7 @@ const struct unpack_limits unpack_client_limits = {
 /* A forwarded response holds as much as any response. */
 const struct unpack_limits unpack_peer_limits = {
     .size = PEER_MESSAGE_SIZE_MAX,
-    .repeated = LIST_ITEMS_MAX,
+    .repeated = REVOCATIONS_MAX + REVOCATIONS_RESERVED, /* the longest list */
     .fields = ACCESS_BYTES_MAX / 2 + FIELDS_AROUND, /* the list of users and roles has the most */
     .depth = DEPTH_MAX,
 };

@@ -161,6 +161,7 @@ lib_client = static_library(
     'setup/join.c',
     'setup/join_node.c',
     'setup/join_user.c',
+    'setup/known_revocations.c',
     'setup/leave.c',
     'setup/marker.c',
     'setup/new_node.c',

@@ -209,6 +209,7 @@ struct tls_credentials *tls_credentials_free(struct tls_credentials *credentials
     certificates_free(&credentials->chain);
     certificate_free(&credentials->spare);
     trust_deinit(&credentials->trust);
+    buffer_deinit(&credentials->revocations);
     tls_checks_deinit(&credentials->checks);
     free(credentials->certificate_path);
     free(credentials->authority_path);

@@ -39,6 +39,7 @@ struct tls_credentials {
     STACK_OF(X509) * chain; /* NULL: no certificate */
     X509 *spare;            /* see certificates/spare.h; may be NULL */
     struct trust trust;
+    struct buffer revocations; /* from tls_index_revocations() */
     bool has_system_authorities;
     struct tls_checks checks;
     char *certificate_path, *authority_path; /* for messages */

@@ -5,6 +5,9 @@
 #include "base/memory.h"
 #include "tls/credentials.h"
 
+/* Prepares new credentials for the summary and for lookups. With long CRLs that is too slow for the
+ * event loop, so call it on the thread that has loaded them. */
+void tls_index_revocations(struct tls_credentials *credentials);
 /* Summarizes the CRLs of all credentials in `sides`, whose elements may be NULL. The result depends
  * only on what is revoked, and not on which files list the revocations. */
 struct crl_summary tls_summarize_revocations(struct tls_credentials *const *sides, size_t count);

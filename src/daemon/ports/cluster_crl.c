@@ -7,6 +7,8 @@
 #include "tls/certificates/serial.h"
 #include "tls/revocations.h"
 
+enum { SHORT_CRL_MAX = 200 }; /* entries */
+
 /* ---- the file ---- */
 
 static void save_if_needed(struct cluster_crl *crl);
@@ -33,7 +35,7 @@ static void finish_save(struct job *job) {
 }
 
 static void save_if_needed(struct cluster_crl *crl) {
-    if (!crl->host || crl->job_runs ||
+    if (!crl->host || crl->job_runs || crl->wanted.size == 0 ||
         bytes_compare(buffer_bytes(&crl->wanted), buffer_bytes(&crl->saved)) == 0)
         return;
     buffer_set(&crl->saved, buffer_bytes(&crl->wanted));
@@ -44,18 +46,51 @@ static void save_if_needed(struct cluster_crl *crl) {
 
 /* ---- changes ---- */
 
-static void sign(struct cluster_crl *crl, struct signer *signer, const struct buffer *all) {
-    _cleanup_(buffer_deinit) struct buffer authority = BUFFER_NULL;
-    struct failure failure;
+static void sign_and_save(struct cluster_crl *crl);
 
-    if (signer_revoke(signer, all, &failure) != 0) {
+static void run_signing(struct job *job) {
+    struct cluster_crl_signing *signing = container_of(job, struct cluster_crl_signing, job);
+
+    signing->result = signer_crl_order_run(&signing->order, &signing->text, &signing->failure);
+}
+
+static void finish_signing(struct job *job) {
+    struct cluster_crl *crl = container_of(job, struct cluster_crl, signing.job);
+    struct cluster_crl_signing *signing = &crl->signing;
+
+    if (signing->result != 0)
         journal(LOG_WARNING, "Cannot sign the cluster's CRL, which is in force: %s",
-                failure.message);
+                signing->failure.message);
+    else if (crl->host && signing->reloads == crl->certificates->reloads)
+        signer_deliver_crl(crl->certificates->signer, &signing->text);
+    buffer_deinit(&signing->text);
+    signing->runs = false;
+    sign_and_save(crl);
+}
+
+/* A short CRL is signed at once, so that the very next certificate comes with it. */
+static void sign_and_save(struct cluster_crl *crl) {
+    _cleanup_(buffer_deinit) struct buffer authority = BUFFER_NULL;
+    struct cluster_crl_signing *signing = &crl->signing;
+    struct signer *signer = crl->certificates->signer;
+
+    if (!crl->host || !signer || !crl->has_revocations || signing->runs)
+        return;
+    if (!signer_order_crl(signer, &signing->order)) {
+        crl->wanted.size = 0;
+        signer->export_authority(signer, &authority, &crl->wanted, NULL);
+        save_if_needed(crl);
         return;
     }
-    crl->wanted.size = 0;
-    signer->export_authority(signer, &authority, &crl->wanted, NULL);
-    save_if_needed(crl);
+    signing->job = (struct job){.run = run_signing, .done = finish_signing};
+    signing->reloads = crl->certificates->reloads;
+    signing->runs = true;
+    if (revoked_set_count(&signing->order.entries) > SHORT_CRL_MAX) {
+        crl->host->submit(crl->host, LANE_BACKGROUND, &signing->job);
+        return;
+    }
+    run_signing(&signing->job);
+    finish_signing(&signing->job);
 }
 
 static void take_change(void *data, const struct buffer *listed, const struct buffer *all) {
@@ -67,8 +102,10 @@ static void take_change(void *data, const struct buffer *listed, const struct bu
     certificates->revocations = tls_summarize_revocations(certificates->sides, SIDES);
     service_set_revocations(certificates->service, &certificates->revocations);
     /* An empty state, as during a repair, must not shorten the file. */
-    if (certificates->signer && all->size > 0)
-        sign(crl, certificates->signer, all);
+    crl->has_revocations = all->size > 0;
+    if (certificates->signer)
+        signer_revoke(certificates->signer, all);
+    sign_and_save(crl);
 }
 
 /* Only certificates from raftkv's own CA have the serial numbers that the cluster can revoke. */
@@ -77,13 +114,12 @@ static void follow_credentials(void *data) {
     const struct revocation_keeper keeper = {serial_bytes_of_user, take_change, crl};
     const struct certificates *certificates = crl->certificates;
     const struct tls_credentials *own = certificates->sides[SIDE_NODE];
-    _cleanup_(buffer_deinit) struct buffer in_files = BUFFER_NULL;
     bool applies = own && !crl->ports->options->etcd_rules &&
                    (certificates->signer || tls_has_renewable_certificate(own));
 
-    if (certificates->signer)
-        signer_collect_revoked(certificates->signer, &in_files);
-    service_keep_revocations(certificates->service, applies ? &keeper : NULL, &in_files);
+    service_keep_revocations(certificates->service, applies ? &keeper : NULL,
+                             certificates->signer ? signer_revoked_in_files(certificates->signer)
+                                                  : NULL);
 }
 
 void cluster_crl_start(struct cluster_crl *crl, struct ports *ports,

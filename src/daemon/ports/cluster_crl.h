@@ -7,11 +7,24 @@
 
 #include "cluster/host.h"
 #include "daemon/ports/ports.h"
+#include "tls/certificates/signer.h"
+
+struct cluster_crl_signing {
+    struct job job;
+    bool runs;
+    uint64_t reloads; /* certificates->reloads when the order was made */
+    struct signer_crl_order order;
+    struct buffer text;
+    int result;
+    struct failure failure;
+};
 
 struct cluster_crl {
     struct ports *ports;
     struct certificates *certificates;
-    struct host *host;           /* NULL: stopped */
+    struct host *host;    /* NULL: stopped */
+    bool has_revocations; /* the node's state has any */
+    struct cluster_crl_signing signing;
     struct buffer wanted, saved; /* the CRL as text; `saved` belongs to the job while that runs */
     struct job job;
     bool job_runs;

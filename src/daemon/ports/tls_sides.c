@@ -11,6 +11,7 @@
 #include "base/journal.h"
 #include "daemon/systemd/credentials.h"
 #include "store/fs/owner.h"
+#include "tls/revocations.h"
 #include "tls/tls.h"
 
 static const char *path_or_null(const char *path) {
@@ -212,6 +213,8 @@ int tls_side_load(const struct options *options, const char *file, enum tls_side
     owner_act_as_root(options->etcd_rules);
     r = tls_credentials_load(ret, &files, failure);
     owner_act_as_root(false);
+    if (r == 0)
+        tls_index_revocations(*ret);
     return r;
 }
 
@@ -248,4 +251,30 @@ uint32_t tls_side_stamp(const struct options *options, const char *file, enum tl
         stamp = stamp_file(stamp, files.found_crls[i]);
     owner_act_as_root(false);
     return stamp;
+}
+
+static off_t size_of(const char *path) {
+    struct stat status;
+
+    return path && stat(path, &status) == 0 ? status.st_size : 0;
+}
+
+bool tls_sides_have_long_crls(const struct options *options, const char *file) {
+    enum { SHORT_BYTES_MAX = 64 * 1024 };
+    off_t bytes = 0;
+
+    for (enum tls_side side = 0; side < SIDES; side++) {
+        ARENA_ON_STACK(paths, 1024);
+        const struct tls_policy policy = policy_of(options, side);
+        struct tls_files files;
+        struct failure ignored;
+
+        (void)select_files(options, file, side, &policy, &paths, &files, &ignored);
+        if (!has_certificate(&files))
+            continue;
+        bytes += size_of(files.authority) + size_of(files.crl);
+        for (size_t i = 0; i < TLS_FOUND_CRLS_MAX; i++)
+            bytes += size_of(files.found_crls[i]);
+    }
+    return bytes > SHORT_BYTES_MAX;
 }

@@ -26,3 +26,5 @@ enum tls_side {
  * EtcdRules=yes, the CA files are left out (refresh.h). Like tls_side_load(), it may run on any
  * thread. */
 uint32_t tls_side_stamp(const struct options *options, const char *file, enum tls_side side);
+/* Whether the files that may hold CRLs are too large to be loaded on the event loop. */
+bool tls_sides_have_long_crls(const struct options *options, const char *file);

@@ -233,6 +233,13 @@ static int append_extra(sd_bus_message *message, unsigned extra,
     return r;
 }
 
+/* That list may be so long that the empty fields of its entries would hold up the node. */
+static bool is_revocation_list(const ProtobufCMessageDescriptor *type,
+                               const ProtobufCFieldDescriptor *field) {
+    return type == &raftkv__v1__access_response__descriptor &&
+           field->offset == offsetof(Raftkv__V1__AccessResponse, revocations);
+}
+
 /* Appends the fields as entries of the open dictionary. */
 static int append_entries(sd_bus_message *message, const ProtobufCMessage *from,
                           const char *const *allowed, enum style style) {
@@ -244,7 +251,8 @@ static int append_entries(sd_bus_message *message, const ProtobufCMessage *from,
 
         if (!field_find(type, field->name, allowed) || is_omitted(field, from, style))
             continue;
-        r = append_entry(message, field, from, style);
+        r = append_entry(message, field, from,
+                         is_revocation_list(type, field) ? STYLE_REQUEST : style);
         if (r >= 0 && field_is_item(field))
             for (unsigned extra = 0; r >= 0 && extra < ITEM_EXTRAS; extra++)
                 r = append_extra(message, extra, field, from);

@@ -121,19 +121,53 @@ bool local_admin_is_from_set_up(const char *directory) {
            certificate_terms(own, 0).renewable && is_of_current_authority(own);
 }
 
-void local_admin_load_crls_of_nodes(STACK_OF(X509_CRL) * *crls) {
+/* The CRLs of a directory. A command looks at them several times, and they may be long. */
+struct cached_crls {
+    char *directory;
+    struct stat status;
+    STACK_OF(X509_CRL) * crls;
+    struct cached_crls *next;
+};
+
+/* Returns NULL if there is no usable ca.crl. The result is valid until the next call. */
+static STACK_OF(X509_CRL) * crls_in(const char *directory) {
+    static struct cached_crls *cache;
+    _cleanup_free_ char *path = certificate_path(directory, FILE_CRLS);
+    struct cached_crls *found = cache;
+    struct failure ignored;
+    struct stat status;
+
+    if (stat(path, &status) < 0)
+        return NULL;
+    while (found && strcmp(found->directory, directory) != 0)
+        found = found->next;
+    if (!found) {
+        found = xmalloc(sizeof *found);
+        *found = (struct cached_crls){xstrdup(directory), .next = cache};
+        cache = found;
+    }
+    if (status.st_ino != found->status.st_ino || status.st_size != found->status.st_size ||
+        memcmp(&status.st_ctim, &found->status.st_ctim, sizeof status.st_ctim) != 0) {
+        sk_X509_CRL_pop_free(TAKE(found->crls), X509_CRL_free);
+        found->status =
+            crls_load(directory, &found->crls, &ignored) == 0 ? status : (struct stat){0};
+    }
+    return found->crls;
+}
+
+/* Whether the CRL of the machine's CA, or one that its nodes keep, revokes the certificate. */
+static bool is_revoked_here(X509 *certificate) {
     _cleanup_free_ struct local_node *nodes = NULL;
     size_t count = local_nodes_list(&nodes);
-    struct failure ignored;
 
     for (size_t i = 0; i < count; i++)
-        if (!nodes[i].is_rehearsal)
-            (void)crls_load(nodes[i].data_directory, crls, &ignored);
+        if (!nodes[i].is_rehearsal && crls_list(crls_in(nodes[i].data_directory), certificate))
+            return true;
+    return crls_list(crls_in(CONFIG_AUTHORITY_DIRECTORY), certificate);
 }
 
 const char *local_admin_find_defect(const char *directory) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
-    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
     _cleanup_(trust_deinit) struct trust replaced = {0};
     _cleanup_(certificate_free) X509 *own = NULL;
     const char *defect = NULL;
@@ -145,12 +179,10 @@ const char *local_admin_find_defect(const char *directory) {
         return NULL;
     certificate_summarize(own, &summary);
     if (strcmp(summary.identity.name, ADMINISTRATOR) != 0 ||
-        crls_load(CONFIG_AUTHORITY_DIRECTORY, &crls, &ignored) != 0 ||
         replaced_load(CONFIG_AUTHORITY_DIRECTORY, &replaced, &ignored) != 0)
         return NULL;
-    local_admin_load_crls_of_nodes(&crls);
     is_replaced = certificates_find_issuer(replaced.authorities, own);
-    if (crls_list(crls, own) || (is_replaced && crls_list(replaced.crls, own)))
+    if (is_revoked_here(own) || (is_replaced && crls_list(replaced.crls, own)))
         defect = "has been revoked";
     else if (certificate_seconds(X509_get0_notBefore(own)) > time(NULL))
         defect = not_valid_yet;

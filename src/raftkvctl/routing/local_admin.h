@@ -13,8 +13,6 @@ bool local_admin_is_available(void);
 /* Whether `directory`, which may be NULL, is root's own, and has the certificate that init or join
  * has made for root on this machine. */
 bool local_admin_is_from_set_up(const char *directory);
-/* Appends the CRLs that this machine's nodes keep in their data directories. Ignores errors. */
-void local_admin_load_crls_of_nodes(STACK_OF(X509_CRL) * *crls);
 /*
  * Checks whether root's admin certificate in `directory` is revoked or not valid yet. If so,
  * returns a phrase for a message, such as "has been revoked", and otherwise NULL.

@@ -18,6 +18,7 @@
 #include "raftkvctl/setup/dependents.h"
 #include "raftkvctl/setup/former.h"
 #include "raftkvctl/setup/join.h"
+#include "raftkvctl/setup/known_revocations.h"
 #include "raftkvctl/setup/new_node.h"
 #include "raftkvctl/setup/rehearsal.h"
 #include "raftkvctl/setup/survivors.h"
@@ -159,6 +160,33 @@ static bool has_written_files(const struct new_node *node) {
            marker_key_is_installed(&node->marker);
 }
 
+/* Replaces the machine's data and TLS files with those for the token's cluster. The revocations are
+ * saved before the data moves, so that an interruption cannot lose them. They are saved again
+ * afterwards, because the cluster's CRL may have replaced the machine's. */
+static int replace_files(struct new_node *node, const struct invitation_token *token,
+                         const Response *response) {
+    const Raftkv__V1__UseInvitationResponse *received = response->use_invitation;
+    struct cluster_ids lineage = response_replaced_clusters(response);
+    _cleanup_(buffer_deinit) struct buffer revoked = BUFFER_NULL;
+    _cleanup_(certificate_free) X509 *authority = NULL;
+    struct task *task = node->task;
+    const char *own = authority_directory(task->arguments);
+    int r = certificate_from_pem(text_bytes(received->authority_certificate), &authority,
+                                 &task->failure);
+
+    if (r != 0)
+        return in_file("The cluster's response", r, &task->failure);
+    cluster_ids_add(&lineage, token->cluster_id);
+    known_revocations_collect(node, authority, &lineage, &revoked);
+    if (credentials_trust(own, token) && authority_is_shared(own))
+        r = known_revocations_save(task, &revoked);
+    if (r == 0)
+        r = set_aside(node, token) ?: rehearsal_end(node);
+    if (r == 0)
+        r = credentials_install(task, &node->marker, CERTIFICATE_NODE, received);
+    return r != 0 ? r : known_revocations_save(task, &revoked);
+}
+
 static int write_files(struct new_node *node, const struct invitation_token *token,
                        const char *own_directory) {
     _cleanup_(response_free) Response *response = NULL;
@@ -171,9 +199,7 @@ static int write_files(struct new_node *node, const struct invitation_token *tok
     if (r != 0)
         return r;
     received = response->use_invitation;
-    r = check_peer_ports(node, received) ?: set_aside(node, token) ?: rehearsal_end(node);
-    if (r == 0)
-        r = credentials_install(node->task, &node->marker, CERTIFICATE_NODE, received);
+    r = check_peer_ports(node, received) ?: replace_files(node, token, response);
     explicit_bzero(received->authority_key, strlen(received->authority_key));
     if (r == 0)
         r = save_members(node, token, response, own_directory);

@@ -26,6 +26,7 @@
 #include "raftkvctl/setup/credentials.h"
 #include "raftkvctl/setup/dependents.h"
 #include "raftkvctl/setup/former.h"
+#include "raftkvctl/setup/known_revocations.h"
 #include "raftkvctl/setup/program.h"
 #include "raftkvctl/setup/setup.h"
 #include "raftkvctl/setup/survivors.h"
@@ -164,11 +165,29 @@ static int stop_node(struct recovery *recovery) {
     return new_node_decide(node, 0);
 }
 
+/* The node's CRL may be ahead of its data, if that is damaged or from a disk image. A recovery must
+ * also work without a usable CA, or with a full /etc. */
+static void keep_revocations(struct new_node *node) {
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    _cleanup_(buffer_deinit) struct buffer revoked = BUFFER_NULL;
+    struct failure ignored;
+
+    if (node->survey.was_rehearsal ||
+        authority_load(authority_directory(node->task->arguments), &authority, &ignored) != 0)
+        return;
+    known_revocations_collect(node, authority.certificate, NULL, &revoked);
+    if (known_revocations_save(node->task, &revoked) != 0)
+        warning("Revocations that the node's data lacks are lost: %s", node->task->failure.message);
+}
+
 static int prepare(struct recovery *recovery) {
     struct new_node *node = &recovery->node;
     int r = confirm(recovery) ?: stop_node(recovery);
 
-    return r == 0 && (node->plan.steps & STEP_COPY_DATA) ? former_copy_data(node) : r;
+    if (r != 0)
+        return r;
+    keep_revocations(node);
+    return node->plan.steps & STEP_COPY_DATA ? former_copy_data(node) : 0;
 }
 
 /* ---- the new cluster ---- */

@@ -13,9 +13,9 @@
 #include "base/user_name.h"
 #include "base/without_const.h"
 #include "proto/access_list.h"
-#include "raftkvctl/certificates/issuer.h"
 #include "raftkvctl/setup/credentials.h"
 #include "raftkvctl/setup/former.h"
+#include "raftkvctl/setup/known_revocations.h"
 #include "raftkvctl/setup/program.h"
 #include "raftkvctl/transport/machine.h"
 #include "tls/certificates/serial.h"
@@ -186,7 +186,10 @@ static int note_source(struct restore *restore, X509 *authority) {
     if (r != 0)
         return r;
     cluster_ids_add_all(&restore->replaces, displaced.ids, displaced.count);
-    restored_access_add_later(&restore->access, node->task->arguments->restore, authority);
+    restored_access_add_later(&restore->access, node->task->arguments->restore);
+    if (authority)
+        known_revocations_collect(node, authority, &restore->access.lineage,
+                                  &restore->access.revoked);
     free(node->marker.notes);
     node->marker.notes = xasprintf("replaces=%s\n" ADMIN_REVOKED "=%" PRIu64 "\n" NODE_REVOKED
                                    "=%" PRIu64 "\n" TAKEN "=%" PRIu64 "\n%s%s%s%s",
@@ -501,19 +504,6 @@ static int install_authority(struct task *task, const struct authority *authorit
     return r;
 }
 
-/* Writes the revocations into the CA's CRL. The restored node enforces that from its start, and
- * passes it on to its cluster. A rehearsal must leave the machine's CA alone. */
-static int keep_revocations(const struct restore *restore) {
-    const struct crl_change change = {.entries = &restore->access.revoked, .is_replicated = true};
-    _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
-    struct task *task = restore->node->task;
-
-    if (restore->access.revoked.size == 0 || (restore->node->plan.steps & STEP_REHEARSE))
-        return 0;
-    return issuer_open(&issuer, authority_directory(task->arguments), &task->failure)
-               ?: issuer_revoke(&issuer, &change, &task->failure);
-}
-
 int restore_prepare_files(const struct restore *restore) {
     struct new_node *node = restore->node;
     _cleanup_(authority_deinit) struct authority authority = {0};
@@ -537,9 +527,10 @@ int restore_prepare_files(const struct restore *restore) {
         r = former_move_credentials(task, node->marker.directory);
     if (r == 0 && (node->plan.steps & STEP_INSTALL_AUTHORITY))
         r = install_authority(task, &authority);
-    /* The old data directory has revocations, so it is moved only once they are saved. */
-    if (r == 0 && authority.certificate)
-        r = keep_revocations(restore);
+    /* The old data directory has revocations, so it is moved only once they are saved. A
+     * rehearsal must leave the machine's CA alone. */
+    if (r == 0 && authority.certificate && !(node->plan.steps & STEP_REHEARSE))
+        r = known_revocations_save(task, &restore->access.revoked);
     return r == 0 && (node->plan.steps & STEP_MOVE_DATA) ? former_move_data(node) : r;
 }
 

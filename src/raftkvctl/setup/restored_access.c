@@ -4,8 +4,6 @@
 #include "base/text_join.h"
 #include "proto/user_certificates.h"
 #include "raftkvctl/core/invocation.h"
-#include "raftkvctl/routing/local_admin.h"
-#include "tls/certificates/crl.h"
 #include "tls/certificates/serial.h"
 
 enum { NAMES_SHOWN_MAX = 50 };
@@ -134,8 +132,7 @@ static void add_end(struct restored_access *access, const char *path, uint64_t c
         access->end = TAKE(end);
 }
 
-void restored_access_add_later(struct restored_access *access, const char *path, X509 *authority) {
-    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
+void restored_access_add_later(struct restored_access *access, const char *path) {
     const struct archive_point *point = &access->point;
 
     /* A replacement from an earlier backup may lack revocations, so each cluster counts. */
@@ -143,10 +140,6 @@ void restored_access_add_later(struct restored_access *access, const char *path,
         if (point->clusters.ids[i] != point->cluster_id ||
             point->last_revision > point->position.revision)
             add_end(access, path, point->clusters.ids[i]);
-    local_admin_load_crls_of_nodes(&crls);
-    for (int i = 0; authority && i < sk_X509_CRL_num(crls); i++)
-        if (crl_is_signed_by(sk_X509_CRL_value(crls, i), authority))
-            crl_collect(sk_X509_CRL_value(crls, i), &access->revoked);
     revoked_set_sort(&access->revoked);
 }
 

@@ -27,9 +27,8 @@ void restored_access_deinit(struct restored_access *access);
 
 bool restored_access_is_enforced(const struct restored_access *access);
 /* If `path` is an archive, reads the end of the restored cluster, and of each that a restore or a
- * recovery relates to it. Adds the revocations from there to `revoked`, and those that this
- * machine's nodes know of the CA, which may be NULL. */
-void restored_access_add_later(struct restored_access *access, const char *path, X509 *authority);
+ * recovery relates to it. Adds the revocations from there to `revoked`. */
+void restored_access_add_later(struct restored_access *access, const char *path);
 /* Warns that the restore undoes later changes of users and roles. It names each such change if
  * restored_access_add_later() has found them. */
 void restored_access_warn(const struct restored_access *access);

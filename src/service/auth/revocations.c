@@ -1,6 +1,7 @@
 #include "service/auth/revocations.h"
 
 #include "base/without_const.h"
+#include "cluster/signer.h"
 #include "proto/user_certificates.h"
 #include "service/auth/auth.h"
 #include "service/auth/user_record.h"
@@ -15,6 +16,12 @@ static void collect_listed(const struct kv_access *access, struct buffer *set) {
         certificates_collect_revoked(list->stored->user->certificates,
                                      list->stored->user->n_certificates, set);
     revoked_set_sort(set);
+}
+
+static uint64_t obsolete_before(const struct service *service) {
+    const struct signer *signer = service->signer;
+
+    return signer && !signer->is_rotating ? (uint64_t)signer->obsolete_before : 0;
 }
 
 /* ---- to the daemon ---- */
@@ -78,12 +85,17 @@ static void published(void *data, const Raftkv__V1__Response *) {
     service->auth->revocations.publishing = NULL;
 }
 
-static void find_unpublished(const struct revocations *revocations, struct buffer *set) {
+/* An obsolete entry is left out if the list is full, because the leader would drop it again. */
+static void find_unpublished(const struct service *service, struct buffer *set) {
+    const struct revocations *revocations = &service->auth->revocations;
+    bool is_full = revoked_set_count(&revocations->listed) >= REVOCATIONS_MAX;
+    uint64_t earliest = is_full ? obsolete_before(service) : 0;
+
     for (size_t i = 0; i < revoked_set_count(&revocations->in_files); i++) {
         const struct revoked_entry *entry = revoked_set_at(&revocations->in_files, i);
 
-        if (entry->date > revoked_set_date(&revocations->all, entry->serial) &&
-            revoked_set_count(set) < CERTIFICATES_OF_USER_MAX)
+        if (revoked_set_count(set) < CERTIFICATES_OF_USER_MAX && entry->date >= earliest &&
+            entry->date > revoked_set_date(&revocations->all, entry->serial))
             revoked_set_add(set, entry->serial, entry->date);
     }
 }
@@ -99,7 +111,7 @@ void revocations_publish(struct service *service) {
     if (now < revocations->publish_at)
         return;
     revocations->publish_at = UINT64_MAX;
-    find_unpublished(revocations, &missing);
+    find_unpublished(service, &missing);
     if (missing.size == 0 || service->draining || !kv_user_at(service->access, 0))
         return;
     revocations->publish_at = now + PUBLISH_RETRY_MS;
@@ -126,16 +138,18 @@ uint64_t revocations_of_name(const struct service *service, const char *user) {
     return revoked_set_date(&revocations->listed, serial);
 }
 
-void revocations_propose(struct call *call, const struct buffer *added) {
+static void propose_within(struct call *call, const struct buffer *added, size_t limit) {
     _cleanup_(buffer_deinit) struct buffer set = BUFFER_NULL;
     _cleanup_free_ Raftkv__V1__UserCertificate **list = NULL;
     Raftkv__V1__User record;
 
     buffer_set(&set, buffer_bytes(added));
     collect_listed(call->service->access, &set);
-    if (revoked_set_count(&set) > REVOCATIONS_MAX) {
+    if (!revoked_set_shorten(&set, limit, obsolete_before(call->service))) {
         call_fail_with(call, ERROR_TOO_LARGE,
-                       "The cluster has the maximum of %d revocations of nodes and removed users.",
+                       "The cluster has the maximum of %d revocations of nodes and removed users. "
+                       "Replace the CA with \"raftkvctl certificate rotate\", and try again. "
+                       "Revocations from before that then give way to new ones.",
                        REVOCATIONS_MAX);
         return;
     }
@@ -145,6 +159,10 @@ void revocations_propose(struct call *call, const struct buffer *added) {
     record.certificates = list;
     record.n_certificates = revoked_set_count(&set);
     user_record_replace(call, &record);
+}
+
+void revocations_propose(struct call *call, const struct buffer *added) {
+    propose_within(call, added, REVOCATIONS_MAX + REVOCATIONS_RESERVED);
 }
 
 bool revocations_propose_name(struct call *call, const char *name) {
@@ -157,6 +175,6 @@ bool revocations_propose_name(struct call *call, const char *name) {
         return false;
     keeper->serial_of_user(name, serial);
     revoked_set_add(&added, serial, user_record_cutoff(call->service, user->stored->user));
-    revocations_propose(call, &added);
+    propose_within(call, &added, REVOCATIONS_MAX);
     return true;
 }

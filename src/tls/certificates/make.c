@@ -309,22 +309,58 @@ static bool add_entry(X509_CRL *crl, X509_REVOKED *entry) {
     return false;
 }
 
+/* Takes ownership of `serial`. */
+static bool add_new_entry(X509_CRL *crl, ASN1_INTEGER *serial, int64_t date, bool is_replicated) {
+    X509_REVOKED *entry = X509_REVOKED_new();
+    bool added = add_entry(crl, entry) && X509_REVOKED_set_serialNumber(entry, serial);
+
+    ASN1_INTEGER_free(serial);
+    return added && crl_entry_set_date(entry, date, is_replicated ? 0 : date);
+}
+
+static bool raise_date(X509_REVOKED *entry, int64_t date, bool is_replicated) {
+    int64_t before = certificate_seconds(X509_REVOKED_get0_revocationDate(entry));
+
+    if (is_replicated)
+        return date <= before || crl_entry_set_date(entry, date, crl_entry_local_date(entry));
+    return crl_entry_set_date(entry, MAX(date, before), MAX(date, before));
+}
+
 /* Adds an entry for `serial`, and takes ownership of `serial`. If the CRL already has such an
  * entry, its date is raised if necessary, but never lowered. */
 static bool set_entry(X509_CRL *crl, ASN1_INTEGER *serial, int64_t date, bool is_replicated) {
-    X509_REVOKED *entry = NULL;
-    int64_t local_date = 0;
-    bool set = serial;
+    X509_REVOKED *entry;
 
-    if (set && X509_CRL_get0_by_serial(crl, &entry, serial) == 0) {
-        entry = X509_REVOKED_new();
-        set = add_entry(crl, entry) && X509_REVOKED_set_serialNumber(entry, serial);
-    } else if (set) {
-        local_date = crl_entry_local_date(entry);
-        date = MAX(date, certificate_seconds(X509_REVOKED_get0_revocationDate(entry)));
-    }
+    if (!serial)
+        return false;
+    if (X509_CRL_get0_by_serial(crl, &entry, serial) == 0)
+        return add_new_entry(crl, serial, date, is_replicated);
     ASN1_INTEGER_free(serial);
-    return set && crl_entry_set_date(entry, date, is_replicated ? local_date : date);
+    return raise_date(entry, date, is_replicated);
+}
+
+/* OpenSSL sorts the whole CRL at the first lookup after each addition. So the existing entries are
+ * updated first, and the others are then added without a lookup. */
+static bool set_many_entries(X509_CRL *crl, const struct buffer *entries, bool is_replicated) {
+    _cleanup_(buffer_deinit) struct buffer added = BUFFER_NULL;
+    bool set = true;
+
+    for (size_t i = 0; set && i < revoked_set_count(entries); i++) {
+        const struct revoked_entry *wanted = revoked_set_at(entries, i);
+        ASN1_INTEGER *serial = serial_from_bytes(wanted->serial);
+        X509_REVOKED *entry;
+
+        if (X509_CRL_get0_by_serial(crl, &entry, serial) == 0)
+            revoked_set_add(&added, wanted->serial, wanted->date);
+        else
+            set = raise_date(entry, (int64_t)wanted->date, is_replicated);
+        ASN1_INTEGER_free(serial);
+    }
+    revoked_set_sort(&added);
+    for (size_t i = 0; set && i < revoked_set_count(&added); i++)
+        set = add_new_entry(crl, serial_from_bytes(revoked_set_at(&added, i)->serial),
+                            (int64_t)revoked_set_at(&added, i)->date, is_replicated);
+    return set;
 }
 
 static bool set_entries(X509_CRL *crl, X509_CRL *previous, const struct crl_change *change) {
@@ -335,13 +371,8 @@ static bool set_entries(X509_CRL *crl, X509_CRL *previous, const struct crl_chan
     for (int i = 0; i < sk_X509_REVOKED_num(entries); i++)
         if (!add_entry(crl, X509_REVOKED_dup(sk_X509_REVOKED_value(entries, i))))
             return false;
-    for (size_t i = 0; change->entries && i < revoked_set_count(change->entries); i++) {
-        const struct revoked_entry *entry = revoked_set_at(change->entries, i);
-
-        if (!set_entry(crl, serial_from_bytes(entry->serial), (int64_t)entry->date,
-                       change->is_replicated))
-            return false;
-    }
+    if (change->entries && !set_many_entries(crl, change->entries, change->is_replicated))
+        return false;
     for (int i = 0; i < sk_X509_num(change->certificates); i++) {
         X509 *certificate = sk_X509_value(change->certificates, i);
         X509_REVOKED *listed;

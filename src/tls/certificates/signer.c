@@ -19,7 +19,11 @@
 struct loaded {
     struct signer signer;
     struct authority authority;
-    STACK_OF(X509_CRL) * crls; /* of this CA */
+    STACK_OF(X509_CRL) * crls; /* of this CA, from the node's files */
+    struct buffer in_files;    /* what those revoke, as a sorted set */
+    struct buffer revoked;     /* the same, together with the cluster's revocations */
+    struct buffer crl_text;    /* the CRL to deliver */
+    bool needs_crl;            /* `revoked` has grown since the last signer_order_crl() */
     struct certificate_text key_id;
     struct buffer trusted;
     struct loaded *successor; /* if not NULL, it renews users' certificates instead of this CA */
@@ -30,8 +34,16 @@ static const struct loaded *loaded_of(const struct signer *signer) {
     return (const struct loaded *)signer;
 }
 
+static int64_t last_revocation(const struct loaded *loaded, const struct subject *identity) {
+    uint8_t serial[CERTIFICATE_SERIAL_SIZE];
+
+    serial_bytes_of_name(identity, serial);
+    return (int64_t)revoked_set_date(&loaded->revoked, serial);
+}
+
 static int issue(const struct signer *signer, struct subject *identity, EVP_PKEY *key,
                  struct terms terms, X509 **ret, struct failure *failure) {
+    _cleanup_(certificate_free) X509 *certificate = NULL;
     const struct loaded *loaded = loaded_of(signer);
     const struct wall_span valid = certificate_validity(loaded->authority.certificate);
     int64_t now = time(NULL);
@@ -45,8 +57,15 @@ static int issue(const struct signer *signer, struct subject *identity, EVP_PKEY
             now >= valid.until ? "has expired" : "is not valid yet", certificate_time(now).text);
     terms.lifetime = (int64_t)(signer->lifetime_ms / 1000);
     terms.renewable = true;
-    r = certificate_issue(identity, key, &loaded->authority, loaded->crls, &terms, ret, failure);
-    return r < 0 ? ERROR_INTERNAL : r;
+    terms.last_revocation = last_revocation(loaded, identity);
+    r = certificate_issue(identity, key, &loaded->authority, loaded->crls, &terms, &certificate,
+                          failure);
+    if (r != 0)
+        return r < 0 ? ERROR_INTERNAL : r;
+    if (certificate_is_in_set(certificate, &loaded->revoked))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, CERTIFICATE_KEY_REVOKED);
+    *ret = TAKE(certificate);
+    return 0;
 }
 
 /* ---- requests ---- */
@@ -80,7 +99,7 @@ static int64_t revoked_at(const struct signer *signer, bool of_node, const char 
     const struct subject identity = {of_node ? CERTIFICATE_NODE : CERTIFICATE_USER,
                                      .name = without_const(name)};
 
-    return crls_name_revoked_at(loaded_of(signer)->crls, &identity);
+    return last_revocation(loaded_of(signer), &identity);
 }
 
 static struct certificate_id identify(struct bytes text) {
@@ -131,7 +150,8 @@ int signer_reissue(const struct signer *signer, X509 *certificate, const char *h
                            "The certificate was not issued by '%s', the CA that the node signs "
                            "with.",
                            certificate_label(X509_get_subject_name(own)).text);
-    if (crls_list(loaded->crls, certificate))
+    if (crls_list(loaded->crls, certificate) ||
+        certificate_is_in_set(certificate, &loaded->revoked))
         return failure_set(failure, ERROR_PERMISSION_DENIED, "The certificate has been revoked.");
     certificate_summarize(certificate, &summary);
     if (is_ours && !host && summary.until >= last && summary.from <= time(NULL))
@@ -213,14 +233,11 @@ static bool changes_authority(const struct signer *signer, struct bytes text) {
 
 static void export_authority(const struct signer *signer, struct buffer *ret_certificate,
                              struct buffer *ret_crl, struct buffer *ret_key) {
-    _cleanup_(crls_free) STACK_OF(X509_CRL) *latest = NULL;
     const struct loaded *loaded = loaded_of(signer);
 
     certificate_to_pem(loaded->authority.certificate, ret_certificate);
-    for (int i = 0; i < sk_X509_CRL_num(loaded->crls); i++)
-        crls_merge(&latest, sk_X509_CRL_value(loaded->crls, i));
-    for (int i = 0; i < sk_X509_CRL_num(latest); i++)
-        crl_to_pem(sk_X509_CRL_value(latest, i), ret_crl);
+    if (loaded->crl_text.size > 0)
+        buffer_append(ret_crl, loaded->crl_text.data, loaded->crl_text.size);
     if (ret_key)
         certificate_key_to_pem(loaded->authority.key, ret_key);
 }
@@ -232,6 +249,26 @@ static void add_crls(struct loaded *loaded, const struct trust *trust, X509 *aut
         if (crl_is_signed_by(crl, authority))
             check(X509_CRL_up_ref(crl) && sk_X509_CRL_push(loaded->crls, crl) > 0);
     }
+}
+
+static STACK_OF(X509_CRL) * latest_crls(const struct loaded *loaded) {
+    STACK_OF(X509_CRL) *latest = NULL;
+
+    for (int i = 0; i < sk_X509_CRL_num(loaded->crls); i++)
+        crls_merge(&latest, sk_X509_CRL_value(loaded->crls, i));
+    return latest;
+}
+
+/* Does all that takes long with a long CRL, so that the event loop need not. */
+static void digest_crls(struct loaded *loaded) {
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *latest = latest_crls(loaded);
+
+    for (int i = 0; i < sk_X509_CRL_num(loaded->crls); i++)
+        crl_collect(sk_X509_CRL_value(loaded->crls, i), &loaded->in_files);
+    revoked_set_sort(&loaded->in_files);
+    buffer_set(&loaded->revoked, buffer_bytes(&loaded->in_files));
+    for (int i = 0; i < sk_X509_CRL_num(latest); i++)
+        crl_to_pem(sk_X509_CRL_value(latest, i), &loaded->crl_text);
 }
 
 /* Only a CA with a time in its name gets an invitation key. Any other CA may be in use by earlier
@@ -283,6 +320,9 @@ int signer_open(struct signer **ret, const char *directory, const struct trust *
     loaded->key_id = certificate_key_id(loaded->authority.certificate);
     derive_invitation_key(loaded);
     add_crls(loaded, trust, loaded->authority.certificate);
+    digest_crls(loaded);
+    if (sk_X509_num(trust->authorities) == 1)
+        loaded->signer.obsolete_before = authority_created_at(loaded->authority.certificate);
     for (int i = 0; i < sk_X509_num(trust->authorities); i++)
         certificate_to_pem(sk_X509_value(trust->authorities, i), &loaded->trusted);
     loaded->signer.trusted = buffer_bytes(&loaded->trusted);
@@ -302,37 +342,52 @@ void signer_set_successor(struct signer *signer, const struct authority *new, X5
     ((struct loaded *)signer)->successor = successor;
 }
 
-void signer_collect_revoked(const struct signer *signer, struct buffer *set) {
-    for (int i = 0; i < sk_X509_CRL_num(loaded_of(signer)->crls); i++)
-        crl_collect(sk_X509_CRL_value(loaded_of(signer)->crls, i), set);
-    revoked_set_sort(set);
+/* ---- the cluster's revocations ---- */
+
+const struct buffer *signer_revoked_in_files(const struct signer *signer) {
+    return &loaded_of(signer)->in_files;
 }
 
-int signer_revoke(struct signer *signer, const struct buffer *set, struct failure *failure) {
-    _cleanup_(buffer_deinit) struct buffer all = BUFFER_NULL;
-    _cleanup_(crls_free) STACK_OF(X509_CRL) *latest = NULL;
-    const struct crl_change change = {.entries = &all, .is_replicated = true};
+void signer_revoke(struct signer *signer, const struct buffer *set) {
     struct loaded *loaded = (struct loaded *)signer;
-    bool is_news = false;
-    X509_CRL *crl;
-    int r;
 
-    signer_collect_revoked(signer, &all);
-    for (size_t i = 0; i < revoked_set_count(set); i++)
-        is_news |=
-            revoked_set_at(set, i)->date > revoked_set_date(&all, revoked_set_at(set, i)->serial);
-    if (!is_news)
-        return 0;
-    buffer_append(&all, set->data, set->size);
-    revoked_set_sort(&all);
-    for (int i = 0; i < sk_X509_CRL_num(loaded->crls); i++)
-        crls_merge(&latest, sk_X509_CRL_value(loaded->crls, i));
-    r = crl_new(&loaded->authority, sk_X509_CRL_value(latest, 0), &change, &crl, failure);
-    if (r != 0)
-        return r;
-    crls_merge(&loaded->crls, crl);
-    X509_CRL_free(crl);
-    return 0;
+    if (revoked_set_covers(&loaded->revoked, set))
+        return;
+    buffer_append(&loaded->revoked, set->data, set->size);
+    revoked_set_sort(&loaded->revoked);
+    loaded->needs_crl = true;
+}
+
+bool signer_order_crl(struct signer *signer, struct signer_crl_order *ret) {
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *latest = NULL;
+    struct loaded *loaded = (struct loaded *)signer;
+
+    if (!loaded->needs_crl)
+        return false;
+    loaded->needs_crl = false;
+    latest = latest_crls(loaded);
+    check(X509_up_ref(loaded->authority.certificate) && EVP_PKEY_up_ref(loaded->authority.key));
+    *ret = (struct signer_crl_order){loaded->authority, .previous = sk_X509_CRL_shift(latest)};
+    buffer_set(&ret->entries, buffer_bytes(&loaded->revoked));
+    return true;
+}
+
+int signer_crl_order_run(struct signer_crl_order *order, struct buffer *ret,
+                         struct failure *failure) {
+    const struct crl_change change = {.entries = &order->entries, .is_replicated = true};
+    _cleanup_(crl_free) X509_CRL *crl = NULL;
+    int r = crl_new(&order->authority, order->previous, &change, &crl, failure);
+
+    if (r == 0)
+        crl_to_pem(crl, ret);
+    authority_deinit(&order->authority);
+    X509_CRL_free(TAKE(order->previous));
+    buffer_deinit(&order->entries);
+    return r;
+}
+
+void signer_deliver_crl(struct signer *signer, const struct buffer *text) {
+    buffer_set(&((struct loaded *)signer)->crl_text, buffer_bytes(text));
 }
 
 const X509 *signer_authority(const struct signer *signer) {
@@ -353,6 +408,9 @@ struct signer *signer_free(struct signer *signer) {
     authority_deinit(&loaded->authority);
     crls_free(&loaded->crls);
     buffer_deinit(&loaded->trusted);
+    buffer_deinit(&loaded->in_files);
+    buffer_deinit(&loaded->revoked);
+    buffer_deinit(&loaded->crl_text);
     free(loaded);
     return NULL;
 }

@@ -9,8 +9,8 @@
 #include <openssl/types.h>
 
 #include "cluster/signer.h"
+#include "tls/certificates/authority.h"
 
-struct authority;
 struct trust;
 
 /* Loads the CA, which must be one of the trusted ones, and takes its CRLs from `trust`. The caller
@@ -43,8 +43,23 @@ static inline unsigned renewal_retry_seconds(unsigned failures) {
  * addresses. */
 bool certificate_is_renewal_of(X509 *renewed, X509 *own);
 
-/* Adds what the signer's CRLs revoke to a set (cluster/revoked_set.h), and sorts that. */
-void signer_collect_revoked(const struct signer *signer, struct buffer *set);
-/* Replaces the signer's CRL with one that also has these revocations, unless it has them. */
-[[nodiscard]] int signer_revoke(struct signer *signer, const struct buffer *set,
-                                struct failure *failure);
+/* What the signer's CRL files revoke, as a sorted set (cluster/revoked_set.h). */
+const struct buffer *signer_revoked_in_files(const struct signer *signer);
+/* From now on, the signer respects these revocations too. Its CRL needs signer_order_crl(). */
+void signer_revoke(struct signer *signer, const struct buffer *set);
+
+/* All that is needed to sign a CRL. It may outlive the signer. */
+struct signer_crl_order {
+    struct authority authority;
+    X509_CRL *previous; /* may be NULL */
+    struct buffer entries;
+};
+
+/* Returns false, and leaves *ret alone, if nothing was revoked since the last order. */
+bool signer_order_crl(struct signer *signer, struct signer_crl_order *ret);
+/* Appends the CRL in PEM format to `ret`, and frees the order's contents. It may run on any thread,
+ * and takes about 10 us for each entry. */
+[[nodiscard]] int signer_crl_order_run(struct signer_crl_order *order, struct buffer *ret,
+                                       struct failure *failure);
+/* Replaces the CRL that the signer delivers with certificates. */
+void signer_deliver_crl(struct signer *signer, const struct buffer *text);

@@ -1,10 +1,39 @@
 #include "tls/certificates/trust.h"
 
 #include <openssl/err.h>
+#include <stdatomic.h>
 
 #include "base/check.h"
 #include "tls/certificates/crl.h"
 #include "tls/certificates/serial.h"
+
+/* Each handshake has a copy of the trust, and the set may have a megabyte. */
+struct trust_list {
+    atomic_uint references;
+    struct buffer set;
+};
+
+static void drop_list(struct trust *trust) {
+    struct trust_list *list = TAKE(trust->list);
+
+    if (!list || atomic_fetch_sub(&list->references, 1) > 1)
+        return;
+    buffer_deinit(&list->set);
+    free(list);
+}
+
+const struct buffer *trust_listed(const struct trust *trust) {
+    static const struct buffer none;
+
+    return trust->list ? &trust->list->set : &none;
+}
+
+void trust_set_listed(struct trust *trust, const struct buffer *set) {
+    drop_list(trust);
+    trust->list = xcalloc(1, sizeof *trust->list);
+    trust->list->references = 1;
+    buffer_set(&trust->list->set, buffer_bytes(set));
+}
 
 struct trust trust_copy(const struct trust *trust) {
     struct trust copy = {.authorities = X509_chain_up_ref(trust->authorities),
@@ -13,14 +42,16 @@ struct trust trust_copy(const struct trust *trust) {
     check(copy.authorities && copy.crls);
     for (int i = 0; i < sk_X509_CRL_num(copy.crls); i++)
         X509_CRL_up_ref(sk_X509_CRL_value(copy.crls, i));
-    buffer_set(&copy.listed, buffer_bytes(&trust->listed));
+    copy.list = trust->list;
+    if (copy.list)
+        atomic_fetch_add(&copy.list->references, 1);
     return copy;
 }
 
 void trust_deinit(struct trust *trust) {
     certificates_free(&trust->authorities);
     crls_free(&trust->crls);
-    buffer_deinit(&trust->listed);
+    drop_list(trust);
     *trust = (struct trust){0};
 }
 
@@ -73,7 +104,7 @@ static bool is_revoked(const struct trust *trust, X509 *certificate, X509 *issue
         if (crl_lists(crl, certificate) && (!issuer || crl_is_signed_by(crl, issuer)))
             return true;
     }
-    return certificate_is_in_set(certificate, &trust->listed);
+    return certificate_is_in_set(certificate, trust_listed(trust));
 }
 
 bool trust_revokes(const struct trust *trust, STACK_OF(X509) * path) {

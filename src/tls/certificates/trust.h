@@ -6,12 +6,15 @@
 struct trust {
     STACK_OF(X509) * authorities;
     STACK_OF(X509_CRL) * crls; /* may be NULL */
-    struct buffer listed;      /* on a node: the revocations from its cluster, as a sorted set */
+    struct trust_list *list;   /* see trust_listed(); may be NULL */
 };
 
-/* The copy shares the certificates and CRLs, which are reference counted. */
+/* The copy shares the certificates, the CRLs and the list, which are reference counted. */
 struct trust trust_copy(const struct trust *trust);
 void trust_deinit(struct trust *trust);
+/* On a node: the revocations from its cluster, as a sorted set. Earlier copies keep their set. */
+const struct buffer *trust_listed(const struct trust *trust);
+void trust_set_listed(struct trust *trust, const struct buffer *set);
 
 /*
  * Verifies that a certificate leads to one of the CAs, through `intermediates` if necessary, and

@@ -1,0 +1,193 @@
+"""No restore, recovery or join loses a revocation, and a cluster works with as many as it allows."""
+
+import random
+import shutil
+import signal
+import time
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from lib.certificates import client_context, openssl
+from lib.machines import add_user, form_cluster, refusal, set_up, stop
+from lib.small_disks import needs_mounts
+from lib.waiting import SANITIZED, wait_until
+
+pytestmark = needs_mounts
+
+LIMIT, TOO_LARGE = 30000, 18
+
+
+def count_entries(crl):
+    return openssl("crl", "-in", crl, "-noout", "-text").count(b"Serial Number:") if crl.exists() else 0
+
+
+def crl_of_node(member):
+    return member.data / member.name / "ca.crl"
+
+
+def add_revocations(member, count):
+    """Has the effect of removing that many users."""
+    numbers, now = random.Random(count), int(time.time())
+    entries = [{"serial": b"rk\3" + numbers.randbytes(17), "revoked": now} for _ in range(count)]
+    with member.client(client_context(member.home / ".config/raftkv")) as client:
+        for start in range(0, count, 10000):
+            client.call("update_certificates", revocations=entries[start:][:10000])
+
+
+def assert_refused(member, laptop):
+    files = str(laptop.home / ".config/raftkv")
+    words = "--config=none", "--endpoints=localhost:4711", "get", "app/key"
+    wait_until("it is refused", lambda: "revoked" in member.ctl(*words, RAFTKV_TLS=files).stderr)
+
+
+def restore(machine, backup, authority):
+    command = "init", f"--restore={backup}", f"--authority={authority}", "--replace", "--force"
+    machine.ok(*command)
+    machine.launch(machine.name)
+    assert machine.ok(*command)["finished"]
+    return machine
+
+
+@pytest.mark.parametrize("place", ["data", "authority"])
+def test_an_old_member_brings_its_revocations_to_a_restored_cluster(network, directory, place):
+    first, second = form_cluster(network, 2)
+    alice, bob = add_user(network, first, "alice"), add_user(network, first, "bob")
+    first.ok("backup", directory / "backup")
+    saved = shutil.copytree(first.etc / "authority", directory / "saved")
+    first.ok("user", "remove", "alice")
+    wait_until("the other member knows that", crl_of_node(second).exists)
+    stop(first, second)
+    if place == "authority":
+        shutil.move(crl_of_node(second), second.etc / "authority")
+
+    restored = restore(network.add(), directory / "backup", saved)
+    add_revocations(restored, 5)  # so that its CRL has a higher number than the old member's
+    alice_files = str(alice.home / ".config/raftkv")
+    restored.ok("--config=none", "--endpoints=localhost:4711", "whoami", RAFTKV_TLS=alice_files)
+    set_up(second, "join", "--force", restored.ok("invite", second.name)["token"])
+    for member in second, restored:
+        assert_refused(member, alice)
+    bob.ok("--endpoints=192.0.2.12:4711", "put", "app/key", "1")
+
+
+def test_a_member_brings_no_revocation_to_an_unrelated_cluster(network):
+    [old], [other] = form_cluster(network, 1), form_cluster(network, 1)
+    other.ok("certificate", "user", "alice", f"--directory={other.directory}/alice")
+    for member in old, other:
+        member.ok("user", "set", "alice", "app")
+    old.ok("certificate", "revoke", "user", "alice")
+    stop(old)
+    set_up(old, "join", "--force", other.ok("invite", old.name)["token"])
+    assert count_entries(old.etc / "authority/ca.crl") == 0
+    old.ok("--config=none", "--endpoints=localhost:4711", "whoami", RAFTKV_TLS=f"{other.directory}/alice")
+
+
+@pytest.mark.long
+def test_a_restore_with_an_earlier_ca_keeps_the_revocations_of_the_later_one(network, directory):
+    [member] = form_cluster(network, 1)
+    alice = add_user(network, member, "alice")
+    member.ok("backup", directory / "backup")
+    saved = shutil.copytree(member.etc / "authority", directory / "saved")
+    member.ok("user", "remove", "alice")
+    wait_until("the member knows that", crl_of_node(member).exists)
+    before = crl_of_node(member).read_text()
+    member.ok("certificate", "rotate", "--yes")
+    wait_until("the new CA has signed the CRL", lambda: crl_of_node(member).read_text() != before)
+    stop(member)
+    shutil.rmtree(member.etc / "authority")
+    restore(member, directory / "backup", saved)
+    assert_refused(member, alice)
+
+
+def test_a_recovery_keeps_revocations_that_the_data_lacks(network, directory):
+    first, second = form_cluster(network, 2)
+    alice = add_user(network, first, "alice")
+    first.ok("barrier")
+    stop(first)
+    image = shutil.copytree(first.data / first.name, directory / "image")
+    first.launch(first.name)
+    first.ok("user", "remove", "alice")
+    wait_until("the member knows that", crl_of_node(first).exists)
+    stop(first, second)
+    shutil.move(crl_of_node(first), image)
+    shutil.rmtree(first.data / first.name)
+    shutil.move(image, first.data / first.name)
+    set_up(first, "recover", "--yes", "--force")
+    assert_refused(first, alice)
+
+
+@contextmanager
+def sparing_the_loop(member):
+    """Limits the CPU time of the node's event loop, which depends little on the machine's load."""
+    pid = member.nodes[member.name].pid
+
+    def milliseconds():
+        return int(Path(f"/proc/{pid}/task/{pid}/schedstat").read_text().split()[0]) / 1e6
+
+    before = milliseconds()
+    yield
+    assert SANITIZED or milliseconds() - before < 100
+
+
+def fill(member, count):
+    add_revocations(member, count)
+    wait_until("the CRL has them", lambda: count_entries(crl_of_node(member)) == count, interval=1)
+
+
+def reload(member):
+    def count():
+        return (member.directory / f"{member.name}.journal").read_text().count("was read again")
+
+    before = count()
+    member.nodes[member.name].send_signal(signal.SIGHUP)
+    wait_until("it is reloaded", lambda: count() > before)
+    member.ok("--bus=system", f"--node={member.name}", "barrier")
+
+
+def test_a_node_stays_responsive_at_the_limit(network):
+    [member] = form_cluster(network, 1)
+    alice = add_user(network, member, "alice")
+    member.ok("user", "set", "bob", "app")
+    fill(member, LIMIT - 1)
+    member.ok("user", "remove", "alice")
+    assert_refused(member, alice)
+    assert "certificate rotate" in refusal(member.ctl("user", "remove", "bob"), TOO_LARGE)
+    with sparing_the_loop(member):
+        assert len(member.ok("user", "list")["users"]) == 2
+    with sparing_the_loop(member):
+        reload(member)
+    member.ok("certificate", "revoke", "user", "bob")
+    assert count_entries(member.etc / "authority/ca.crl") > LIMIT
+    with sparing_the_loop(member):
+        reload(member)
+
+
+@pytest.mark.long
+def test_commands_work_at_the_limit_and_a_rotation_makes_room(network, directory):
+    [member] = form_cluster(network, 1)
+    removed = add_user(network, member, "removed")
+    member.ok("user", "set", "late", "app")
+    fill(member, LIMIT - 1)
+    with sparing_the_loop(member):
+        member.ok("user", "remove", "removed")
+    with sparing_the_loop(member):
+        assert len(member.ok("--bus=system", f"--node={member.name}", "user", "list")["users"]) == 2
+    member.ok("certificate", "revoke", "node", "gone", "--force")
+    joined = add_user(network, member, "joined")
+    joined.ok("certificate", "renew")
+    joined.ok("leave", "--yes")
+
+    remedy = refusal(member.ctl("user", "remove", "late"), TOO_LARGE).split('"raftkvctl ')[1].split('"')[0]
+    member.ok(*remedy.split(), "--yes", "--force")
+    member.ok("user", "remove", "late")
+    member.ok("user", "set", "removed", "app")
+    assert removed.ctl("whoami").returncode != 0
+
+    member.ok("backup", directory / "backup")
+    stop(member)
+    set_up(member, "init", f"--restore={directory}/backup", "--replace", "--force")
+    other = network.add()
+    set_up(other, "join", member.ok("invite", other.name)["token"])
+    assert len(other.ok("user", "list")["users"]) == 3
