@@ -1,5 +1,6 @@
 #include "base/error.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -37,6 +38,12 @@ int error_exit_status(enum error_code code) {
     return code == ERROR_OK ? 0 : 10 + (int)code;
 }
 
+enum connect_fault connect_fault_of_errno(int error) {
+    if (error == -ECONNREFUSED)
+        return CONNECT_REFUSED;
+    return error == -ETIMEDOUT || error == -EHOSTUNREACH ? CONNECT_NO_ANSWER : CONNECT_FAULT_NONE;
+}
+
 int failure_set(struct failure *f, enum error_code code, const char *format, ...) {
     va_list arguments;
 
@@ -46,6 +53,7 @@ int failure_set(struct failure *f, enum error_code code, const char *format, ...
     f->code = code;
     f->reason = 0;
     f->outcome_unknown = false;
+    f->fault = CONNECT_FAULT_NONE;
     f->damage = DAMAGE_NONE;
     f->advice_at = 0;
     va_start(arguments, format);

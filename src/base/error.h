@@ -54,11 +54,41 @@ enum damage {
     DAMAGE_MEMBER, /* the log, the vote or the identity */
 };
 
+/* Why a client cannot use a server, as far as the remedies differ. The most telling fault comes
+ * first. The numbers are neither stored nor sent. */
+enum connect_fault : unsigned char {
+    CONNECT_FAULT_NONE,
+    /* TLS has failed. */
+    CONNECT_NEEDS_CERTIFICATE,
+    CONNECT_SERVER_WITHOUT_TLS,
+    CONNECT_SERVER_UNTRUSTED,
+    CONNECT_SERVER_EXPIRED, /* its certificate, or its CA */
+    CONNECT_SERVER_MISNAMED,
+    CONNECT_CLIENT_UNTRUSTED,
+    CONNECT_CLIENT_EXPIRED,
+    CONNECT_CLIENT_REVOKED,
+    CONNECT_CLIENT_REJECTED, /* its certificate, for another reason */
+    CONNECT_SERVER_NOT_OF_TOKEN,
+    /* The server does not speak the protocol, or has stopped. */
+    CONNECT_CLOSED,
+    CONNECT_INVALID_RESPONSE,
+    /* No server was reached. */
+    CONNECT_REFUSED,
+    CONNECT_NO_ANSWER,
+    CONNECT_UNKNOWN_HOST,
+    CONNECT_NOT_ON_BUS,
+    CONNECT_FAULT_COUNT,
+};
+
+/* `error` is the negative errno of a socket. */
+enum connect_fault connect_fault_of_errno(int error);
+
 /* A failure with its explanation, for a person. */
 struct failure {
     enum error_code code;
     unsigned reason;      /* a raftkv.v1.ErrorReason, or 0 */
     bool outcome_unknown; /* the write may or may not take effect */
+    enum connect_fault fault;
     enum damage damage;   /* why a data directory cannot be opened */
     unsigned advice_at;   /* where the advice follows the cause in the message; 0: it has none */
     char message[512];    /* one sentence: what was wrong, where, and what is allowed */

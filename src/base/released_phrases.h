@@ -9,6 +9,8 @@
 /* The cause of a repair. In a stored repair record of a release before 0.7.0, only this text says
  * that the directory was empty. */
 #define CAUSE_EMPTY_DIRECTORY "the data directory is empty"
+/* Only this cause in a stored repair record says that the hardware is not to blame. */
+#define CAUSE_OUTDATED "the data directory is out of date"
 
 /* MemberStatus.error of a member that is connected, and so may merely be slow. */
 #define HEALTH_ANSWER_IS_LATE "it did not answer in time"
@@ -16,6 +18,13 @@
 #define HEALTH_KEYS_UNREADABLE "some keys cannot be read, because a file is damaged"
 /* Begins a problem or warning about a setting that should be the same on all members. */
 #define HEALTH_SETTINGS_DIFFER "the members have different "
+/* Begins the warning about a machine that keeps the turn to restart. */
+#define HEALTH_TURN_IS_STUCK "restarts and reboots wait for their turn: "
+
+/* Begin the status of a singleton's unit once it knows where the service runs. A singleton keeps
+ * running in an upgrade, and tells nothing else. */
+#define SINGLETON_IS_STANDBY "standby; active on "
+#define SINGLETON_IS_ACTIVE "active here"
 
 /* Begins the reason for a gap in an archive if a clock caused it. An archiver stores the node's
  * error message as that reason (docs/internals/disk-format.md). */

@@ -5,6 +5,8 @@
 #include <stddef.h>
 #include <sys/socket.h>
 
+#include "base/error.h"
+
 enum { HOST_ADDRESSES_MAX = 16 };
 
 struct host_addresses {
@@ -31,3 +33,8 @@ typedef void (*resolver_cb)(void *data, const struct host_addresses *found);
 [[nodiscard]] int resolver_start(const char *host, resolver_cb done, void *data);
 /* Like resolver_start(), but finds the name of a numeric address, with getnameinfo(3). */
 [[nodiscard]] int resolver_start_reverse(const char *address, resolver_cb done, void *data);
+
+/* `error` is a result of getaddrinfo(). */
+static inline enum connect_fault resolver_fault(int error) {
+    return error == EAI_NONAME ? CONNECT_UNKNOWN_HOST : CONNECT_FAULT_NONE;
+}

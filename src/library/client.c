@@ -331,6 +331,7 @@ struct client_status client_status(const struct raftkv_client *client) {
         .round_trip_ms = client->current ? client->current->line.round_trip : 0,
         .unreachable = client->unreachable.message,
         .reached_node = client->reached_node,
+        .fault = client->fault,
         .was_in_doubt = client->was_in_doubt,
         .revision = client->revision,
     };

@@ -178,23 +178,26 @@ static void set_blocked(struct connection *connection, bool blocked) {
                 blocked ? EPOLLIN | EPOLLOUT : EPOLLIN);
 }
 
-static void fail(struct connection *connection, const char *what, const char *reason) {
+static void fail(struct connection *connection, enum connect_fault fault, const char *what,
+                 const char *reason) {
     struct failure failure = {0};
 
     failure_set(&failure, ERROR_UNAVAILABLE, "%s %s.%s%s", connection->address, what,
                 reason ? " " : "", reason ? reason : "");
+    failure.fault = fault;
     client_lost(connection, &failure, false);
 }
 
-static void fail_tls(struct connection *connection, const char *reason) {
+static void fail_tls(struct connection *connection, enum connect_fault fault, const char *reason) {
     struct failure failure = {0};
 
     failure_set(&failure, ERROR_UNAVAILABLE, "%s: no TLS: %s.", connection->address, reason);
+    failure.fault = fault;
     client_lost(connection, &failure, tls_is_refused(connection->tls));
 }
 
 static void refuse_answer(struct connection *connection, const char *reason) {
-    fail(connection, "sent an invalid response", reason);
+    fail(connection, CONNECT_INVALID_RESPONSE, "sent an invalid response", reason);
 }
 
 /* Fills `pieces` with the unsent parts of the frames that can be written now. Returns their
@@ -359,11 +362,11 @@ bool connection_receive(struct connection *connection) {
         take_frames(connection);
     } else if (n == -EPROTO && connection->tls) {
         connection->stage = tls_is_out_of_date(connection->tls) ? STAGE_LOCAL : STAGE_TLS;
-        fail_tls(connection, tls_reason(connection->tls));
+        fail_tls(connection, tls_fault(connection->tls), tls_reason(connection->tls));
     } else if (n != -EAGAIN && n != -EINTR && connection_in_handshake(connection)) {
-        fail_tls(connection, "the connection was closed during the handshake");
+        fail_tls(connection, CONNECT_FAULT_NONE, "the connection was closed during the handshake");
     } else if (n != -EAGAIN && n != -EINTR) {
-        fail(connection, "closed the connection before it answered", NULL);
+        fail(connection, CONNECT_CLOSED, "closed the connection before it answered", NULL);
     } else {
         return false;
     }

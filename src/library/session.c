@@ -322,19 +322,22 @@ static void take_spare_renewed(void *data, Raftkv__V1__Response **response,
     note_confirmed(session, sent_at);
 }
 
-/* Ends a session whose lease could not be granted. The node's error message may mention the grant
- * request, and say that it can still take effect. Such a message is replaced with just the cause,
- * because the program did not request a lease, and an unused lease expires. */
+/* Ends a session whose lease could not be granted. If the node has timed out or left the outcome
+ * open, its message is about the grant request, and may say that it can still take effect. Such a
+ * message is replaced with just the cause, because the program did not request a lease, and an
+ * unused lease expires. */
 static void fail_to_start(struct raftkv_session *session, const struct failure *failure) {
-    const char *grant = request_kind(RAFTKV__V1__REQUEST__BODY_GRANT_LEASE)->name;
-    bool names_grant = strstr(failure->message, grant) != NULL;
+    const bool has_timed_out = failure->code == ERROR_TIMEOUT;
+    const bool is_about_grant =
+        (has_timed_out && session->refused) ||
+        (session->client->was_in_doubt &&
+         (has_timed_out || failure->code == ERROR_UNAVAILABLE || failure->code == ERROR_INTERNAL));
     struct failure reason = *failure;
 
-    session->unconfirmed =
-        names_grant || (failure->code == ERROR_TIMEOUT && session->client->reached_node);
-    if (names_grant)
+    session->unconfirmed = is_about_grant || (has_timed_out && session->client->reached_node);
+    if (is_about_grant)
         failure_set(&reason, failure->code, "%s",
-                    failure->code == ERROR_TIMEOUT
+                    has_timed_out
                         ? "The cluster did not respond in time; it may have lost its majority."
                         : "The cluster is unavailable: a node stopped, or the leader was lost.");
     end(session, &reason);

@@ -60,7 +60,8 @@ bool health_has_alarm(const Raftkv__V1__MemberStatus *member, enum alarm alarm) 
 }
 
 bool health_has_unreadable_keys(const Raftkv__V1__MemberStatus *member) {
-    return strcmp(member->not_ready, HEALTH_KEYS_UNREADABLE) == 0;
+    /* A node of 0.13.0 sends only the text. */
+    return member->keys_unreadable || strcmp(member->not_ready, HEALTH_KEYS_UNREADABLE) == 0;
 }
 
 static bool is_voter(const Raftkv__V1__MemberStatus *member) {
@@ -173,7 +174,9 @@ static bool has_link(const Raftkv__V1__MemberStatus *from, const Raftkv__V1__Mem
 }
 
 static bool is_late(const Raftkv__V1__MemberStatus *member) {
-    return !member->answers && strcmp(member->error, HEALTH_ANSWER_IS_LATE) == 0;
+    /* A node of 0.13.0 sends only the text. */
+    return !member->answers &&
+           (member->is_late || strcmp(member->error, HEALTH_ANSWER_IS_LATE) == 0);
 }
 
 /* Whether `leader` may be leading: at least one member is known to follow it, and the voters that
@@ -350,12 +353,9 @@ static void add_differences(Raftkv__V1__Health *health, const Raftkv__V1__Status
 }
 
 size_t health_count_differences(const Raftkv__V1__StatusResponse *status) {
-    Raftkv__V1__Health *health = xmalloc(sizeof *health);
-    size_t count;
+    Raftkv__V1__Health *health = health_select(status, HEALTH_DIFFERENCES);
+    const size_t count = health->n_problems + health->n_warnings;
 
-    raftkv__v1__health__init(health);
-    add_differences(health, status);
-    count = health->n_problems + health->n_warnings;
     raftkv__v1__health__free_unpacked(health, NULL);
     return count;
 }
@@ -476,6 +476,17 @@ static void add_stuck_turn(Raftkv__V1__Health *health, const Raftkv__V1__StatusR
                               status->members[i]->stuck_turn));
         return;
     }
+}
+
+Raftkv__V1__Health *health_select(const Raftkv__V1__StatusResponse *status, unsigned topics) {
+    Raftkv__V1__Health *health = xmalloc(sizeof *health);
+
+    raftkv__v1__health__init(health);
+    if (topics & HEALTH_DIFFERENCES)
+        add_differences(health, status);
+    if (topics & HEALTH_STUCK_TURN)
+        add_stuck_turn(health, status);
+    return health;
 }
 
 Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint64_t min_index) {

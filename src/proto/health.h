@@ -8,14 +8,17 @@
 #include "base/released_phrases.h"
 #include "proto/unpack.h"
 
-#define HEALTH_TURN_IS_STUCK "restarts and reboots wait for their turn: "
-
 /*
  * Computes the cluster's health from the response to a status request that had `cluster` set. A
  * member counts as behind unless it has applied both `min_index` and the highest due_index among
  * the members that follow the leader. Free the result with raftkv__v1__health__free_unpacked().
  */
 Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint64_t min_index);
+
+enum health_topic { HEALTH_DIFFERENCES = 1 << 0, HEALTH_STUCK_TURN = 1 << 1 };
+/* Returns only the problems and warnings that health_judge() finds on these topics. */
+Raftkv__V1__Health *health_select(const Raftkv__V1__StatusResponse *status, unsigned topics);
+
 /* How the voters stand, from the view of the member that has answered. A sound member follows the
  * leader, is not behind, and has no alarm that keeps the cluster from relying on it. */
 struct health_of_voters {

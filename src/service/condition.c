@@ -124,6 +124,10 @@ const char *condition_refuses(struct node_condition condition, enum use use) {
     return row ? row->reason : NULL;
 }
 
+bool condition_refuses_for(struct node_condition condition, enum use use, enum obstacle obstacle) {
+    return find_refusal(condition, use) == &rows[obstacle];
+}
+
 int condition_check(struct node_condition condition, enum use use, const struct identity *node,
                     struct failure *failure) {
     const struct row *row = find_refusal(condition, use);

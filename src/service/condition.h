@@ -102,6 +102,8 @@ static inline bool condition_has(struct node_condition condition, enum obstacle 
 
 /* Returns NULL if the use is allowed, or else a static reason, such as "there is no leader". */
 const char *condition_refuses(struct node_condition condition, enum use use);
+/* Whether that reason is the obstacle's. */
+bool condition_refuses_for(struct node_condition condition, enum use use, enum obstacle obstacle);
 
 struct identity;
 /* Returns 0 if the use is allowed, or else ERROR_UNAVAILABLE with a message for the client. */

@@ -65,7 +65,7 @@ void tls_add_extensions(SSL_CTX *context);
 
 struct tls_failure {
     const char *reason; /* NULL: none */
-    bool refused;       /* see tls_is_refused() */
+    enum connect_fault fault;
 };
 
 /* Why the session has just failed; clears OpenSSL's queue of errors. */

@@ -55,29 +55,52 @@ const char *tls_explain_certificate(long error, enum tls_role role) {
     }
 }
 
+static enum connect_fault fault_of_certificate(long error, enum tls_role role) {
+    switch (error) {
+    case X509_V_ERR_CERT_HAS_EXPIRED:
+    case PATH_ISSUER_OUT_OF_DATE:
+        return CONNECT_SERVER_EXPIRED;
+    case TRUST_UNKNOWN_ISSUER:
+        return role == TLS_DIALS_AS_GUEST ? CONNECT_SERVER_NOT_OF_TOKEN : CONNECT_SERVER_UNTRUSTED;
+    case X509_V_ERR_HOSTNAME_MISMATCH:
+    case X509_V_ERR_IP_ADDRESS_MISMATCH:
+        return CONNECT_SERVER_MISNAMED;
+    default:
+        return CONNECT_FAULT_NONE;
+    }
+}
+
 /* Explains an alert from the other side. */
 static struct tls_failure of_alert(int alert) {
     switch (alert) {
     case SSL_AD_CERTIFICATE_EXPIRED:
         return (struct tls_failure){"the other side reports that our certificate has expired",
-                                    true};
+                                    CONNECT_CLIENT_EXPIRED};
     case SSL_AD_CERTIFICATE_REVOKED:
         return (struct tls_failure){"the other side reports that our certificate has been revoked",
-                                    true};
+                                    CONNECT_CLIENT_REVOKED};
     case SSL_AD_UNKNOWN_CA:
         return (struct tls_failure){"the other side does not trust the CA of our certificate",
-                                    true};
+                                    CONNECT_CLIENT_UNTRUSTED};
     case SSL_AD_CERTIFICATE_REQUIRED:
-        return (struct tls_failure){"the other side requires a certificate", true};
+        return (struct tls_failure){"the other side requires a certificate",
+                                    CONNECT_NEEDS_CERTIFICATE};
     case SSL_AD_BAD_CERTIFICATE:
     case SSL_AD_UNSUPPORTED_CERTIFICATE:
     case SSL_AD_CERTIFICATE_UNKNOWN:
-        return (struct tls_failure){"the other side rejected our certificate", true};
+        return (struct tls_failure){"the other side rejected our certificate",
+                                    CONNECT_CLIENT_REJECTED};
     case SSL_AD_PROTOCOL_VERSION:
-        return (struct tls_failure){"the other side does not support TLS 1.3", false};
+        return (struct tls_failure){"the other side does not support TLS 1.3", CONNECT_FAULT_NONE};
     default:
-        return (struct tls_failure){"the other side aborted the TLS session", false};
+        return (struct tls_failure){"the other side aborted the TLS session", CONNECT_FAULT_NONE};
     }
+}
+
+static bool is_other_protocol(int reason) {
+    return reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_HTTP_REQUEST ||
+           reason == SSL_R_BAD_RECORD_TYPE || reason == SSL_R_PACKET_LENGTH_TOO_LONG ||
+           reason == SSL_R_BAD_PACKET_LENGTH;
 }
 
 static const char *of_error(SSL *ssl, int reason) {
@@ -94,12 +117,6 @@ static const char *of_error(SSL *ssl, int reason) {
         return SSL_get_min_proto_version(ssl) == TLS1_2_VERSION
                    ? "the other side supports neither TLS 1.2 nor TLS 1.3"
                    : "the other side does not support TLS 1.3, which is required";
-    case SSL_R_WRONG_VERSION_NUMBER:
-    case SSL_R_HTTP_REQUEST:
-    case SSL_R_BAD_RECORD_TYPE:
-    case SSL_R_PACKET_LENGTH_TOO_LONG:
-    case SSL_R_BAD_PACKET_LENGTH:
-        return "the data from the other side is not TLS";
     case SSL_R_NO_SHARED_CIPHER:
     case SSL_R_NO_SUITABLE_KEY_SHARE:
     case SSL_R_NO_SHARED_GROUPS:
@@ -120,13 +137,16 @@ struct tls_failure tls_explain(SSL *ssl, enum tls_role role) {
     ERR_clear_error();
     if (ERR_GET_LIB(error) != ERR_LIB_SSL)
         return (struct tls_failure){"the data from the other side failed a cryptographic check",
-                                    false};
+                                    CONNECT_FAULT_NONE};
     if (reason == SSL_R_CERTIFICATE_VERIFY_FAILED)
         return (struct tls_failure){tls_explain_certificate(SSL_get_verify_result(ssl), role),
-                                    false};
+                                    fault_of_certificate(SSL_get_verify_result(ssl), role)};
     if (reason >= SSL_AD_REASON_OFFSET && reason < SSL_AD_REASON_OFFSET + 256)
         return of_alert(reason - SSL_AD_REASON_OFFSET);
-    return (struct tls_failure){of_error(ssl, reason), false};
+    if (is_other_protocol(reason))
+        return (struct tls_failure){"the data from the other side is not TLS",
+                                    CONNECT_SERVER_WITHOUT_TLS};
+    return (struct tls_failure){of_error(ssl, reason), CONNECT_FAULT_NONE};
 }
 
 const char *tls_explain_unusable(void) {

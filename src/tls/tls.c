@@ -429,8 +429,16 @@ const char *tls_reason(const struct tls *tls) {
     return tls->failure.reason ? tls->failure.reason : "nothing is wrong";
 }
 
+enum connect_fault tls_fault(const struct tls *tls) {
+    return tls->failure.fault;
+}
+
 bool tls_is_refused(const struct tls *tls) {
-    return tls->failure.refused;
+    const enum connect_fault fault = tls->failure.fault;
+
+    return fault == CONNECT_NEEDS_CERTIFICATE || fault == CONNECT_CLIENT_UNTRUSTED ||
+           fault == CONNECT_CLIENT_EXPIRED || fault == CONNECT_CLIENT_REVOKED ||
+           fault == CONNECT_CLIENT_REJECTED;
 }
 
 bool tls_is_untrusted(const struct tls *tls) {

@@ -71,6 +71,8 @@ size_t tls_memory(const struct tls *tls);
 
 /* Why the session failed, in lower case and without a final period. Never quotes the other side. */
 const char *tls_reason(const struct tls *tls);
+/* The same for a program; CONNECT_FAULT_NONE if the reason has no constant. */
+enum connect_fault tls_fault(const struct tls *tls);
 bool tls_has_failed(const struct tls *tls);
 /* Whether the session failed because the other side rejected our certificate, or required one that
  * we lack. The other side has then aborted its handshake, and has processed none of our data. */

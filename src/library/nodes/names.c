@@ -18,7 +18,7 @@ enum {
     GRACE_MS = 50,
 };
 
-static void fail(struct endpoint *endpoint, const char *reason) {
+static void fail(struct endpoint *endpoint, enum connect_fault fault, const char *reason) {
     struct candidate *candidate = candidate_unresolved(endpoint);
     struct failure failure = {0};
 
@@ -26,6 +26,7 @@ static void fail(struct endpoint *endpoint, const char *reason) {
         return;
     candidate->tried = candidates_next_number(endpoint->client);
     failure_set(&failure, ERROR_UNAVAILABLE, "%s: %s.", endpoint->address, reason);
+    failure.fault = fault;
     client_dial_failed(candidate, STAGE_DIAL, &failure);
 }
 
@@ -41,7 +42,7 @@ static void on_resolved(struct source *source, uint32_t) {
     endpoint_stop_lookup(endpoint);
     endpoint->lookup_at = loop_now();
     if (found.error)
-        fail(endpoint, gai_strerror(found.error));
+        fail(endpoint, resolver_fault(found.error), gai_strerror(found.error));
     else
         candidates_set_found(endpoint, &found);
 }
@@ -58,7 +59,7 @@ void name_look_up(struct endpoint *endpoint) {
     if (r == 0)
         return;
     endpoint_stop_lookup(endpoint);
-    fail(endpoint, strerror(-r));
+    fail(endpoint, CONNECT_FAULT_NONE, strerror(-r));
 }
 
 static bool is_due(const struct endpoint *endpoint, bool is_searching, uint64_t now) {
@@ -80,7 +81,7 @@ void names_refresh(struct raftkv_client *client, bool is_searching, uint64_t now
         if (is_due(endpoint, is_searching, now))
             name_look_up(endpoint);
         else if (is_searching && endpoint->lookup && endpoint->lookup_at + OVERDUE_MS <= now)
-            fail(endpoint, "Name resolution timed out");
+            fail(endpoint, CONNECT_FAULT_NONE, "Name resolution timed out");
     }
 }
 

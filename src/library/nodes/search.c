@@ -89,11 +89,13 @@ static void on_dialled(struct dial *dial, int result) {
     struct connection *connection = NULL;
     struct failure failure = {0};
 
-    if (result < 0)
+    if (result < 0) {
         failure_set(&failure, ERROR_UNAVAILABLE, "%s: %s.", endpoint->address, strerror(-result));
-    else
+        failure.fault = connect_fault_of_errno(result);
+    } else {
         connection = connection_new(endpoint->client, result, endpoint->address,
                                     find_demand(endpoint->client) == DEMAND_WATCHES, &failure);
+    }
     if (!connection) {
         /* Stop the other dials, whose timeouts would count against later calls. The patient one
          * outlasts a timeout. */

@@ -135,9 +135,6 @@ enum repair_phase repair_phase_at_start(const struct wanted_repair *wanted,
                                         const struct last_repair *last);
 /* The only function that changes the phase after the start. */
 void repair_enter(struct repair *repair, enum repair_phase phase);
-/* repair_suspects_hardware() looks for this text, because a repair's record stores the cause only
- * as text. */
-#define CAUSE_OUTDATED "the data directory is out of date"
 /* Whether the cause of the last repair is a reason to check the machine. */
 bool repair_suspects_hardware(const struct repair *repair);
 

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "base/message_ids.h"
+#include "base/released_phrases.h"
 #include "metrics/statistics.h"
 #include "node/peers/peers.h"
 #include "node/repair/repair.h"

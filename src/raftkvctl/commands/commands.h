@@ -60,7 +60,11 @@ int run_user_list(struct invocation *invocation, const struct arguments *argumen
 /* health.c */
 int run_health(struct invocation *invocation, const struct arguments *arguments);
 /* Names the problems on standard error, unless standard output is a terminal that shows them. */
-void report_health(const struct invocation *invocation, const Raftkv__V1__Health *health);
+void report_health(const struct invocation *invocation, const Raftkv__V1__StatusResponse *status,
+                   const Raftkv__V1__Health *health);
+/* Prints those warnings of `health` that are on these topics (enum health_topic). */
+void report_health_warnings(const Raftkv__V1__StatusResponse *status,
+                            const Raftkv__V1__Health *health, unsigned topics);
 
 /* monitor.c */
 int run_metrics(struct invocation *invocation, const struct arguments *arguments);

@@ -9,7 +9,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/starts_with.h"
 #include "base/without_const.h"
 #include "proto/health.h"
 #include "raftkvctl/commands/commands.h"
@@ -78,17 +77,12 @@ static void report_unprotected(const Raftkv__V1__StatusResponse *status) {
 }
 
 /* A terminal and JSON have these in the output itself. */
-static void report_delays(const Raftkv__V1__Health *health) {
+static void report_delays(const Raftkv__V1__StatusResponse *status, const Raftkv__V1__Health *health) {
     _cleanup_free_ char *slowness = text_cell(health->slowness);
 
     if (health->slowness[0])
         notice("%s", slowness);
-    for (size_t i = 0; i < health->n_warnings; i++) {
-        _cleanup_free_ char *text = text_cell(health->warnings[i]);
-
-        if (starts_with(text, HEALTH_TURN_IS_STUCK))
-            warning("%s.", text);
-    }
+    report_health_warnings(status, health, HEALTH_STUCK_TURN);
 }
 
 static int show_status(struct invocation *invocation, const Response *response) {
@@ -101,9 +95,9 @@ static int show_status(struct invocation *invocation, const Response *response) 
     if ((health->state == RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE ||
          health->state == RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNKNOWN) &&
         response->status->n_members > 0)
-        report_health(invocation, health);
+        report_health(invocation, response->status, health);
     if (!invocation->output.terminal && !invocation->output.json)
-        report_delays(health);
+        report_delays(response->status, health);
     report_unprotected(response->status);
     if (!invocation->output.json)
         hints_for_alarms(stderr, invocation->output.line_width, response->status);

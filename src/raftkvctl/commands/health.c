@@ -5,7 +5,6 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/moment.h"
-#include "base/starts_with.h"
 #include "proto/health.h"
 #include "raftkvctl/commands/commands.h"
 #include "raftkvctl/core/hints.h"
@@ -34,15 +33,17 @@ static void compare_clocks(const Raftkv__V1__MemberStatus *node) {
                 moment_format_utc(own).text, name, moment_format_utc(other).text);
 }
 
-/* Requests the cluster's health. Returns NULL if there is no answer in time. */
-static Raftkv__V1__Health *ask(struct transport *transport) {
-    _cleanup_(response_free) Response *response = NULL;
+/* Requests the cluster's health, and replaces *status with the response. Returns NULL if there is
+ * no answer in time. */
+static Raftkv__V1__Health *ask(struct transport *transport, Response **status) {
     struct failure failure;
 
-    (void)transport_get_status(transport, true, &response, &failure);
-    if (response)
-        compare_clocks(response->status->self);
-    return response ? health_of_status(response->status) : NULL;
+    response_free(status);
+    (void)transport_get_status(transport, true, status, &failure);
+    if (!*status)
+        return NULL;
+    compare_clocks((*status)->status->self);
+    return health_of_status((*status)->status);
 }
 
 /* Gets a verdict, or fails with ERROR_TIMEOUT. Unless the output is a terminal, the first request
@@ -50,19 +51,19 @@ static Raftkv__V1__Health *ask(struct transport *transport) {
  * since `start`. Only a success counts then, because a late member may be the one that has disk
  * space. Over D-Bus the node does not know that timeout, and waits longer for a silent member. */
 static int ask_briefly(const struct invocation *invocation, uint64_t start, uint64_t deadline,
-                       Raftkv__V1__Health **ret, struct failure *failure) {
+                       Raftkv__V1__Health **ret, Response **ret_status, struct failure *failure) {
     _cleanup_(health_free) Raftkv__V1__Health *health = NULL;
     uint64_t now = transport_now();
 
     if (!invocation->output.terminal) {
         transport_set_deadline(invocation->transport,
                                MIN(deadline, now + BRIEF_MS + (now - start)));
-        health = ask(invocation->transport);
+        health = ask(invocation->transport, ret_status);
     }
     if (!health || health->state == UNKNOWN || health->state == UNAVAILABLE) {
         health_free(&health);
         transport_set_deadline(invocation->transport, deadline);
-        health = ask(invocation->transport);
+        health = ask(invocation->transport, ret_status);
     }
     if (!health || health->state == UNKNOWN)
         return failure_set(failure, ERROR_TIMEOUT,
@@ -99,7 +100,7 @@ static bool is_catching_up(const Raftkv__V1__StatusResponse *status, uint64_t ta
  * committed now. That is needed before a member is stopped, and is more than the node's own verdict
  * requires. The results are those of transport_call(). */
 static int ask_strictly(struct transport *transport, uint64_t give_up, Raftkv__V1__Health **ret,
-                        struct failure *failure) {
+                        Response **ret_status, struct failure *failure) {
     for (uint64_t target = 0;; nanosleep(&(struct timespec){.tv_nsec = POLL_MS * 1000000L}, NULL)) {
         _cleanup_(response_free) Response *response = NULL;
         int r = transport_get_status(transport, true, &response, failure);
@@ -116,27 +117,36 @@ static int ask_strictly(struct transport *transport, uint64_t give_up, Raftkv__V
             health_free(ret);
             *ret = health_judge(response->status, target);
         }
+        *ret_status = TAKE(response);
         return 0;
     }
 }
 
 /* ---- output ---- */
 
-void report_health(const struct invocation *invocation, const Raftkv__V1__Health *health) {
+void report_health_warnings(const Raftkv__V1__StatusResponse *status,
+                            const Raftkv__V1__Health *health, unsigned topics) {
+    _cleanup_(health_free) Raftkv__V1__Health *selected = health_select(status, topics);
+
+    if (health->n_warnings == 0) /* the node may have withheld its verdict */
+        return;
+    for (size_t i = 0; i < selected->n_warnings; i++) {
+        _cleanup_free_ char *text = text_cell(selected->warnings[i]);
+
+        warning("%s.", text);
+    }
+}
+
+void report_health(const struct invocation *invocation, const Raftkv__V1__StatusResponse *status,
+                   const Raftkv__V1__Health *health) {
     _cleanup_free_ char *sentence = health_sentence(health);
 
     if (invocation->output.terminal && !invocation->output.json)
         return;
     if (health->n_problems > 0)
         notice("%s", sentence);
-    /* Print only the warnings about differing settings. The others are alarms, which monitoring
-     * reports already. */
-    for (size_t i = 0; i < health->n_warnings; i++) {
-        _cleanup_free_ char *text = text_cell(health->warnings[i]);
-
-        if (starts_with(text, HEALTH_SETTINGS_DIFFER))
-            warning("%s.", text);
-    }
+    /* The other warnings are alarms, which monitoring reports already. */
+    report_health_warnings(status, health, HEALTH_DIFFERENCES);
 }
 
 /* Prints the result for a cluster that has a leader. Output for scripts says "healthy" whenever
@@ -183,12 +193,13 @@ static void output_unhealthy(const struct output *output, const char *error, con
  * "unknown" if the node is not a member, or if the request only timed out, as on a slow network.
  * Neither case shows that the cluster is down. */
 static Raftkv__V1__Health *judge_unconfirmed(struct transport *transport, int r) {
+    _cleanup_(response_free) Response *status = NULL;
     Raftkv__V1__Health *health = NULL;
     bool is_down;
 
     if (r > 0) {
         transport_set_deadline(transport, transport_now() + BRIEF_MS);
-        health = ask(transport);
+        health = ask(transport, &status);
     }
     if (health && health->state == UNKNOWN)
         return health;
@@ -235,7 +246,7 @@ static int report_unsafe(struct invocation *invocation, const Raftkv__V1__Health
 
 int run_health(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__VerifyLeaderRequest body = RAFTKV__V1__VERIFY_LEADER_REQUEST__INIT;
-    _cleanup_(response_free) Response *response = NULL;
+    _cleanup_(response_free) Response *response = NULL, *status = NULL;
     _cleanup_(health_free) Raftkv__V1__Health *health = NULL;
     uint32_t timeout_ms = arguments->timeout_given ? arguments->timeout_ms : HEALTH_TIMEOUT_MS;
     uint64_t start = transport_now(), deadline;
@@ -251,9 +262,9 @@ int run_health(struct invocation *invocation, const struct arguments *arguments)
     /* On a slow line, the connection may have used up the default timeout. */
     deadline = (arguments->timeout_given ? start : transport_now()) + timeout_ms;
     if (r == 0 && arguments->strict)
-        r = ask_strictly(invocation->transport, start + timeout_ms / 2, &health, &failure);
+        r = ask_strictly(invocation->transport, start + timeout_ms / 2, &health, &status, &failure);
     else if (r == 0)
-        r = ask_briefly(invocation, start, deadline, &health, &failure);
+        r = ask_briefly(invocation, start, deadline, &health, &status, &failure);
     progress_end();
     if (r != 0)
         return report_unanswered(invocation, r, response != NULL, &failure);
@@ -263,6 +274,6 @@ int run_health(struct invocation *invocation, const struct arguments *arguments)
         return report_unsafe(invocation, health);
     output_led(&invocation->output, response->verify_leader, health);
     fflush(invocation->output.file);
-    report_health(invocation, health);
+    report_health(invocation, status->status, health);
     return 0;
 }

@@ -1,7 +1,8 @@
 /*
  * Hints name raftkvctl's commands and options, so they are not part of the nodes' error messages,
- * which all clients get. A hint is selected by a substring of the error message, which works with
- * older nodes too. tests/cluster/cli/test_hints.py provokes the errors.
+ * which all clients get. The hint for a failed connection is selected by its fault. That for a
+ * node's error is selected by a substring of the message, because an error from D-Bus or from a
+ * node of 0.13.0 has nothing more precise. tests/cluster/cli/test_hints.py provokes the errors.
  */
 #include "raftkvctl/core/hints.h"
 
@@ -33,8 +34,8 @@
 
 /* A row in a table of hints. The first row that matches an error is used. */
 struct hint {
-    enum error_code code; /* ERROR_OK: any */
-    const char *part;     /* a substring of the error message */
+    enum error_code code;
+    const char *part; /* a substring of the error message */
     const char *text;
 };
 
@@ -61,10 +62,6 @@ static const struct hint of_errors[] = {
     {ERROR_ALREADY_EXISTS, "is in use by member",
      "See \"raftkvctl member list\". To replace that member, run \"raftkvctl member remove NAME\" "
      "first."},
-    {ERROR_UNAVAILABLE, "closed the connection before it answered",
-     "The node may have stopped. " USE_CLIENT_PORT "peer port."},
-    {ERROR_UNAVAILABLE, " sent an invalid response.",
-     USE_CLIENT_PORT "etcd, peer or metrics port."},
     {ERROR_NO_LEADER, "No leader was",
      "A majority of the voters must be running and connected. See \"raftkvctl "
      "status\". " SEE_RECOVERY},
@@ -83,48 +80,39 @@ static const struct hint of_errors[] = {
     {0},
 };
 
-static const struct hint of_tls[] = {
-    {.part = "the other side requires a certificate",
-     "Put your certificate and key (tls.crt, tls.key) next to ca.crt. " GET_CERTIFICATE},
-    {.part = "the data from the other side is not TLS",
-     "You have a ca.crt, but the node does not use TLS. Restart it if it has a certificate by now, "
-     "or set RAFTKV_TLS=no."},
-    {.part = "is from an untrusted CA",
-     "Your ca.crt lacks the node's CA. Check the endpoint, or get the cluster's ca.crt. If the CA "
-     "was replaced, you need a new invitation."},
-    {.part = "of the other side has expired",
-     "Check the clocks. If the CA from init has expired, run \"raftkvctl certificate rotate\" as "
-     "root on each member."},
-    {.part = "does not match the host name or address",
-     "Connect with a name or address that the node's certificate lists. \"raftkvctl certificate "
-     "show\" prints them."},
-    {.part = "does not trust the CA of our certificate",
-     "You need a certificate from this cluster's CA. " GET_CERTIFICATE},
-    {.part = "reports that our certificate has expired",
-     "You need a new certificate; root on a node's machine can run \"raftkvctl certificate "
-     "renew\". " REPLACE_CERTIFICATE},
-    {.part = "reports that our certificate has",
-     "You need a new certificate. " REPLACE_CERTIFICATE},
-    {.part = "the other side rejected our certificate",
-     USE_CLIENT_PORT
-     "peer port. Your certificate may also not be valid yet, so check the clocks. If it was "
-     "issued while a clock was ahead, you need a new one, as from a new invitation."},
-    {.part = "is not from the CA that the token names",
-     "If the CA was replaced after the token was created, you need a new invitation."},
-    {0},
-};
-
-static const struct hint of_addresses[] = {
-    {.part = "Connection refused",
-     "Nothing listens there. Check that the node is running, and its ListenClients=."},
-    {.part = "Connection timed out",
-     "Check that the machine is up, and that no firewall blocks the port."},
-    {.part = "No route to host",
-     "Check that the machine is up, and that no firewall blocks the port."},
-    {.part = "Name or service not known", "Check the host name."},
-    {.part = "There is no node ",
-     "Check that the node is running. \"busctl list\" shows it as org.raftkv1.NAME."},
-    {0},
+static const char *const of_faults[CONNECT_FAULT_COUNT] = {
+    [CONNECT_NEEDS_CERTIFICATE] =
+        "Put your certificate and key (tls.crt, tls.key) next to ca.crt. " GET_CERTIFICATE,
+    [CONNECT_SERVER_WITHOUT_TLS] = "You have a ca.crt, but the node does not use TLS. Restart it "
+                                   "if it has a certificate by now, "
+                                   "or set RAFTKV_TLS=no.",
+    [CONNECT_SERVER_UNTRUSTED] = "Your ca.crt lacks the node's CA. Check the endpoint, or get the "
+                                 "cluster's ca.crt. If the CA "
+                                 "was replaced, you need a new invitation.",
+    [CONNECT_SERVER_EXPIRED] = "Check the clocks. If the CA from init has expired, run \"raftkvctl "
+                               "certificate rotate\" as "
+                               "root on each member.",
+    [CONNECT_SERVER_MISNAMED] =
+        "Connect with a name or address that the node's certificate lists. \"raftkvctl certificate "
+        "show\" prints them.",
+    [CONNECT_CLIENT_UNTRUSTED] = "You need a certificate from this cluster's CA. " GET_CERTIFICATE,
+    [CONNECT_CLIENT_EXPIRED] =
+        "You need a new certificate; root on a node's machine can run \"raftkvctl certificate "
+        "renew\". " REPLACE_CERTIFICATE,
+    [CONNECT_CLIENT_REVOKED] = "You need a new certificate. " REPLACE_CERTIFICATE,
+    [CONNECT_CLIENT_REJECTED] = USE_CLIENT_PORT
+    "peer port. Your certificate may also not be valid yet, so check the clocks. If it was "
+    "issued while a clock was ahead, you need a new one, as from a new invitation.",
+    [CONNECT_SERVER_NOT_OF_TOKEN] =
+        "If the CA was replaced after the token was created, you need a new invitation.",
+    [CONNECT_CLOSED] = "The node may have stopped. " USE_CLIENT_PORT "peer port.",
+    [CONNECT_INVALID_RESPONSE] = USE_CLIENT_PORT "etcd, peer or metrics port.",
+    [CONNECT_REFUSED] =
+        "Nothing listens there. Check that the node is running, and its ListenClients=.",
+    [CONNECT_NO_ANSWER] = "Check that the machine is up, and that no firewall blocks the port.",
+    [CONNECT_UNKNOWN_HOST] = "Check the host name.",
+    [CONNECT_NOT_ON_BUS] =
+        "Check that the node is running. \"busctl list\" shows it as org.raftkv1.NAME.",
 };
 
 static const char *const of_alarms[ALARM_COUNT] = {
@@ -158,27 +146,33 @@ static const char *const of_alarms[ALARM_COUNT] = {
     [ALARM_OVERLOADED] = "Find the source of the large reads with \"raftkvctl clients\".",
 };
 
-static bool print_hint(FILE *file, const struct hint *hints, enum error_code code,
-                       const char *message) {
-    for (; hints->text; hints++)
-        if ((hints->code == ERROR_OK || hints->code == code) && strstr(message, hints->part)) {
-            fprintf(file, "raftkvctl: hint: %s\n", hints->text);
-            return true;
-        }
-    return false;
+static const char *find_hint(enum error_code code, const char *message) {
+    for (const struct hint *hint = of_errors; hint->text; hint++)
+        if (hint->code == code && strstr(message, hint->part))
+            return hint->text;
+    return NULL;
 }
 
-void hint_for_error(FILE *file, enum error_code code, const char *message) {
-    print_hint(file, of_errors, code, message);
+static void print_hint(FILE *file, const char *text) {
+    if (text)
+        fprintf(file, "raftkvctl: hint: %s\n", text);
 }
 
-bool message_rejects_certificate(const char *message) {
-    return strstr(message, "reports that our certificate has") ||
-           strstr(message, "does not trust the CA of our certificate");
+void hint_for_error(FILE *file, enum error_code code, enum connect_fault fault,
+                    const char *message) {
+    const bool may_be_wrong_port =
+        code == ERROR_UNAVAILABLE && (fault == CONNECT_CLOSED || fault == CONNECT_INVALID_RESPONSE);
+
+    print_hint(file, may_be_wrong_port ? of_faults[fault] : find_hint(code, message));
+}
+
+bool hint_needs_new_certificate(enum connect_fault fault) {
+    return fault == CONNECT_CLIENT_UNTRUSTED || fault == CONNECT_CLIENT_EXPIRED ||
+           fault == CONNECT_CLIENT_REVOKED;
 }
 
 /* Prints a hint on getting a new certificate, unless the user is admin, and returns whether it did.
- * The hints in of_tls[] tell how to replace admin's certificate, which does not help another
+ * The hints in of_faults[] tell how to replace admin's certificate, which does not help another
  * user. */
 static bool print_hint_for_user(FILE *file, const struct tls_choice *tls) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
@@ -208,13 +202,12 @@ static bool print_hint_for_user(FILE *file, const struct tls_choice *tls) {
 }
 
 /* Prints a hint if a node has refused a certificate as expired that is still valid here. */
-static void print_hint_for_clock(FILE *file, const char *message, const struct tls_choice *tls) {
+static void print_hint_for_clock(FILE *file, const struct tls_choice *tls) {
     _cleanup_free_ char *directory = tls_directory_of_user(tls);
     _cleanup_(certificate_free) X509 *certificate = NULL;
     struct failure ignored;
 
-    if (strstr(message, "reports that our certificate has expired") && directory &&
-        certificate_load(directory, &certificate, &ignored) == 0 &&
+    if (directory && certificate_load(directory, &certificate, &ignored) == 0 &&
         wall_span_has(certificate_validity(certificate), time(NULL)))
         fprintf(file,
                 "raftkvctl: hint: By this machine's clock, your certificate is valid until %s. "
@@ -222,20 +215,23 @@ static void print_hint_for_clock(FILE *file, const char *message, const struct t
                 certificate_time(certificate_validity(certificate).until).text);
 }
 
-void hint_for_unreachable(FILE *file, const char *message, const char *origin,
-                          const struct tls_choice *tls) {
-    print_hint_for_clock(file, message, tls);
-    if (message_rejects_certificate(message) && print_hint_for_user(file, tls))
+void hint_for_unreachable(FILE *file, enum connect_fault fault, const char *message,
+                          const char *origin, const struct tls_choice *tls) {
+    const bool is_of_tls = fault != CONNECT_FAULT_NONE && fault < CONNECT_CLOSED;
+    const char *hint = is_of_tls ? of_faults[fault] : find_hint(ERROR_UNAUTHENTICATED, message);
+
+    if (fault == CONNECT_CLIENT_EXPIRED)
+        print_hint_for_clock(file, tls);
+    if (hint_needs_new_certificate(fault) && print_hint_for_user(file, tls))
         return;
-    if (print_hint(file, of_tls, ERROR_OK, message) ||
-        print_hint(file, of_errors, ERROR_UNAUTHENTICATED, message))
+    if (hint) {
+        print_hint(file, hint);
         return;
+    }
     /* It depends on timing whether a wrong port fails the request, or already the search. */
-    if (!print_hint(file, of_errors, ERROR_UNAVAILABLE, message) &&
-        (!origin || strcmp(origin, ORIGIN_REMOVED) != 0))
-        print_hint(file, of_addresses, ERROR_OK, message);
-    if (origin)
-        fprintf(file, "raftkvctl: hint: %s\n", origin);
+    if (fault < CONNECT_REFUSED || !origin || strcmp(origin, ORIGIN_REMOVED) != 0)
+        print_hint(file, of_faults[fault]);
+    print_hint(file, origin);
 }
 
 char *hint_for_prefix(const char *command, const char *key) {

@@ -17,6 +17,7 @@ int fail_status(struct invocation *invocation, int status, const char *format, .
     va_list list;
 
     free(invocation->failure.message);
+    invocation->failure.fault = CONNECT_FAULT_NONE;
     va_start(list, format);
     check(vasprintf(&invocation->failure.message, format, list) >= 0);
     va_end(list);
@@ -82,13 +83,18 @@ int fail_code(struct invocation *invocation, enum error_code code, const char *f
     return fail_named(invocation, code, message, false);
 }
 
+static int keep_fault(struct invocation *invocation, const struct failure *failure, int status) {
+    invocation->failure.fault = failure->fault;
+    return status;
+}
+
 int fail_with(struct invocation *invocation, const struct failure *failure) {
-    return fail_named(invocation, failure->code, failure->message, failure->outcome_unknown);
+    return keep_fault(invocation, failure, fail_named(invocation, failure->code, failure->message, failure->outcome_unknown));
 }
 
 int fail_result(struct invocation *invocation, int r, const struct failure *failure) {
     if (r < 0)
-        return fail_local(invocation, "%s", failure->message);
+        return keep_fault(invocation, failure, fail_local(invocation, "%s", failure->message));
     return r > 0 ? fail_with(invocation, failure) : 0;
 }
 
@@ -109,7 +115,7 @@ int fail_call(struct invocation *invocation, int r, const Response *response,
         return fail_result(invocation, r, failure);
     invocation->failure.unreachable = true;
     invocation->failure.endpoints_origin = invocation->route ? invocation->route->origin : NULL;
-    return fail_local(invocation, "no node could be reached: %s", failure->message);
+    return keep_fault(invocation, failure, fail_local(invocation, "no node could be reached: %s", failure->message));
 }
 
 void command_failure_print(struct command_failure *failure, FILE *file) {
@@ -118,9 +124,9 @@ void command_failure_print(struct command_failure *failure, FILE *file) {
     if (shown)
         fprintf(file, "raftkvctl: %s\n", shown);
     if (failure->unreachable)
-        hint_for_unreachable(file, failure->message, failure->endpoints_origin, failure->tls);
+        hint_for_unreachable(file, failure->fault, failure->message, failure->endpoints_origin, failure->tls);
     else if (failure->code != ERROR_OK)
-        hint_for_error(file, failure->code, failure->message);
+        hint_for_error(file, failure->code, failure->fault, failure->message);
     fputs(failure->advice ?: "", file);
     free(failure->message);
     free(failure->advice);

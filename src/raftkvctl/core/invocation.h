@@ -28,6 +28,7 @@ struct command_failure {
 
     /* The following fields decide which hint is printed after the message. */
     enum error_code code;
+    enum connect_fault fault;
     bool unreachable;
     const char *endpoints_origin;
     const struct tls_choice *tls; /* NULL: the caller's default files */

@@ -157,6 +157,7 @@ static int interpret_error(const struct bus_transport *t, const sd_bus_error *er
     if (names_contain(absent, name)) {
         failure_set(failure, ERROR_UNAVAILABLE, "There is no node %s on the D-Bus bus %s.", t->node,
                     t->address);
+        failure->fault = CONNECT_NOT_ON_BUS;
         return -EHOSTUNREACH;
     }
     if (names_contain(silent, name) && transport_left(t->deadline) > 0)

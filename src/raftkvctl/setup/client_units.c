@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/released_phrases.h"
 #include "base/starts_with.h"
 #include "raftkvctl/dbus/systemd.h"
 #include "raftkvctl/singleton/run_files.h"
@@ -53,7 +54,7 @@ void client_unit_read_relation(sd_bus *bus, const char *unit, const char *proper
         string_list_add(units, name);
 }
 
-/* This parses the unit's status text, because a standby singleton of an earlier release publishes
+/* This parses the unit's status text, because a standby singleton of 0.13.0 publishes
  * no other information. */
 bool client_unit_knows_holder(sd_bus *bus, const char *unit) {
     _cleanup_(sd_bus_message_unrefp) sd_bus_message *reply =
@@ -61,7 +62,7 @@ bool client_unit_knows_holder(sd_bus *bus, const char *unit) {
     const char *text;
 
     return reply && sd_bus_message_read(reply, "s", &text) > 0 &&
-           (starts_with(text, "standby; active on ") || starts_with(text, "active here"));
+           (starts_with(text, SINGLETON_IS_STANDBY) || starts_with(text, SINGLETON_IS_ACTIVE));
 }
 
 /* ---- the units ---- */

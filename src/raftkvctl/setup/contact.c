@@ -120,8 +120,9 @@ static const char *identify(struct tcp_stream *stream, const struct tls_credenti
 }
 
 static int fail_unreachable(const struct contact *contact, const char *reason,
-                            struct failure *failure) {
+                            enum connect_fault fault, struct failure *failure) {
     failure_set(failure, ERROR_UNAVAILABLE, "%s: %s.", contact->address, reason);
+    failure->fault = fault;
     return -EHOSTUNREACH;
 }
 
@@ -138,14 +139,14 @@ int contact_call(const struct new_node *node, const struct authority *spare,
     if (r != 0)
         return r;
     if (tcp_stream_open(&stream, contact->address, CONNECT_MS, CONNECT_MS, deadline) < 0)
-        return fail_unreachable(contact, stream.reason, failure);
+        return fail_unreachable(contact, stream.reason, stream.fault, failure);
     if (credentials)
         reason = identify(&stream, credentials, contact, deadline);
     else if (contact->key_id.text[0])
         reason = "this machine's TLS files are gone";
     if (!reason) /* on a slow line, connecting has used up most of the time */
         deadline = transport_now() + CALL_MS;
-    r = reason ? fail_unreachable(contact, reason, failure)
+    r = reason ? fail_unreachable(contact, reason, stream.fault, failure)
                : direct_call(&stream, contact->address, request, deadline, ret, failure);
     contact->is_running |= r >= 0;
     contact->hangs = r < 0 && transport_left(deadline) == 0;

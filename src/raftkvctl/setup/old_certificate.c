@@ -188,7 +188,7 @@ void old_certificate_revoke(struct old_certificate *old, bool is_leaving) {
         notice("Revoked the old certificate of %s, and with it any copies.", old->id.holder);
     /* These errors need no warning: the cluster already refuses the certificate. */
     if (r == 0 || r == ERROR_UNAUTHENTICATED || r == ERROR_NOT_FOUND ||
-        message_rejects_certificate(old->failure.message))
+        hint_needs_new_certificate(old->failure.fault))
         return;
     subject = old->id.invitation > 0 ? xasprintf("invitation %" PRIu64, old->id.invitation)
                                      : xasprintf("user %s", old->id.holder);

@@ -1,5 +1,6 @@
 #include "raftkvctl/singleton/activity.h"
 
+#include "base/released_phrases.h"
 #include "library/internal.h"
 #include "raftkvctl/singleton/processes.h"
 
@@ -17,7 +18,7 @@ enum {
 static const struct {
     const char *suffix, *status;
 } states[] = {
-    [ACTIVITY_ACTIVE] = {"", "active here"},
+    [ACTIVITY_ACTIVE] = {"", SINGLETON_IS_ACTIVE},
     [ACTIVITY_STARTING] = {" starting", "starting here"},
     [ACTIVITY_RESTARTING] = {" restarting", "restarting here"},
     [ACTIVITY_EXITED] = {" exited", "exited here; its processes are gone"},

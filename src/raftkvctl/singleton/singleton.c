@@ -7,6 +7,7 @@
 #include <systemd/sd-daemon.h>
 
 #include "base/cleanup.h"
+#include "base/released_phrases.h"
 #include "base/shell.h"
 #include "library/internal.h"
 #include "raftkvctl/lock/contender.h"
@@ -210,7 +211,7 @@ static void show_standby(struct singleton *s) {
     if (!first || first->lease == raftkv_session_lease(contender->lease))
         return;
     host = text_escape(first->value.data, first->value.size);
-    heartbeat_set_status(&s->heartbeat, "standby; active on %.*s", (int)strcspn(host, " "), host);
+    heartbeat_set_status(&s->heartbeat, SINGLETON_IS_STANDBY "%.*s", (int)strcspn(host, " "), host);
     s->ready_at = 0;
 }
 

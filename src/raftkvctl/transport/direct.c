@@ -47,6 +47,7 @@ int direct_call(struct tcp_stream *stream, const char *address, Request *request
         r = tcp_stream_exchange(stream, deadline);
     if (r < 0) {
         failure_set(failure, ERROR_UNAVAILABLE, "%s did not answer: %s.", address, stream->reason);
+        failure->fault = stream->fault;
         failure->outcome_unknown = request_has_effect(request);
         return r;
     }

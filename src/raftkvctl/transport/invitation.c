@@ -37,6 +37,7 @@ static void attempt_deinit(struct attempt *attempt) {
 static int fail_unreachable(const struct attempt *attempt, const char *reason,
                             struct failure *failure) {
     failure_set(failure, ERROR_UNAVAILABLE, "%s: %s.", attempt->address, reason);
+    failure->fault = attempt->stream.fault;
     return -EHOSTUNREACH;
 }
 
@@ -108,6 +109,7 @@ struct pass {
     struct failure answer;
     /* The error messages of the addresses that gave no answer. */
     char unreached[sizeof(struct failure){0}.message];
+    enum connect_fault fault; /* the most telling one of those addresses */
     bool may_repeat;
     bool in_progress;       /* a member has worked on the request until its timeout */
     bool was_begun;         /* `in_progress` was set in this or an earlier pass */
@@ -137,6 +139,8 @@ static int try_addresses(const struct invitation_token *token, Raftkv__V1__Reque
         if (r < 0)
             snprintf(pass->unreached + length, sizeof pass->unreached - length, " %.160s",
                      failure.message);
+        if (r < 0 && failure.fault && (!pass->fault || failure.fault < pass->fault))
+            pass->fault = failure.fault;
         pass->may_repeat |= attempt.may_repeat;
         pass->in_progress |=
             r == ERROR_TIMEOUT && transport_left(attempt.deadline) <= 2 * DIRECT_ANSWER_MS;
@@ -188,6 +192,7 @@ int invitation_call(const struct invitation_token *token, Raftkv__V1__Request *r
     }
     failure_set(failure, ERROR_UNAVAILABLE, "The token was not sent to any member.%.470s",
                 pass.unreached);
+    failure->fault = pass.fault;
     return -EHOSTUNREACH;
 }
 

@@ -79,6 +79,7 @@ int transport_tcp_result(const struct raftkv_client *client, const struct raftkv
                          struct failure *ret) {
     failure_set(ret, ERROR_INTERNAL, "%s", failure->message);
     ret->code = (enum error_code)failure->code; /* also one that only newer nodes know */
+    ret->fault = client_status(client).fault;
     return client_status(client).reached_node ? failure->code : -EHOSTUNREACH;
 }
 

@@ -15,7 +15,14 @@ enum { READ_SIZE = 64 * 1024 };
 
 static int fail(struct tcp_stream *stream, int error, const char *reason) {
     stream->reason = reason ?: strerror(-error);
+    stream->fault = reason ? CONNECT_FAULT_NONE : connect_fault_of_errno(error);
     return error;
+}
+
+static int fail_tls(struct tcp_stream *stream) {
+    stream->reason = tls_reason(stream->tls);
+    stream->fault = tls_fault(stream->tls);
+    return -EPROTO;
 }
 
 /* Waits until `fd` is ready for `events`. Returns false if the deadline passes first. */
@@ -44,7 +51,11 @@ static int look_up(struct tcp_stream *stream, const char *host, uint64_t deadlin
     else
         r = fail(stream, -ETIMEDOUT, "the lookup of its name timed out");
     lookup_free(lookup);
-    return r == 0 && ret->error ? fail(stream, -EHOSTUNREACH, gai_strerror(ret->error)) : r;
+    if (r != 0 || ret->error == 0)
+        return r;
+    stream->reason = gai_strerror(ret->error);
+    stream->fault = resolver_fault(ret->error);
+    return -EHOSTUNREACH;
 }
 
 /* Tries the addresses, and returns a connected socket or a negative errno. After the last address
@@ -114,13 +125,13 @@ int tcp_stream_exchange(struct tcp_stream *stream, uint64_t deadline) {
     int r;
 
     if (stream->tls && tls_has_failed(stream->tls))
-        return fail(stream, -EPROTO, tls_reason(stream->tls));
+        return fail_tls(stream);
     r = wait_for(stream->fd, events, deadline) ? receive_some(stream) : -ETIMEDOUT;
     if (r == 0)
         return fail(stream, -ECONNRESET, "the server has closed the connection");
     if (r > 0 || r == -EAGAIN || r == -EINTR)
         return MAX(r, 0);
-    return fail(stream, r, r == -EPROTO && stream->tls ? tls_reason(stream->tls) : NULL);
+    return r == -EPROTO && stream->tls ? fail_tls(stream) : fail(stream, r, NULL);
 }
 
 void tcp_stream_close(struct tcp_stream *stream) {

@@ -10,6 +10,7 @@ struct tcp_stream {
     struct tls *tls;             /* the caller may set it after connecting; the stream frees it */
     struct buffer input, output; /* in plain text */
     const char *reason;          /* describes the last error, without a final period */
+    enum connect_fault fault;    /* of that error */
 };
 
 /* Connects to `address`, a valid HOST:PORT, by the deadline. Looking up the host may take up to

@@ -75,6 +75,7 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
         status->stuck_turn = xstrdup(service->stuck_turn);
     if (not_ready)
         status->not_ready = xstrdup(not_ready);
+    status->keys_unreadable = condition_refuses_for(condition, USE_PROBE_READY, OBSTACLE_DAMAGED);
     status->clock = service->host->wall_clock(service->host);
     status->due_index = due_index(&service->due, service->host->now(service->host));
     service->node->fill_status(service->node->data, status);
@@ -261,6 +262,7 @@ static void free_roles(Raftkv__V1__StatusResponse *status) {
 static void set_error(Raftkv__V1__MemberStatus *status, const char *error) {
     free(status->error);
     status->error = xstrdup(error);
+    status->is_late = false;
 }
 
 static void set_lags(struct collection *collection) {
@@ -409,6 +411,7 @@ static void ask(struct call *call, size_t seat, const struct server *server, uin
         return;
     }
     collection->members[seat] = silent_member(server, HEALTH_ANSWER_IS_LATE);
+    collection->members[seat]->is_late = true;
     collection->questions[seat] =
         forward_send(call, REQUEST_OF(STATUS, status, &status), timeout, server->id, seat);
     time_question(service, seat, server->id, collection->questions[seat]);

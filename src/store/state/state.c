@@ -1,9 +1,12 @@
 /* Opens and closes the state. */
 #include "store/state/state_internal.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/param.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "store/fs/space.h"
 #include "store/fs/sync.h"
@@ -38,6 +41,12 @@ static int read_layout(struct state *state, struct layout **ret, struct failure 
     return 0;
 }
 
+static bool is_denied(const struct state *state, const struct file *file) {
+    _cleanup_free_ char *path = file_path(file, state->path);
+
+    return faccessat(AT_FDCWD, path, F_OK, AT_EACCESS) < 0 && errno == EACCES;
+}
+
 static int check_files(struct state *state, const struct layout *layout, struct failure *failure) {
     _cleanup_(file_list_deinit) struct file_list files = layout_files(layout);
     int r;
@@ -48,9 +57,8 @@ static int check_files(struct state *state, const struct layout *layout, struct 
         if (pages_check_size(state->reader.pages, file) < 0 && file->kind != FILE_HISTORY)
             return failure_set_damage(
                 failure, ERROR_INTERNAL, file->damaged ? DAMAGE_STATE : DAMAGE_NONE,
-                strstr(state->error.message, strerror(EACCES)) ? "Check its owner and mode."
-                                                               : DAMAGE_ADVICE,
-                "%s", state->error.message);
+                is_denied(state, file) ? "Check its owner and mode." : DAMAGE_ADVICE, "%s",
+                state->error.message);
     }
     r = state_remove_unlisted(state->path, &files);
     if (r < 0)

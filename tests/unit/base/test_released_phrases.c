@@ -16,6 +16,10 @@ static void the_phrases_are_those_that_were_released(void **state) {
     assert_string_equal(HEALTH_KEYS_UNREADABLE,
                         "some keys cannot be read, because a file is damaged");
     assert_string_equal(HEALTH_SETTINGS_DIFFER, "the members have different ");
+    assert_string_equal(HEALTH_TURN_IS_STUCK, "restarts and reboots wait for their turn: ");
+    assert_string_equal(SINGLETON_IS_STANDBY, "standby; active on ");
+    assert_string_equal(SINGLETON_IS_ACTIVE, "active here");
+    assert_string_equal(CAUSE_OUTDATED, "the data directory is out of date");
     assert_string_equal(CLOCK_WAS_SET, "The cluster's clock was set");
     assert_string_equal(BUS_OUTCOME_UNKNOWN,
                         " The outcome is unknown: the write may or may not take effect.");

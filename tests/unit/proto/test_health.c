@@ -157,7 +157,7 @@ static void the_tolerated_failures_follow_from_the_links(void **state) {
 static void make_late(size_t first, size_t end) {
     for (size_t i = first; i < end; i++) {
         members[i].answers = false;
-        members[i].error = without_const(HEALTH_ANSWER_IS_LATE);
+        members[i].is_late = true;
     }
 }
 
@@ -170,6 +170,14 @@ static void late_answers_prove_no_outage_while_a_leader_is_known(void **state) {
     assert_health("unknown", 0, "too few answers");
     members[4].leader = without_const("");
     assert_health("unavailable", 0, "1 of 5 voters answer");
+}
+
+static void a_node_of_0_13_marks_late_answers_only_in_the_text(void **) {
+    status.self = &members[4];
+    members[0].answers = false;
+    assert_health("unavailable", 0, "there is no leader");
+    members[0].error = without_const(HEALTH_ANSWER_IS_LATE);
+    assert_health("unknown", 0, "too few answers");
 }
 
 static void a_slow_write_and_late_followers_prove_no_outage(void **state) {
@@ -243,6 +251,7 @@ int main(void) {
         cmocka_unit_test_setup(a_member_that_is_not_ready_is_not_relied_on, setup),
         cmocka_unit_test_setup(the_tolerated_failures_follow_from_the_links, setup),
         cmocka_unit_test_setup(late_answers_prove_no_outage_while_a_leader_is_known, setup),
+        cmocka_unit_test_setup(a_node_of_0_13_marks_late_answers_only_in_the_text, setup),
         cmocka_unit_test_setup(a_slow_write_and_late_followers_prove_no_outage, setup),
         cmocka_unit_test_setup(the_leader_may_reach_voters_that_this_node_does_not, setup),
         cmocka_unit_test_setup(settings_are_compared_among_the_members_that_report_them, setup),
