@@ -19,8 +19,8 @@ def add_root(client):
     client.call("AuthEnable")
 
 
-def log_in(client):
-    return client.call("Authenticate", name="root", password=PASSWORD).token
+def log_in(client, name="root"):
+    return client.call("Authenticate", name=name, password=PASSWORD).token
 
 
 def is_refused(client):
@@ -73,6 +73,37 @@ def test_a_token_expires_but_its_streams_continue(make_cluster, connect):
     renewals.send(**lease)
     assert renewals.receive().TTL == 600
     assert log_in(client)
+
+
+def test_an_expired_token_only_renews_leases_until_the_password_changes(make_node, connect, transport, directory):
+    node, clock = make_node(bootstrap=True), Clock(directory / "clock")
+    node.start(**clock.variables)
+    for name in "web", "other":
+        connect(node).call("UserAdd", name=name, password=PASSWORD)
+    add_root(connect(node))
+
+    def as_user(name):
+        return connect(node, transport, token=log_in(connect(node), name))
+
+    def renew(client, lease):
+        return client.stream("LeaseKeepAlive", dict(ID=lease)).receive().TTL
+
+    web, other = as_user("web"), as_user("other")
+    live, ended = (web.call("LeaseGrant", TTL=600).ID for _ in range(2))
+    others = other.call("LeaseGrant", TTL=600).ID
+    web.call("LeaseRevoke", ID=ended)
+    clock.set(6 * 60)
+    assert (renew(web, live), renew(web, ended), renew(other, others)) == (600, 0, 600)
+    assert error_of(renew, web, others)[0] == 7
+    lease = dict(ID=live)
+    calls = dict(Range=dict(key=b"k"), LeaseGrant=dict(TTL=60), LeaseRevoke=lease, LeaseTimeToLive=lease)
+    for method, fields in calls.items():
+        assert error_of(web.call, method, **fields) == INVALID_TOKEN, method
+
+    root = as_user("root")
+    root.call("UserChangePassword", name="web", password=PASSWORD)
+    root.call("UserDelete", name="other")
+    assert error_of(renew, web, live) == error_of(renew, other, others) == INVALID_TOKEN
 
 
 def test_by_default_a_token_lasts_five_minutes_from_its_last_use(make_node, connect, directory):

@@ -30,6 +30,11 @@ void ticket_set_lifetime(struct service *service, uint64_t milliseconds, bool is
  * request is authorized: this node may not have applied the password yet. Only this function checks
  * the lifetime, so a stream outlives the ticket that it was opened with. */
 void ticket_identify(const struct service *service, const char *ticket, struct asker *asker);
+/* Like ticket_identify(), but also accepts an expired ticket, so use the asker only to renew
+ * leases. Some clients never log in again for a renewal. And a ticket that is in use on one member
+ * has expired on the others, so those clients would lose their leases with that member. */
+void ticket_identify_for_renewal(const struct service *service, const char *ticket,
+                                 struct asker *asker);
 
 /* ---- private to this folder ---- */
 

@@ -185,7 +185,9 @@ static const char *identify(struct rpc_call *rpc) {
     };
     if (call->etcd->settings.access_rules && rpc_is_json(rpc))
         call->asker.user[0] = 0; /* etcd's gateway does not pass a certificate on */
-    if (call->has_token)
+    if (call->has_token && rpc_method(rpc)->request == &etcd__lease_keep_alive_request__descriptor)
+        ticket_identify_for_renewal(call->etcd->service, without_scheme(token), &call->asker);
+    else if (call->has_token)
         ticket_identify(call->etcd->service, without_scheme(token), &call->asker);
     rpc_set_data(rpc, call);
     return callers_account(call->etcd->service, &call->asker);
