@@ -42,6 +42,7 @@ lib_service = static_library(
     'core/forward.c',
     'core/forward_answers.c',
     'core/known_roles.c',
+    'core/lease_sharing.c',
     'core/load.c',
     'core/long_reads.c',
     'core/operations.c',

@@ -120,6 +120,38 @@ def test_a_permission_covers_exactly_its_keys(make_cluster, connect):
     assert root.call("AuthStatus").enabled
 
 
+def test_leases_from_before_access_control_stay_with_those_who_may_write_their_keys(make_cluster, connect):
+    node = make_cluster(2).followers()[0]
+    client = connect(node)
+    held, idle = (client.call("LeaseGrant", TTL=600).ID for _ in range(2))
+    client.call("Put", key=b"shop/leader", lease=held)
+    add_user(client, "root", "root")
+    for name in "shop", "web":
+        client.call("RoleAdd", name=name)
+        client.call("RoleGrantPermission", name=name, perm=dict(prefix(name.encode()), permType=READWRITE))
+        add_user(client, name, name)
+    client.call("AuthEnable")
+    root, shop, web = (connect(node, token=log_in(client, name)) for name in ("root", "shop", "web"))
+
+    def renew(user, lease):
+        return user.stream("LeaseKeepAlive", dict(ID=lease)).receive().TTL
+
+    def attach(user, key, *leases):
+        puts = [dict(request_put=dict(key=b"%s/%d" % (key, lease), lease=lease)) for lease in leases]
+        user.call("Txn", success=puts)
+
+    assert error_of(renew, web, held) == error_of(web.call, "LeaseRevoke", ID=held) == DENIED
+    assert error_of(attach, web, b"web", held) == DENIED
+    later = root.call("LeaseGrant", TTL=600).ID
+    assert error_of(renew, shop, later) == error_of(attach, shop, b"shop", held, later) == DENIED
+    for lease in held, idle:
+        assert renew(shop, lease) == 600 and shop.call("LeaseTimeToLive", ID=lease).TTL > 0
+        shop.call("Put", key=b"shop/member", lease=lease)
+        attach(shop, b"shop", lease)
+        shop.call("LeaseRevoke", ID=lease)
+    assert not shop.call("Range", **prefix(b"shop/")).kvs
+
+
 def test_a_token_works_on_every_member_until_the_password_changes(make_cluster, connect):
     cluster = make_cluster(3)
     first, behind = cluster.leader(), cluster.followers()[0]

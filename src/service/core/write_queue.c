@@ -20,6 +20,7 @@
 #include <sys/param.h>
 
 #include "service/core/core.h"
+#include "service/core/lease_sharing.h"
 
 /* Marks a write that touches more than a slice of stored data. One such write is in flight at a
  * time. */
@@ -130,7 +131,7 @@ static bool is_large_for_a_feature(const struct call *call) {
 static uint64_t estimate(const struct call *call) {
     uint64_t work = call->handler->work ? call->handler->work(call->request) : 0;
 
-    if (call->service->etcd_access_rules && is_large_for_a_feature(call))
+    if (write_shares_leases(call) && is_large_for_a_feature(call))
         return WORK_LARGE;
     if (work == WORK_UNKNOWN)
         return work;

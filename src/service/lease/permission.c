@@ -2,6 +2,7 @@
 
 #include "service/auth/rights.h"
 #include "service/core/core.h"
+#include "service/core/lease_sharing.h"
 #include "service/core/read.h"
 #include "service/lease/table.h"
 
@@ -43,14 +44,15 @@ static bool may_be_unrenewable(const struct leases *leases, const struct lease *
 static const struct lease *find_lease_to_check(const struct call *call, uint64_t id) {
     const struct lease *lease = leases_find(call->service, id);
     bool in_doubt = lease && may_be_unrenewable(call->service->leases, lease);
+    bool is_shared = lease_is_shared(call->service, id);
     uint64_t user;
 
-    if (!lease || !(in_doubt || call->service->etcd_access_rules))
+    if (!lease || !(in_doubt || is_shared))
         return NULL;
     user = rights_lease_owner(call->service->access, &call->caller.asker);
     if (lease->user == user)
         return in_doubt ? lease : NULL;
-    return user > 0 && call->service->etcd_access_rules ? lease : NULL;
+    return user > 0 && is_shared ? lease : NULL;
 }
 
 bool renewal_may_share(const struct call *call, uint64_t id) {

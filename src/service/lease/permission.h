@@ -4,8 +4,8 @@
  * checks all leases in the background; until that ends, each renewal checks the owner's leases that
  * it names. Before the leader refuses a renewal, it checks that the key is still there.
  *
- * With EtcdAccessRules=, a user may also renew another user's lease if they may write all of its
- * keys. That is checked in the same way, for each renewal.
+ * A user may also renew a shared lease (core/lease_sharing.h) if they may write all of its keys.
+ * That is checked in the same way, for each renewal.
  *
  * A new leader with very many leases also checks them in the background. A renewal never waits for
  * a background check, because frequent changes of roles could then make locks expire. It checks its

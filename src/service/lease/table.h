@@ -70,7 +70,7 @@ struct checkpoints {
 
 struct leases {
     void *holdings;   /* a tsearch() tree, on every node; see holders.h */
-    uint64_t last_id; /* the last lease ID that this node has generated; 0: none */
+    uint64_t last_id; /* the counter behind the lease IDs that this node generates; 0: unused */
     /* The term in which this member is the serving leader. While it is not, this is 0 and the table
      * is empty. */
     uint64_t term;

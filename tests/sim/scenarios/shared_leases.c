@@ -1,7 +1,8 @@
 /*
  * With EtcdAccessRules=, users attach keys to each other's leases, renew them and revoke them,
  * while their permissions change, and with crashes, pauses and partitions. In a third of the seeds
- * the members differ in that setting, and must still apply each command alike.
+ * the members differ in that setting, and must still apply each command alike. The first leases
+ * predate access control, and are shared whatever that setting is.
  */
 #include <inttypes.h>
 
@@ -16,6 +17,7 @@
 
 enum { VOTERS = 3, USERS = 3, KEYS = 6, VALUE_SIZE = 24, STEPS = 400, TTL_MS = 3600 * 1000 };
 enum { LEASES_IN_USE = 3 }; /* requests name only the newest leases */
+enum { OPEN_LEASES = 3 };
 
 struct question {
     const struct machine *asked;
@@ -38,7 +40,7 @@ static struct {
     struct {
         uint64_t id;
         unsigned owner;
-    } leases[STEPS];
+    } leases[STEPS + OPEN_LEASES];
     size_t role_count, lease_count;
 
     struct question questions[STEPS];
@@ -57,7 +59,7 @@ static unsigned user_named(const char *name) {
 }
 
 static unsigned user_of(const Raftkv__V1__Command *command) {
-    unsigned user = USERS;
+    unsigned user = command->user > 0 ? USERS : 0;
 
     while (user > 0 && story.ids[user] != command->user)
         user--;
@@ -70,6 +72,13 @@ static unsigned owner_of(uint64_t lease) {
     while (story.leases[i].id != lease)
         i++;
     return story.leases[i].owner;
+}
+
+static bool is_open(uint64_t lease) {
+    for (size_t i = 0; i < OPEN_LEASES; i++)
+        if (story.leases[i].id == lease)
+            return true;
+    return false;
 }
 
 static uint64_t writable_keys(unsigned user, uint64_t revision) {
@@ -92,7 +101,8 @@ static bool may_use_lease(uint64_t index, const Raftkv__V1__Command *command, ui
 
     if (user == 0 || (owns && command->body_case != RAFTKV__V1__COMMAND__BODY_END_LEASE))
         return true;
-    return (owns || command->shares_leases) && may_write_all(user, lease, index - 1);
+    return (owns || is_open(lease) || command->shares_leases) &&
+           may_write_all(user, lease, index - 1);
 }
 
 static void note_role(uint64_t index, const Raftkv__V1__AccessRole *role) {
@@ -103,10 +113,18 @@ static void note_role(uint64_t index, const Raftkv__V1__AccessRole *role) {
     story.roles[story.role_count++].keys = model_keys_in(range->prefix, range->from, range->to);
 }
 
+static uint64_t lease_of(const Raftkv__V1__Command *command) {
+    if (command->body_case == RAFTKV__V1__COMMAND__BODY_END_LEASE)
+        return command->end_lease->lease;
+    if (command->body_case == RAFTKV__V1__COMMAND__BODY_TRANSACTION)
+        return command->transaction->operations[0]->put->lease;
+    return 0;
+}
+
 static void note_command(uint64_t index, const Raftkv__V1__Command *command) {
     must(command->user == 0 || command->shares_leases || story.sharing_members < VOTERS,
          "entry %" PRIu64 " ignores EtcdAccessRules=", index);
-    must(!command->shares_leases || story.sharing_members > 0,
+    must(!command->shares_leases || story.sharing_members > 0 || is_open(lease_of(command)),
          "entry %" PRIu64 " shares leases without EtcdAccessRules=", index);
     if (model_changes(index).granted_lease) {
         story.leases[story.lease_count].id = model_changes(index).granted_lease;
@@ -130,7 +148,8 @@ void scenario_check(void) {
 static void check_renewal(const struct question *question, bool renewed) {
     uint64_t ended = model_lease(question->lease)->ended;
     bool owns = question->user == owner_of(question->lease);
-    bool shares = renewed ? story.sharing_members > 0 : story.sharing_members == VOTERS;
+    bool shares = is_open(question->lease) ||
+                  (renewed ? story.sharing_members > 0 : story.sharing_members == VOTERS);
 
     for (uint64_t revision = question->begun; revision <= model_last(); revision++)
         if (renewed == ((ended == 0 || revision < ended) && (owns || shares) &&
@@ -311,6 +330,8 @@ void scenario_run(void) {
     model_set_lease_rules(
         &(struct model_lease_rules){.may_use = may_use_lease, .applied = note_command});
     form_cluster();
+    for (unsigned i = 0; i < OPEN_LEASES; i++)
+        scenario_complete(requests_grant_lease(TTL_MS, 0));
     for (unsigned user = 0; user <= USERS; user++) {
         create_user(user);
         scenario_wait_for(is_set_up, 10, "a user cannot be created");
