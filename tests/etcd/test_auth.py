@@ -22,6 +22,13 @@ def log_in(client, name):
     return client.call("Authenticate", name=name, password=PASSWORD).token
 
 
+def lacks(right, call, method, key):
+    code, text = error_of(call, method, key=key)
+    shown = "".join(chr(byte) if 32 <= byte < 127 else f"\\x{byte:02x}" for byte in key)
+    reason = f'User shop may not {right} the key "{shown}". The permission "{right}:{shown}" is missing.'
+    return (code, text) == (DENIED[0], f"{DENIED[1]}: {reason}")
+
+
 def test_the_etcdctl_commands_of_the_guide_enable_access_control(make_cluster):
     node = make_cluster(1).nodes[0]
     guide = section("docs/guide/users.md#access-control", "## Users on the etcd port")
@@ -30,6 +37,7 @@ def test_the_etcdctl_commands_of_the_guide_enable_access_control(make_cluster):
     root, shop = f"--user=root:{PASSWORD}", f"--user=shop:{PASSWORD}"
     assert "user name is empty" in etcdctl(node, "get", "app/x", succeeds=False)
     assert "permission denied" in etcdctl(node, shop, "get", "other", succeeds=False)
+    etcdctl(node, shop, "endpoint", "health")  # needs etcd's exact text for the refused read of "health"
     assert "(prefix app/)" in etcdctl(node, root, "role", "get", "app")
     etcdctl(node, root, "user", "passwd", "shop", "--interactive=false", stdin="changed\n")
     assert "authentication failed" in etcdctl(node, shop, "get", "app/x", succeeds=False)
@@ -37,7 +45,7 @@ def test_the_etcdctl_commands_of_the_guide_enable_access_control(make_cluster):
     etcdctl(node, root, "auth", "disable")
     etcdctl(node, shop, "get", "other")
     says(node, "Request by root: disable-auth.")
-    says(node, "by shop from 127.0.0.1: PermissionDenied")
+    says(node, 'by shop from 127.0.0.1: PermissionDenied. User shop may not read the key "other". The')
 
 
 CALLS = [
@@ -108,9 +116,11 @@ def test_a_permission_covers_exactly_its_keys(make_cluster, connect):
     shop, root = (connect(node, token=log_in(client, name)) for name in ("shop", "root"))
     for key in (b"c", b"dz", b"p/", b"p/\xff", b"x", b"\xff", b"k1"):
         shop.call("Range", key=key)
-        assert error_of(shop.call, "Put", key=key) == DENIED
+        assert lacks("write", shop.call, "Put", key=key)
     for key in (b"b", b"e", b"p", b"p0", b"w", b"k", b"k1\0", b"k1/"):
-        assert error_of(shop.call, "Range", key=key) == DENIED
+        assert lacks("read", shop.call, "Range", key=key)
+    refused = shop.stream("Watch", dict(create_request=prefix(b"q/"))).receive()
+    assert refused.canceled and 'The permission "read:q/" is missing' in refused.cancel_reason
 
     root.call("RoleDelete", role="app")
     kept = (3, "etcdserver: invalid auth management")

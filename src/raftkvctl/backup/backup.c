@@ -111,6 +111,21 @@ static char *advise_stale(const struct transfer *transfer) {
                    "writes, add --stale and name a new file.\n");
 }
 
+/* A refusal of read_revision() names keys that the user has not asked for. So this asks for the
+ * backup itself, and takes that refusal if there is one. */
+static void explain_refusal(struct transfer *transfer, struct failure *failure) {
+    BackupRequest body = RAFTKV__V1__BACKUP_REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    struct failure own = {0};
+    int r = transport_call_checked(transfer->invocation->transport,
+                                   REQUEST_OF(BACKUP, backup, &body), &response, &own);
+
+    if (r == ERROR_PERMISSION_DENIED)
+        *failure = own;
+    else if (r == 0)
+        transfer->token = response->backup->token; /* for let_go() */
+}
+
 /* Waits until the node has all acknowledged writes. Only a leader can tell which those are. Returns
  * an exit status. */
 static int catch_up(struct transfer *transfer) {
@@ -123,6 +138,8 @@ static int catch_up(struct transfer *transfer) {
     progress_phase("waiting for a leader");
     transport_set_deadline(transport, deadline);
     r = read_revision(transport, false, &transfer->confirmed, &failure);
+    if (r == ERROR_PERMISSION_DENIED)
+        explain_refusal(transfer, &failure);
     /* Over D-Bus the node does not know our deadline, and is still waiting for a leader. */
     if (r == ERROR_TIMEOUT || (r > 0 && transport_left(deadline) == 0))
         r = failure_set(&failure, ERROR_NO_LEADER, "No leader answered within %" PRIu32 " ms.",

@@ -28,16 +28,30 @@ static void add_fields(const struct service *service, const struct audit_name *u
     journal_field(event, "RAFTKV_REQUEST=%s", request);
 }
 
-void audit_refusal(struct service *service, const struct asker *asker, const char *request,
-                   enum error_code code) {
+static void log_refusal(struct service *service, const struct asker *asker, const char *request,
+                        enum error_code code, const char *reason) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_REQUEST_REFUSED);
     const struct audit_name user = audit_name_of(service, asker);
 
     add_fields(service, &user, request, &event);
     journal_field(&event, "RAFTKV_PEER=%s", asker->address);
-    complain(&service->auth->complaints, service->host->now(service->host), &event,
-             "Refused request %s by %s%s%s: %s.", request, user.text,
-             asker->address[0] ? " from " : "", asker->address, error_name(code));
+    complain(reason ? &service->auth->denials : &service->auth->complaints,
+             service->host->now(service->host), &event, "Refused request %s by %s%s%s: %s.%s%s",
+             request, user.text, asker->address[0] ? " from " : "", asker->address,
+             error_name(code), reason ? " " : "", reason ?: "");
+}
+
+void audit_refusal(struct service *service, const struct asker *asker, const char *request,
+                   enum error_code code) {
+    log_refusal(service, asker, request, code, NULL);
+}
+
+void audit_failure(struct service *service, const struct asker *asker, const char *request,
+                   const struct failure *failure) {
+    /* NotFound stands for another user's lease. */
+    log_refusal(service, asker, request,
+                failure->code == ERROR_NOT_FOUND ? ERROR_PERMISSION_DENIED : failure->code,
+                failure->code == ERROR_PERMISSION_DENIED ? failure->message : NULL);
 }
 
 static const char *change_name(const struct call *call) {

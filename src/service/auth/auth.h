@@ -54,6 +54,8 @@ struct ticket_use {
 
 struct auth {
     struct complaints complaints;
+    /* Refusals that name a key have their own limit, so that they cannot hide failed logins. */
+    struct complaints denials;
     struct password_queue passwords;
     struct renewals renewals;
     struct revocations revocations;

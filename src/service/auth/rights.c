@@ -1,6 +1,7 @@
 #include "service/auth/rights.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/file_modes_root.h"
 #include "base/memory.h"
@@ -66,16 +67,41 @@ uint64_t rights_version(const struct kv_access *access, const struct asker *aske
 
 /* ---- keys ---- */
 
-enum { SHOWN_MAX = 32, SPAN_TEXT_MAX = 2 * (4 * SHOWN_MAX + 32) };
+/* SHOWN_MAX limits the characters for one key, so that three keys fit into a message. */
+enum { SHOWN_MAX = 96, KEY_TEXT_MAX = SHOWN_MAX + 16, SPAN_TEXT_MAX = 2 * KEY_TEXT_MAX + 32 };
 
-static void show_key(struct bytes key, char **text) {
-    *text += sprintf(*text, "\"");
-    for (size_t i = 0; i < key.size && i < SHOWN_MAX; i++)
+/* Appends `start` and the key, together in quotes. */
+static void show_quoted(const char *start, struct bytes key, char **text) {
+    const char *limit = *text + SHOWN_MAX;
+    size_t i;
+
+    *text += sprintf(*text, "\"%s", start);
+    for (i = 0; i < key.size && *text < limit; i++)
         *text += sprintf(*text,
                          key.data[i] >= ' ' && key.data[i] <= '~' && key.data[i] != '"' ? "%c"
                                                                                         : "\\x%02x",
                          key.data[i]);
-    *text += sprintf(*text, key.size > SHOWN_MAX ? "...\"" : "\"");
+    *text += sprintf(*text, i < key.size ? "...\"" : "\"");
+}
+
+static void show_key(struct bytes key, char **text) {
+    show_quoted("", key, text);
+}
+
+static bool is_within_prefix(const struct kv_span *span, struct bytes prefix) {
+    _cleanup_free_ uint8_t *memory = NULL;
+    const struct bytes end = range_end(&(struct kv_range){.prefix = prefix}, &memory);
+
+    return end.size == 0 || (span->end.size > 0 && bytes_compare(span->end, end) <= 0);
+}
+
+/* Writes the narrowest permission that covers the span, as "raftkvctl role set" takes it. */
+static void show_permission(enum kv_right right, const struct kv_span *span, char *text) {
+    struct bytes prefix = {span->first.data, MIN(span->first.size, SHOWN_MAX)};
+
+    while (!is_within_prefix(span, prefix))
+        prefix.size--;
+    show_quoted(right == KV_READ ? "read:" : "write:", prefix, &text);
 }
 
 static void show_span(const struct kv_span *span, char text[static SPAN_TEXT_MAX]) {
@@ -122,7 +148,7 @@ static bool may_use_modes(const struct kv_user *user, enum kv_right right,
 
 static void look_at(struct look *look, enum kv_right right, const struct kv_span *wanted) {
     const char *name = look->user->stored->user->name, *does = right == KV_READ ? "read" : "write";
-    char all[SPAN_TEXT_MAX], part[SPAN_TEXT_MAX];
+    char all[SPAN_TEXT_MAX], part[SPAN_TEXT_MAX], permission[KEY_TEXT_MAX];
     struct kv_span allowed;
     bool partly;
 
@@ -130,13 +156,17 @@ static void look_at(struct look *look, enum kv_right right, const struct kv_span
         may_use_modes(look->user, right, wanted))
         return;
     show_span(wanted, all);
+    show_permission(right, wanted, permission);
     if (partly)
         show_span(&allowed, part);
     look->result =
-        partly ? failure_set(look->failure, ERROR_PERMISSION_DENIED,
-                             "User %s may %s only part of this range: %s.", name, does, part)
-               : failure_set(look->failure, ERROR_PERMISSION_DENIED, "User %s may not %s %s.", name,
-                             does, all);
+        partly ? failure_set(
+                     look->failure, ERROR_PERMISSION_DENIED,
+                     "User %s may %s only part of this range: %s. The permission %s is missing.",
+                     name, does, part, permission)
+               : failure_set(look->failure, ERROR_PERMISSION_DENIED,
+                             "User %s may not %s %s. The permission %s is missing.", name, does,
+                             all, permission);
 }
 
 /* Checks one key as a range. The range ends at the next possible key, which is `key` with a zero
@@ -260,9 +290,10 @@ int rights_check(const struct kv_access *access, const struct asker *asker,
         return 0;
     if (needs == NEEDS_KEYS)
         return look_at_keys(user, handler, request, failure);
-    return failure_set(failure, ERROR_PERMISSION_DENIED, "User %s is not an administrator%s.",
+    return failure_set(failure, ERROR_PERMISSION_DENIED,
+                       "User %s is not an administrator, and lacks the permission %s.",
                        user->stored->user->name,
-                       needs == NEEDS_INSPECTOR ? ", and lacks the permission inspect" : "");
+                       needs == NEEDS_INSPECTOR ? "inspect" : "administer");
 }
 
 int rights_check_reading(const struct kv_access *access, const struct asker *asker,

@@ -171,7 +171,7 @@ static int check_rights(struct watcher *watcher, const Raftkv__V1__Request *requ
                          failure);
 
     if (r != 0)
-        audit_refusal(service, asker, "watch", failure->code);
+        audit_failure(service, asker, "watch", failure);
     return r;
 }
 

@@ -352,6 +352,7 @@ def test_a_role_that_inspects_reads_everything_and_changes_nothing(make_cluster,
     for words in reads:
         vault(*words)
         assert "PermissionDenied" in run(RAFTKVCTL, *team.where, *map(str, words)).stderr
+    assert "lacks the permission inspect" in run(RAFTKVCTL, *team.where, "backup", directory / "no").stderr
     assert "shop/eu/" in team("usage", "shop/").stdout
     for words in ["put", "a", "b"], ["delete", "shop/eu/colour"], ["role", "set", "vault", "administer"]:
         assert "PermissionDenied" in run(RAFTKVCTL, *vault.where, *words).stderr

@@ -105,12 +105,29 @@ void etcd_fail(struct etcd_call *call, enum rpc_code code, const char *text) {
     rpc_fail(call->rpc, code, message);
 }
 
+/* etcd's Go client recognizes an error only by its exact text, and `etcdctl endpoint health` relies
+ * on that. Other clients use the code, or a part of the text. */
+static bool needs_exact_text(const struct etcd_call *call) {
+    const char *agent = rpc_metadata(call->rpc, "user-agent");
+
+    return call->etcd->settings.access_rules || (agent && strstr(agent, "grpc-go/"));
+}
+
+char *etcd_explain(const struct etcd_call *call, const Raftkv__V1__Error *error, const char *text) {
+    if ((enum error_code)error->code != ERROR_PERMISSION_DENIED || text == error->message ||
+        needs_exact_text(call))
+        return xstrdup(text);
+    return xasprintf("%s: %s", text, error->message);
+}
+
 void etcd_fail_native(struct etcd_call *call, const Raftkv__V1__Error *error) {
     struct etcd_status status = etcd_status_of(error, &call->asker, call->has_token);
+    _cleanup_free_ char *text = NULL;
 
     if (status.code == RPC_UNAVAILABLE && (enum error_code)error->code == ERROR_NO_LEADER)
         status.text = no_leader_text(call);
-    etcd_fail(call, status.code, status.text);
+    text = etcd_explain(call, error, status.text);
+    etcd_fail(call, status.code, text);
 }
 
 void etcd_fail_assembly(struct etcd_call *call) {

@@ -150,4 +150,7 @@ void etcd_finish(struct etcd_call *call);
 void etcd_fail(struct etcd_call *call, enum rpc_code code, const char *text);
 /* Fails with the code and text that etcd's clients expect for this error. */
 void etcd_fail_native(struct etcd_call *call, const Raftkv__V1__Error *error);
+/* Returns a copy of `text`, which is etcd's text for the error. If a permission is missing, and the
+ * client can take a longer text, the copy also says which. The caller frees it. */
+char *etcd_explain(const struct etcd_call *call, const Raftkv__V1__Error *error, const char *text);
 void etcd_fail_assembly(struct etcd_call *call);

@@ -64,8 +64,9 @@ static void send_denied(struct etcd_watch *watch, struct etcd_status status) {
         [RPC_PERMISSION_DENIED] = "PermissionDenied",
         [RPC_UNAUTHENTICATED] = "Unauthenticated",
     };
+    _cleanup_free_ char *text = etcd_explain(watch->stream->call, watch->error, status.text);
     _cleanup_free_ char *reason =
-        xasprintf("rpc error: code = %s desc = %s", names[status.code], status.text);
+        xasprintf("rpc error: code = %s desc = %s", names[status.code], text);
 
     send_canceled(watch->stream, watch, reason);
 }
