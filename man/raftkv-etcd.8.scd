@@ -77,7 +77,8 @@ subdirectory holds data of etcd. Restore first, or move that subdirectory elsewh
 
 Once the node is a member, *--initial-cluster*, *--initial-cluster-state* and *--initial-cluster-token* may be out of date
 or left out. Unlike etcd, the node still reads *--initial-advertise-peer-urls*: a new value moves the member to that
-address. Without that flag, the member keeps the address of its last successful start, or that of its restore.
+address. Without that flag, the member keeps the address of its last successful start, or that of its restore. An address from
+*etcdctl member update* lasts until the flag changes.
 
 *--name* may change, and a new member may have the same name as another member. etcd's clients see the current *--name*
 once all members are reachable. For *raftkvctl*(1) and in the log, a member keeps its original name,

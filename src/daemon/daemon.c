@@ -576,9 +576,12 @@ static void report_start(struct daemon *daemon) {
 
 /* Only once the node listens, so that a failed start with a wrong address changes nothing. */
 static void record_address(const struct options *options) {
-    int r = options->etcd_rules
-                ? last_address_write(options->data_directory, options->advertise_peers)
-                : 0;
+    char recorded[ADDRESS_MAX + 1];
+    int r = 0;
+
+    last_address_read(options->data_directory, recorded);
+    if (options->etcd_rules || recorded[0])
+        r = last_address_write(options->data_directory, options->advertise_peers);
 
     if (r < 0)
         journal(LOG_WARNING,

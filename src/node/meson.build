@@ -21,6 +21,7 @@ lib_node = static_library(
     'peers/incarnations.c',
     'peers/known_members.c',
     'peers/last_backup.c',
+    'peers/next_address.c',
     'peers/other_cluster.c',
     'peers/relocation.c',
     'peers/removal.c',

@@ -51,6 +51,7 @@ static void update_peers(struct node *node) {
     announce_update_peers(node, &configuration);
     copies_update(node);
     relocation_update(node, &configuration);
+    next_address_update(node, &configuration);
     for (size_t i = 0; i < configuration.count; i++) {
         const struct server *server = &configuration.servers[i];
         const char *address = relocation_address(node, server);
@@ -102,6 +103,7 @@ static const struct node_part parts[] = {
     {restored_tick, NULL, restored_deadline, NULL, NULL},
     {announce_tick, NULL, announce_deadline, NULL, NULL},
     {relocation_tick, relocation_flush, relocation_deadline, NULL, NULL},
+    {next_address_tick, NULL, next_address_deadline, NULL, NULL},
     {witnesses_tick, NULL, NULL, NULL, NULL},
     {rollback_tick, NULL, rollback_deadline, NULL, NULL},
     {copies_tick, NULL, copies_deadline, NULL, NULL},

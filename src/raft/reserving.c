@@ -1,7 +1,8 @@
 /*
  * reserving: membership changes that name an address before any node has to run there. These
  * changes affect neither the quorum nor any link. A reservation is a non-voter to which no node
- * connects, and a running member keeps its address until it has moved (moving.c).
+ * connects, and a running member keeps its address until it has moved
+ * (node/peers/next_address.c).
  */
 #include <string.h>
 

@@ -203,6 +203,38 @@ def test_a_member_moves_after_an_update_and_removes_itself(make_cluster, connect
     mover.wait_until_it_has_left()
 
 
+@pytest.mark.parametrize("leads", [True, False])
+def test_a_running_member_moves_to_an_address_at_which_it_listens_and_stays_there(make_cluster, connect, leads):
+    cluster = make_cluster(2, PATIENT)
+    mover = cluster.leader() if leads else cluster.followers()[0]
+    member_id, alias = mover.status().id, f"localhost:{mover.peer_port}"
+
+    def update(address):
+        connect(cluster.leader()).call("MemberUpdate", ID=member_id, peerURLs=[f"http://{address}"])
+
+    def is_at(address):
+        [member] = (member for member in cluster.members().members if member.id == member_id)
+        return member.peer_address == mover.status().peer_address == address and not member.next_peer_address
+
+    update(alias)
+    wait_until("it has moved", lambda: is_at(alias))
+    cluster.assert_serves()
+    mover.stop()
+    mover.start()
+    cluster.assert_serves()
+    assert is_at(alias)
+
+    update(f"127.0.0.1:{free_port()}")
+    wait_until("it warns", lambda: f"stays at {alias} until it listens" in mover.said())
+    cluster.assert_serves()
+    first_port = mover.peer_port
+    for mover.peer_port in free_port(), first_port:
+        mover.stop()
+        mover.write_configuration()
+        mover.start()
+        wait_until("a changed setting has moved it", lambda: is_at(mover.peer_address))
+
+
 def test_a_removal_that_would_cost_the_quorum_is_refused(make_cluster, connect):
     cluster = make_cluster(3)
     client, (dead, alive) = connect(cluster.leader()), cluster.followers()

@@ -147,6 +147,7 @@ scenarios = {
   'slow_links': {'seeds': 12},
   'stuck_turns': {'seeds': 1},
   'taken_addresses': {'seeds': 6},
+  'updated_addresses': {'seeds': 10},
 }
 foreach name, row : scenarios
   sources = ['scenarios' / name + '.c', row.get('sources', [])]

@@ -54,6 +54,10 @@ static struct address alias_of(const struct machine *machine) {
     return address_of(machine->number, names.ports[machine->number], !advertises_name(machine));
 }
 
+void names_get_alias(const struct machine *machine, char ret[static ADDRESS_MAX + 1]) {
+    strcpy(ret, alias_of(machine).text);
+}
+
 void names_set_address(struct machine *machine, unsigned port) {
     names.ports[machine->number] = port;
     strcpy(machine->address, address_of(machine->number, port, advertises_name(machine)).text);

@@ -10,6 +10,8 @@
 void names_start(void);
 bool names_are_used(void);
 
+/* Returns the machine's other address: its IP address if it advertises its name, and vice versa. */
+void names_get_alias(const struct machine *machine, char ret[static ADDRESS_MAX + 1]);
 /* Sets the peer address that the machine advertises. */
 void names_set_address(struct machine *machine, unsigned port);
 /* Writes the machine's Join=: the other machines or, if names are used, one of several lists. */
