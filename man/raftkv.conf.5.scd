@@ -266,7 +266,8 @@ drop-in with an empty value.
 *ListenMetrics*=
 	The _HOST:PORT_ on which to serve /metrics, /health, /livez and /readyz. The port needs no login, and uses plain HTTP except at
 	_https://_ addresses, which have the TLS settings of the etcd port. With _EtcdRules_=yes, a client's certificate must also pass
-	the check of _CheckPeerAddress_=, whatever that is set to. The port shows no keys, values or user names. Default: none.
+	the check of _CheckPeerAddress_=, whatever that is set to. The port shows no keys or values, and names only the users whose
+	connections have a certificate that is about to expire. Default: none.
 
 *SlowRequestSec*=
 	Requests that take at least this long are logged with their user, their address and where the time went, at most five

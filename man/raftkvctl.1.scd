@@ -1058,7 +1058,8 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 
 	In JSON, the object _health_ has _state_, _tolerated\_failures_ (how many voters may fail) and _problems_. The state is
 	_healthy_, _degraded_, _unavailable_ (writes fail) or _unknown_ (the node is not a current member, or too few members have
-	answered it). Finished repairs, the alarm _quota-near_, differing shared settings and a stuck turn to reboot are listed as _warnings_, and do not change
+	answered it). Finished repairs, the alarm _quota-near_, differing shared settings, a stuck turn to reboot, and clients whose
+	certificates expire soon are listed as _warnings_, and do not change
 	the state. In a pipe, the problems go to standard error if the state is unavailable or unknown. The exit status is still 0.
 	*status* also warns about members that other machines can reach without TLS; in JSON they have _"unprotected": true_.
 

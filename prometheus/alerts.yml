@@ -365,6 +365,18 @@ groups:
             date, and why an automatic renewal has failed. If it is the CA, run "raftkvctl certificate rotate".
             Otherwise run "raftkvctl certificate renew", and reload the node.
 
+      - alert: RaftkvClientCertificateExpires
+        expr: min by (job, user, address) (raftkv_client_certificate_expiry_timestamp_seconds)
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.user }} at {{ $labels.address }} is connected with a certificate that is valid until
+            {{ $value | humanizeTimestamp }}
+          description: >-
+            After that time, the program cannot connect again. Check that the certificate on its machine has
+            been renewed, and restart the program. See guide/certificates.md#expiry.
+
       - alert: RaftkvBackupTooOld
         expr: |
           time() - max by (job) (max_over_time(raftkv_last_backup_timestamp_seconds[26h])) > 26 * 3600

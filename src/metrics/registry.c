@@ -188,7 +188,7 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
     COUNTER(LIMIT_REFUSALS, NONE, "limits.refused", "raftkv_user_limit_refusals_total",
             "Requests refused because their user was at a limit of leases, watches or requests"),
 
-    /* No metrics, which must not contain user names. */
+    /* No metrics, because the metrics port needs no login. */
     GAUGE(USER_REQUESTS, NONE, "users.*.requests", NULL, "The user's requests in flight", "user"),
     GAUGE(USER_BYTES, BYTES, "users.*.bytes", NULL, "Size of these requests", "user"),
     GAUGE(USER_WAITING, NONE, "users.*.waiting", NULL,
@@ -241,6 +241,10 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
     GAUGE(CERTIFICATE_EXPIRY, S, "certificates.*.expiry",
           "raftkv_certificate_expiry_timestamp_seconds",
           "Unix time at which the first certificate or CRL of this kind expires", "kind"),
+    GAUGE(CLIENT_CERTIFICATE_EXPIRY, S, NULL, "raftkv_client_certificate_expiry_timestamp_seconds",
+          "Unix time at which a connected client's certificate expires, once it is in the last "
+          "tenth of its lifetime",
+          "user", "address"),
 
     /* ---- Process ---- */
     GAUGE(PROCESS_START, S, "process.start_time", "raftkv_process_start_time_seconds",

@@ -60,12 +60,15 @@ struct certificate_id caller_certificate_id(const struct connection *connection)
 
 struct client_certificate caller_certificate(const struct connection *connection) {
     X509 *shown = certificate_of_user(connection);
+    int64_t expires;
 
     if (!shown)
         return (struct client_certificate){0};
+    expires = certificate_seconds(X509_get0_notAfter(shown));
     return (struct client_certificate){
         .issuer = certificate_issuer_id(shown),
-        .expires = certificate_seconds(X509_get0_notAfter(shown)),
+        .expires = expires,
+        .warn_from = certificate_warn_from(expires, expires - certificate_start(shown)),
         .is_local = is_local(&connection->tcp),
     };
 }

@@ -478,6 +478,21 @@ static void add_stuck_turn(Raftkv__V1__Health *health, const Raftkv__V1__StatusR
     }
 }
 
+/* These are no problems, because the cluster must stay able to restart its members. */
+static void add_expiring_clients(Raftkv__V1__Health *health,
+                                 const Raftkv__V1__MemberStatus *member) {
+    for (size_t i = 0; i < member->n_expiring_clients; i++) {
+        const Raftkv__V1__ExpiringClient *client = member->expiring_clients[i];
+
+        add_warning(health,
+                    xasprintf("user %s at %s is connected to %s with a certificate that %s at %s; "
+                              "restart that program with a renewed certificate",
+                              client->user, client->address, member->name,
+                              client->expires <= seconds_of(member) ? "expired" : "expires",
+                              moment_format_utc(client->expires).text));
+    }
+}
+
 Raftkv__V1__Health *health_select(const Raftkv__V1__StatusResponse *status, unsigned topics) {
     Raftkv__V1__Health *health = xmalloc(sizeof *health);
 
@@ -505,6 +520,7 @@ Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint6
     for (size_t i = 0; i < status->n_members; i++) {
         add_member_problems(health, &survey, status->members[i]);
         add_link_problems(health, status, &survey, status->members[i]);
+        add_expiring_clients(health, status->members[i]);
     }
     add_differences(health, status);
     add_stuck_turn(health, status);

@@ -8,6 +8,7 @@ lib_service = static_library(
     'auth/execute_certificates.c',
     'auth/execute_listing.c',
     'auth/execute_renewal.c',
+    'auth/expiring_clients.c',
     'auth/passwords.c',
     'auth/revocations.c',
     'auth/rights.c',

@@ -204,7 +204,7 @@ def test_a_member_moves_after_an_update_and_removes_itself(make_cluster, connect
 
 
 @pytest.mark.parametrize("leads", [True, False])
-def test_a_running_member_moves_to_an_address_at_which_it_listens_and_stays_there(make_cluster, connect, leads):
+def test_a_running_member_moves_to_an_address_at_which_it_listens_for_good(make_cluster, connect, leads):
     cluster = make_cluster(2, PATIENT)
     mover = cluster.leader() if leads else cluster.followers()[0]
     member_id, alias = mover.status().id, f"localhost:{mover.peer_port}"

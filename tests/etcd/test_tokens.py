@@ -75,7 +75,7 @@ def test_a_token_expires_but_its_streams_continue(make_cluster, connect):
     assert log_in(client)
 
 
-def test_an_expired_token_only_renews_leases_until_the_password_changes(make_node, connect, transport, directory):
+def test_an_expired_token_only_renews_leases(make_node, connect, transport, directory):
     node, clock = make_node(bootstrap=True), Clock(directory / "clock")
     node.start(**clock.variables)
     for name in "web", "other":

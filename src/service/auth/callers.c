@@ -24,6 +24,10 @@ bool callers_administer(const struct service *service, const struct asker *asker
     return rights_administers(service->access, asker);
 }
 
+bool callers_may_see_users(const struct service *service, const struct asker *asker) {
+    return asker->machine || callers_account(service, asker);
+}
+
 void service_use_etcd_access_rules(struct service *service) {
     service->etcd_access_rules = true;
 }

@@ -15,8 +15,19 @@ const char *callers_account(const struct service *service, const struct asker *a
 const char *callers_claimant(const struct service *service, const struct asker *asker);
 /* Whether the caller may do everything, by the roles that this node knows. */
 bool callers_administer(const struct service *service, const struct asker *asker);
+/* Whether the caller's statistics, metrics and status may name users. */
+bool callers_may_see_users(const struct service *service, const struct asker *asker);
 /*
  * Whether to refuse a large request without reading it, because the caller is not a user. Logs the
  * refusal. A node whose roles may be out of date refuses nothing.
  */
 bool callers_refuse_upload(struct service *service, const struct asker *asker);
+
+/* ---- expiring_clients.c ---- */
+
+struct call;
+struct statistics;
+
+/* Fills in MemberStatus.expiring_clients for the caller of a status request. */
+void expiring_clients_fill_status(const struct call *call, Raftkv__V1__MemberStatus *status);
+void expiring_clients_add_statistics(const struct service *service, struct statistics *statistics);

@@ -9,6 +9,7 @@
 #include "base/version.h"
 #include "proto/copy.h"
 #include "proto/health.h"
+#include "service/auth/callers.h"
 #include "service/cluster/cluster.h"
 #include "service/cluster/link_failures.h"
 #include "service/cluster/revocations.h"
@@ -438,6 +439,7 @@ static void collect(struct call *call) {
 
     call_move_deadline(call, service->host->now(service->host) + timeout);
     collection->self = own.self = service_local_status(service);
+    expiring_clients_fill_status(call, own.self);
     add_roles(service, &own);
     learn_roles(collection, &own);
     free_roles(&own);
@@ -476,6 +478,7 @@ static void execute_status(struct call *call) {
         return;
     }
     status.self = service_local_status(call->service);
+    expiring_clients_fill_status(call, status.self);
     status.protocol = PROTOCOL_MAX;
     if (call->from)
         add_roles(call->service, &status);

@@ -71,6 +71,9 @@ void service_client_certified(struct service *service, struct service_client *cl
         service->signer && certificate.issuer != 0 ? find_or_add(machines, asker) : NULL;
 
     client->certificate = &asker->certificate;
+    client->asker = asker;
+    client->expires = certificate.expires;
+    client->warn_from = certificate.warn_from;
     client->is_revoked = kv_certificate_is_revoked(service->access, client->certificate);
     if (!machine)
         return;

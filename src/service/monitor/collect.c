@@ -26,19 +26,21 @@ static void send_stats(struct list *waiting, const struct statistics *statistics
     raftkv__v1__stats_response__free_unpacked(body, NULL);
 }
 
-/* Answers the waiting stats requests. Callers without a login do not get the statistics that name
- * users. */
+/* Moves the waiting calls to two new lists. Strangers do not get statistics that name users. */
+static void sort_calls(struct service *service, struct list *waiting, struct list *ret_strangers,
+                       struct list *ret_users) {
+    list_init(ret_strangers);
+    list_init(ret_users);
+    LIST_DRAIN (struct call, call, waiting, link)
+        list_append(callers_may_see_users(service, &call->caller.asker) ? ret_users : ret_strangers,
+                    &call->link);
+}
+
 static void answer_stats(struct service *service) {
     _cleanup_(statistics_deinit) struct statistics statistics = {0};
-    struct list strangers, users, *link;
+    struct list strangers, users;
 
-    list_init(&strangers);
-    list_init(&users);
-    while ((link = list_pop(&service->monitor->stats_calls))) {
-        const struct asker *asker = &container_of(link, struct call, link)->caller.asker;
-
-        list_append(asker->machine || callers_account(service, asker) ? &users : &strangers, link);
-    }
+    sort_calls(service, &service->monitor->stats_calls, &strangers, &users);
     FEATURES_CALL(service, add_statistics, &statistics);
     send_stats(&strangers, &statistics);
     quotas_add_statistics(service, &statistics);
@@ -49,14 +51,22 @@ static void answer_stats(struct service *service) {
 static void answer_metrics(struct service *service) {
     Raftkv__V1__MetricsResponse body;
     _cleanup_(statistics_deinit) struct statistics statistics = {0};
+    struct list strangers, users;
 
     service->monitor->scrape_deadline = UINT64_MAX;
+    sort_calls(service, &service->monitor->metrics_calls, &strangers, &users);
     FEATURES_CALL(service, add_statistics, &statistics);
     raftkv__v1__metrics_response__init(&body);
+    if (!list_empty(&strangers)) {
+        body.text = statistics_to_prometheus(&statistics);
+        answer_all(&strangers, RESPONSE_OF(METRICS, metrics, &body));
+        free(body.text);
+    }
+    expiring_clients_add_statistics(service, &statistics);
     body.text = statistics_to_prometheus(&statistics);
     LIST_DRAIN (struct scrape, scrape, &service->monitor->scrapes, link)
         scrape->done(scrape, body.text);
-    answer_all(&service->monitor->metrics_calls, RESPONSE_OF(METRICS, metrics, &body));
+    answer_all(&users, RESPONSE_OF(METRICS, metrics, &body));
     free(body.text);
 }
 

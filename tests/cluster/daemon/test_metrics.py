@@ -10,6 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from lib.certificates import client_context
+from lib.client import Client
+from lib.clocks import DAY
 from lib.cluster import run
 from lib.ctl import ctl
 from lib.faults import needs_preload, start_on_hanging_disk
@@ -85,6 +88,41 @@ def test_with_tls_and_roles_metrics_are_public_and_clients_are_not(secured):
     assert ask(node, secured.user, "user", "set", "bob").returncode == 0
     bob = secured.authority.sign(secured.cluster.directory / "bob", "bob", "clientAuth")
     assert "PermissionDenied" in ask(node, bob, "clients").stderr
+
+
+def test_a_connection_whose_certificate_expires_soon_is_named_to_users_and_scrapes(secured):
+    secured.start(2)
+    asked, used = secured.cluster.nodes
+    used.stop()
+    port = listen(used)
+    used.start()
+    for command in "user set alice all", "user token alice", "role set all administer":
+        assert ask(asked, secured.user, *command.split()).returncode == 0
+
+    def connect(name, start, end):
+        directory = secured.cluster.directory / f"{name}{end}"
+        secured.authority.sign_renewable(directory, name, "clientAuth", start * DAY, end * DAY)
+        client = Client(used.client_port, tls=client_context(directory))
+        assert not client.status().self.expiring_clients, "the caller has no user"
+        return client
+
+    def warnings(command):
+        return json.loads(ask(asked, secured.user, "-o", "json", command).stdout).get("warnings", [])
+
+    def expiries():
+        found = re.findall(r"(?m)^raftkv_client_certificate_expiry\w+(.*) (.*)", fetch(port, "/metrics")[1])
+        return {labels: round((float(value) - time.time()) / DAY) for labels, value in found}
+
+    wait_until_ready(port)
+    with connect("web", -17, 3), connect("shop", -38, 2), connect("shop", -19, 1) as stranger:
+        [warning] = wait_until("it warns", lambda: warnings("health"))
+        assert warning.startswith(f"user shop at 127.0.0.1 is connected to {used.name} with")
+        assert "a certificate that expires at" in warning
+        assert warning in ask(asked, secured.user, "-o", "json", "status").stdout
+        assert expiries() == {'{user="shop",address="127.0.0.1"}': 1}
+        assert "shop" not in stranger.call("metrics").text
+        assert not stranger.status(cluster=True).health.warnings
+    wait_until("the warning ends with the connections", lambda: not warnings("health") and not expiries())
 
 
 def test_scrapes_take_little_cpu_and_no_disk_io_and_ignore_slow_clients(make_node):

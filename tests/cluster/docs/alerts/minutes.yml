@@ -106,6 +106,15 @@ tests:
         exp_samples: *bad
   - interval: 1m
     input_series:
+      - series: 'raftkv_client_certificate_expiry_timestamp_seconds{job="bad",user="shop",address="192.0.2.21"}'
+        values: '900x3'
+      - {series: 'raftkv_certificate_expiry_timestamp_seconds{job="good",kind="node"}', values: '900x3'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="RaftkvClientCertificateExpires", user="shop", address="192.0.2.21"})
+        eval_time: 3m
+        exp_samples: *bad
+  - interval: 1m
+    input_series:
       - {series: 'raftkv_turn_stuck{job="bad",holder="db-2"}', values: '1x3'}
       - {series: 'raftkv_turn_stuck{job="good"}', values: '0x3'}
     promql_expr_test:
