@@ -33,6 +33,7 @@ SERVERS = ["cockpit-ws", "man-db", "postgresql", "redis-server"]
 # What the tests of singletons install beside PostgreSQL and Redis.
 FOR_SINGLETONS = ["needrestart", "nginx"]
 FOR_UPGRADES = ["unattended-upgrades"]
+FOR_COCKPIT = ["cockpit-bridge", "cockpit-system"]
 # Programs that read pulled directories, and those that copy backups to another host.
 FOR_RECIPES = ["age", "cron", "curl", "logrotate", "openssh-server", "sudo"]
 # With this file, apt knows only the packages that are installed or in its cache. Without it, each call spends
@@ -80,7 +81,7 @@ def _create_root(suite, root):
     included, downloaded = INCLUDED, DEPENDENCIES
     if suite == codename():
         included = INCLUDED + FOR_TESTS
-        downloaded = DEPENDENCIES + SERVERS + FOR_SINGLETONS + FOR_UPGRADES + FOR_RECIPES
+        downloaded = DEPENDENCIES + SERVERS + FOR_SINGLETONS + FOR_UPGRADES + FOR_RECIPES + FOR_COCKPIT
     if suite != "bookworm":
         downloaded = [*downloaded, "libllhttp9.2", "libraft0", "needrestart"]
     download = "APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get -qq --download-only --no-install-recommends install"
