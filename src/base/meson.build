@@ -5,7 +5,7 @@ version = configure_file(
 )
 
 # These need glibc. libraftkv does not use them, and also builds with musl.
-glibc_sources = library_only ? [] : ['allocator.c', 'data_files.c', 'sorter.c']
+glibc_sources = library_only ? [] : ['allocator.c', 'data_files.c', 'socket_owner.c', 'sorter.c']
 
 lib_base = static_library(
   'base',

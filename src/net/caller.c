@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/limits.h"
+#include "base/socket_address.h"
 #include "net/listen.h"
 #include "tls/certificates/serial.h"
 
@@ -23,7 +24,7 @@ static bool is_local(const uv_tcp_t *tcp) {
 
     return uv_tcp_getpeername(tcp, (struct sockaddr *)&from, &from_size) == 0 &&
            uv_tcp_getsockname(tcp, (struct sockaddr *)&to, &to_size) == 0 &&
-           (listen_is_loopback(&from) || is_same_machine(&from, &to));
+           (socket_address_is_loopback(&from) || is_same_machine(&from, &to));
 }
 
 bool caller_is_exposed(const struct connection *connection) {

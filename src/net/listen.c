@@ -12,7 +12,7 @@
 #include "base/journal.h"
 #include "base/limits.h"
 #include "base/memory.h"
-#include "net/socket_address.h"
+#include "base/socket_address.h"
 
 static void on_closed(uv_handle_t *handle) {
     struct listener *listener = handle->data;
@@ -75,15 +75,6 @@ static void on_connection(uv_stream_t *stream, int status) {
     listener->waiting = stream;
     listener->network->accepting = listener->schemes[(uv_tcp_t *)stream - listener->sockets];
     listener->incoming(listener);
-}
-
-bool listen_is_loopback(const struct sockaddr_storage *address) {
-    const struct in6_addr *ipv6 = &((const struct sockaddr_in6 *)address)->sin6_addr;
-
-    if (address->ss_family == AF_INET6)
-        return IN6_IS_ADDR_LOOPBACK(ipv6) ||
-               (IN6_IS_ADDR_V4MAPPED(ipv6) && ipv6->s6_addr[12] == IN_LOOPBACKNET);
-    return ntohl(((const struct sockaddr_in *)address)->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
 }
 
 /* ---- binding ---- */
@@ -295,8 +286,8 @@ static void open_socket(struct listener *listener, uv_tcp_t *tcp, int fd) {
     check(uv_tcp_getsockname(tcp, (struct sockaddr *)&name, &size) == 0);
     if (listener->port == 0)
         listener->port = ntohs(*port_of(&name));
-    listener->only_loopback = listener->only_loopback && listen_is_loopback(&name);
-    if (listener->schemes[tcp - listener->sockets].http && !listen_is_loopback(&name))
+    listener->only_loopback = listener->only_loopback && socket_address_is_loopback(&name);
+    if (listener->schemes[tcp - listener->sockets].http && !socket_address_is_loopback(&name))
         listener->exposes_http = true;
 }
 

@@ -62,7 +62,5 @@ int listener_accept(struct listener *listener, uv_tcp_t *to);
  * does not know what became of it.
  */
 void listener_shut(struct listener *listener);
-/* Whether no other machine can have this address. */
-bool listen_is_loopback(const struct sockaddr_storage *address);
 /* Does nothing when it is closed already. */
 void listener_close(struct listener *listener);

@@ -14,7 +14,6 @@ lib_net = static_library(
     'recheck.c',
     'secure.c',
     'send_queue.c',
-    'socket_owner.c',
   ],
   link_with: [lib_tls],
   dependencies: [dep_proto, libuv],

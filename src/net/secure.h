@@ -17,7 +17,7 @@
 #include <sys/queue.h>
 
 #include "base/memory.h"
-#include "net/socket_owner.h"
+#include "base/socket_owner.h"
 #include "tls/tls.h"
 
 struct connection;

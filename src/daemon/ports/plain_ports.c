@@ -5,8 +5,9 @@
 
 #include "base/address.h"
 #include "base/resolver.h"
+#include "base/socket_address.h"
 #include "net/listen.h"
-#include "net/socket_owner.h"
+#include "base/socket_owner.h"
 
 /* A listen address at which the rule applies. */
 struct guarded {
@@ -27,7 +28,7 @@ static bool is_beyond_loopback(const char *url) {
         return false;
     resolve_host(host, &found);
     for (size_t i = 0; !found.error && i < found.count; i++)
-        if (!listen_is_loopback(&found.addresses[i]))
+        if (!socket_address_is_loopback(&found.addresses[i]))
             return true;
     return false;
 }

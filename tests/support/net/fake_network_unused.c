@@ -17,10 +17,6 @@ enum socket_owner secure_find_owner(const struct connection *connection) {
     return SOCKET_OWNER_TRUSTED;
 }
 
-bool listen_is_loopback(const struct sockaddr_storage *address) {
-    return false;
-}
-
 void recheck_all(struct network *network) {
 }
 

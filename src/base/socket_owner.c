@@ -1,4 +1,4 @@
-#include "net/socket_owner.h"
+#include "base/socket_owner.h"
 
 #include <errno.h>
 #include <linux/inet_diag.h>
@@ -11,8 +11,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "net/listen.h"
-#include "net/socket_address.h"
+#include "base/socket_address.h"
 
 enum { OVERFLOW_UID = 65534 }; /* see "Unmapped user and group IDs" in user_namespaces(7) */
 
@@ -100,7 +99,7 @@ enum socket_owner socket_owner_between(struct sockaddr_storage *here,
 
     /* A kernel without the module tcp_diag answers as if the socket did not exist. */
     if (r == -ENOENT && socket_owner_probe() == 0)
-        return listen_is_loopback(there) ? SOCKET_OWNER_GONE : SOCKET_OWNER_REMOTE;
+        return socket_address_is_loopback(there) ? SOCKET_OWNER_GONE : SOCKET_OWNER_REMOTE;
     if (r < 0)
         return SOCKET_OWNER_UNKNOWN;
     /* A socket that its process has closed has no inode, and is reported as root's. What it has

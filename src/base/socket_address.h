@@ -8,6 +8,16 @@ static inline in_port_t *port_of(struct sockaddr_storage *address) {
                                           : &((struct sockaddr_in *)address)->sin_port;
 }
 
+/* Whether no other machine can have this address. */
+static inline bool socket_address_is_loopback(const struct sockaddr_storage *address) {
+    const struct in6_addr *ipv6 = &((const struct sockaddr_in6 *)address)->sin6_addr;
+
+    if (address->ss_family == AF_INET6)
+        return IN6_IS_ADDR_LOOPBACK(ipv6) ||
+               (IN6_IS_ADDR_V4MAPPED(ipv6) && ipv6->s6_addr[12] == IN_LOOPBACKNET);
+    return ntohl(((const struct sockaddr_in *)address)->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+}
+
 /* Whether a socket bound to `bound` receives the connections for `address`. */
 static inline bool covers(struct sockaddr_storage *bound, struct sockaddr_storage *address) {
     const struct in6_addr *ipv6 = &((struct sockaddr_in6 *)bound)->sin6_addr;
