@@ -80,6 +80,9 @@ drop-in with an empty value.
 	to; _localhost_ means 127.0.0.1 and ::1. Debian's /etc/hosts maps the machine's own name to 127.0.1.1, which other
 	machines cannot reach; the node logs a warning in that case. Default: _127.0.0.1:4711_.
 
+	The port also serves the etcd v3 API, but only to clients with a certificate, such as *raftkvctl proxy*. Without TLS and
+	without _AllowPlain_=yes, it serves that API to root and the node's own account. The _Etcd_ keys of this section apply there too.
+
 	This and the other _Listen_ keys take up to 8 addresses, separated by spaces or commas, such as
 	_db-1.example:4711 127.0.0.1:4711_. They may overlap, and the node does not start unless it can listen on each. The
 	addresses of one key share its limits and TLS settings. A later line or drop-in replaces the whole list.
@@ -92,8 +95,8 @@ drop-in with an empty value.
 	The _HOST:PORT_ on which to listen for other nodes, as for _ListenClients_=. Default: _127.0.0.1:4712_.
 
 *ListenEtcd*=
-	The _HOST:PORT_ on which to serve the etcd v3 API, as gRPC and as JSON. etcd's usual port is 2379. The host is resolved
-	as for _ListenClients_=, and the settings of the [TLS] section apply. Default: none.
+	A further _HOST:PORT_ on which to serve the etcd v3 API, as gRPC and as JSON, also to clients without a certificate or with
+	TLS 1.2. etcd's usual port is 2379. The host is resolved as for _ListenClients_=, and the settings of the [TLS] section apply. Default: none.
 
 *ClientsOnEtcdPort*=
 	If _yes_, *raftkvctl* and libraftkv connect to the addresses of _ListenEtcd_=, with the certificates and access rules of

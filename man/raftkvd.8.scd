@@ -74,7 +74,8 @@ terminal and as a service.
 
 *--temporary*
 	Run a cluster of one node for a test, on free ports of 127.0.0.1. Once it is ready, it prints
-	_RAFTKV_ENDPOINTS=HOST:PORT_ on standard output. It reads no configuration file, reserves no disk space, and uses no bus unless
+	_RAFTKV_ENDPOINTS=HOST:PORT_ on standard output, and then _ETCD_ENDPOINTS=URL_ for etcd's clients.
+	It reads no configuration file, reserves no disk space, and uses no bus unless
 	*--bus* is given. Its data is in a new directory in *$TMPDIR* or /tmp, which it removes when SIGTERM or SIGINT stops it.
 
 *--bus*=_BUS_

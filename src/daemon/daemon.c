@@ -289,7 +289,8 @@ static void report_ready(struct daemon *daemon) {
                  options->etcd_lifecycle ? " to serve client requests" : "",
                  options->listen_clients, options->listen_peers, options->data_directory);
     if (options->is_temporary)
-        dprintf(STDOUT_FILENO, "RAFTKV_ENDPOINTS=%s\n", options->advertise_clients);
+        dprintf(STDOUT_FILENO, "RAFTKV_ENDPOINTS=%s\nETCD_ENDPOINTS=%s\n",
+                options->advertise_clients, daemon->ports.etcd.url);
     notify_ready(&daemon->notify);
 }
 

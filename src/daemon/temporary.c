@@ -4,6 +4,7 @@
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -34,11 +35,12 @@ int temporary_create(struct temporary *temporary, struct failure *failure) {
     const char *variable = getenv("TMPDIR"), *parent = variable && *variable ? variable : "/tmp";
     _cleanup_free_ char *pattern = xasprintf("%s/raftkv-XXXXXX", parent), *text = NULL;
     const int clients = reserve_port(&temporary->clients), peers = reserve_port(&temporary->peers);
-    int r;
+    const int etcd = reserve_port(&temporary->etcd);
+    int r = MIN(MIN(clients, peers), etcd);
 
-    if (clients < 0 || peers < 0)
+    if (r < 0)
         return failure_set(failure, ERROR_UNAVAILABLE, "Cannot find a free port on 127.0.0.1: %s.",
-                           strerror(clients < 0 ? -clients : -peers));
+                           strerror(-r));
     if (!mkdtemp(pattern) || !(temporary->directory = realpath(pattern, NULL)))
         return failure_set(failure, ERROR_UNAVAILABLE,
                            "Cannot create a directory in %.200s: %s. Set $TMPDIR to another place.",
@@ -46,8 +48,9 @@ int temporary_create(struct temporary *temporary, struct failure *failure) {
     temporary->file = xasprintf("%s/node.conf", temporary->directory);
     temporary->data = xasprintf("%s/data", temporary->directory);
     text = xasprintf("[Node]\nDataDirectory=\"%s\"\nListenClients=127.0.0.1:%d\n"
-                     "ListenPeers=127.0.0.1:%d\nBootstrap=yes\nBootstrapWaitSec=0\n",
-                     temporary->data, clients, peers);
+                     "ListenPeers=127.0.0.1:%d\nListenEtcd=127.0.0.1:%d\n"
+                     "Bootstrap=yes\nBootstrapWaitSec=0\n",
+                     temporary->data, clients, peers, etcd);
     r = file_save(temporary->file, text_bytes(text), &(struct file_options){.mode = 0600});
     if (r < 0)
         return failure_set(failure, ERROR_UNAVAILABLE, "Cannot write %.200s: %s.", temporary->file,
@@ -64,6 +67,8 @@ void temporary_remove(struct temporary *temporary) {
         close(temporary->clients);
     if (temporary->peers >= 0)
         close(temporary->peers);
+    if (temporary->etcd >= 0)
+        close(temporary->etcd);
     free(temporary->directory);
     free(temporary->file);
     free(temporary->data);

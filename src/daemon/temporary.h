@@ -7,10 +7,10 @@ struct temporary {
     char *directory;
     char *file; /* the node's configuration */
     char *data;
-    int clients, peers; /* sockets that reserve the node's ports */
+    int clients, peers, etcd; /* sockets that reserve the node's ports */
 };
 
-#define TEMPORARY_NULL ((struct temporary){.clients = -1, .peers = -1})
+#define TEMPORARY_NULL ((struct temporary){.clients = -1, .peers = -1, .etcd = -1})
 
 /* Creates a directory in $TMPDIR, with the configuration of a node that forms a cluster at once.
  * Call temporary_remove() afterwards, also after a failure. */

@@ -40,6 +40,15 @@ const char *caller_objection(const struct connection *connection) {
     return socket_owner_objection(connection->secure.owner);
 }
 
+bool caller_is_known(const struct connection *connection) {
+    const struct secure_rules *rules = &connection->network->rules;
+    const struct secure *secure = &connection->secure;
+
+    if (secure->tls)
+        return !tls_is_guest(secure->tls) && tls_peer_certificate(secure->tls);
+    return !rules->credentials && rules->guards_plain && secure->owner == SOCKET_OWNER_TRUSTED;
+}
+
 const char *caller_user(const struct connection *connection) {
     const char *name = connection_peer_name(connection);
 

@@ -12,6 +12,9 @@ bool caller_is_outsider(const struct connection *connection);
 /* Returns why the client must log in even while access control is off, as a static clause, or NULL
  * if it need not. */
 const char *caller_objection(const struct connection *connection);
+/* Whether the connection proves who the client is: by a certificate or, if the port has no TLS, by
+ * the account that owns its socket. */
+bool caller_is_known(const struct connection *connection);
 /* The user name in the client's certificate, valid until the connection closes. Empty if there is
  * none, or if it is longer than USER_NAME_MAX: a truncated name could be another user's. */
 const char *caller_user(const struct connection *connection);

@@ -102,6 +102,12 @@ static void receive(struct connection *c, const uint8_t *data, size_t size) {
     count_memory(c);
     if (result == SECURE_NOTHING || c->finishing)
         return;
+    if (!c->has_input && size > 0 && c->events->first_input) {
+        c->has_input = true;
+        c->events->first_input(c, (struct bytes){data, size});
+        if (c->closing || c->finishing)
+            return;
+    }
     if (c->reader.kind != FRAME_NONE)
         frame_reader_feed(&c->reader, data, size);
     else if (size > 0)

@@ -19,6 +19,9 @@ struct connection_events {
     /* Bytes have arrived, even if they complete no TLS record. It must not close the connection.
      * May be NULL. */
     void (*arrived)(struct connection *connection);
+    /* The first input, before any frame. The owner may close the connection, or pass it on. May be
+     * NULL. */
+    void (*first_input)(struct connection *connection, struct bytes input);
     /* Input remains in memory after a read. May be NULL. */
     void (*holds_input)(struct connection *connection);
     /* A frame that is longer than allowed was announced. Nothing more is delivered. */
@@ -67,6 +70,7 @@ struct connection {
      * to look for connection_unanswered_for() itself, because TCP_USER_TIMEOUT cannot tell a full
      * window from a dead machine (tcp(7)). */
     bool may_stall;
+    bool has_input; /* first_input() is past */
     bool paused;
     bool finishing;
     bool shut;
@@ -91,8 +95,9 @@ enum connection_way {
 int connection_start(struct connection *connection, enum connection_way way, unsigned dead_after_s);
 
 /*
- * Instead of being accepted and started: continues an accepted connection of another network.
- * Call it within that one's first frame() or refused() event, and close that afterwards. Events may occur before it returns 0 or a negative errno.
+ * Instead of being accepted and started: continues an accepted connection of another owner.
+ * Call it within that one's first_input(), first frame() or refused() event, and close that
+ * afterwards. Events may occur before it returns 0 or a negative errno.
  */
 int connection_take_over(struct connection *connection, struct connection *from,
                          unsigned dead_after_s);

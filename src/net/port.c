@@ -131,6 +131,10 @@ static void refuse(struct port *port, struct port_slot *slot, enum port_admissio
         list_append(&port->refused, &slot->link);
 }
 
+static void turn_away(const struct port *port, struct port_slot *slot) {
+    (slot->is_taken_over ? port->turn_away_taken_over : port->events->turn_away)(slot);
+}
+
 static void expire_candidates(struct deadline *deadline) {
     struct port *port = container_of(deadline, struct port, candidate_deadline);
     uint64_t now = uv_now(port->network.loop);
@@ -146,7 +150,7 @@ static void expire_candidates(struct deadline *deadline) {
             grant(port, slot);
         } else {
             refuse(port, slot, PORT_FULL, NULL);
-            port->events->turn_away(slot);
+            turn_away(port, slot);
         }
     }
 }
@@ -161,7 +165,7 @@ static void close_oldest_without_slot(struct port *port) {
         return;
     slot = container_of(link, struct port_slot, link);
     refuse(port, slot, PORT_OVERRUN, NULL);
-    port->events->turn_away(slot);
+    turn_away(port, slot);
 }
 
 void port_admit(struct port *port, struct port_slot *slot) {
@@ -183,6 +187,14 @@ void port_admit(struct port *port, struct port_slot *slot) {
     list_append(&port->candidates, &slot->link);
     if (!port->candidate_deadline.active)
         deadline_start(&port->network, &port->candidate_deadline, CANDIDATE_MS);
+}
+
+void port_move_slot(struct port_slot *to, struct port_slot *from) {
+    *to = *from;
+    to->is_taken_over = true;
+    list_append(&from->link, &to->link); /* takes its place in the order */
+    list_remove(&from->link);
+    from->admission = PORT_MOVED;
 }
 
 bool port_claim(struct port *port, struct port_slot *slot, struct port_claimant claimant) {
@@ -260,6 +272,8 @@ static void close_when_empty(struct port *port) {
 }
 
 void port_release(struct port *port, struct port_slot *slot) {
+    if (slot->admission == PORT_MOVED)
+        return;
     list_remove(&slot->link);
     if (slot->account) {
         slot->account->reserved_slots--;

@@ -21,6 +21,7 @@ enum port_admission {
     PORT_CANDIDATE, /* serve it, and call port_claim() */
     PORT_FULL,      /* notify the client, and finish the connection */
     PORT_OVERRUN,   /* too many connections are being refused already: close this one at once */
+    PORT_MOVED,     /* another slot counts the connection; see port_move_slot() */
 };
 
 struct port;
@@ -28,6 +29,7 @@ struct port;
 /* How one connection counts toward the limit. Embed it. */
 struct port_slot {
     enum port_admission admission;
+    bool is_taken_over;      /* it comes from port_move_slot() */
     struct list link;        /* in port->candidates or port->refused, or in no list */
     uint64_t since;          /* on the loop's clock */
     struct account *account; /* the account that took this slot from the reserve, or NULL */
@@ -69,6 +71,8 @@ struct port {
     struct backpressure backpressure;
     bool starts_held;   /* may be set before port_open(); see listen_sockets.held */
     bool keeps_reserve; /* may be set if the owner calls port_claim() */
+    /* Replaces port_events.turn_away() for the slots from port_move_slot(). */
+    void (*turn_away_taken_over)(struct port_slot *slot);
     /* May be changed at any time; a lower value closes no open connection. */
     unsigned max_connections;
     struct port_budget *budget; /* may be set before the first connection; it outlives the port */
@@ -94,6 +98,9 @@ struct port {
                             const struct port_events *events, struct failure *failure);
 /* Counts a new connection, and sets its admission. Call port_release() when it has closed. */
 void port_admit(struct port *port, struct port_slot *slot);
+/* Passes a slot to the connection that takes over from another one of the same port. Both still
+ * need port_release(). */
+void port_move_slot(struct port_slot *to, struct port_slot *from);
 /* Claims a slot of the reserve for a candidate. Returns false if its admission has become
  * PORT_FULL. */
 bool port_claim(struct port *port, struct port_slot *slot, struct port_claimant claimant);

@@ -22,8 +22,6 @@ static const unsigned char guest_protocol[] = "\021raftkv-invitation";
 struct tls {
     SSL *ssl;
     enum tls_role role;
-    bool http;
-    bool declined_http;
     bool can_wait;
     bool admits_guests;
     /* The client was admitted as a guest. No certificate is verified, even if a second ClientHello
@@ -193,16 +191,12 @@ int tls_select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_
         *ret_size = guest_protocol[0];
         return SSL_TLSEXT_ERR_OK;
     }
-    if (!tls || SSL_select_next_proto(&selected, ret_size, supported, sizeof supported - 1, offered,
-                                      offered_size) != OPENSSL_NPN_NEGOTIATED)
+    if (!tls || tls->role != TLS_ACCEPTS_CLIENT ||
+        SSL_select_next_proto(&selected, ret_size, supported, sizeof supported - 1, offered,
+                              offered_size) != OPENSSL_NPN_NEGOTIATED)
         return SSL_TLSEXT_ERR_NOACK;
     *ret = selected;
-    tls->declined_http = !tls->http;
-    return tls->http ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
-}
-
-bool tls_has_declined_http(const struct tls *tls) {
-    return tls->declined_http;
+    return SSL_TLSEXT_ERR_OK;
 }
 
 /* ---- handshakes that can wait ---- */
@@ -288,7 +282,6 @@ struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_
     if (options->role == TLS_DIALS_AS_GUEST)
         check(SSL_set_alpn_protos(tls->ssl, guest_protocol, sizeof guest_protocol - 1) == 0);
     tls->can_wait = options->can_wait;
-    tls->http = options->http;
     if (options->http && !tls->checks.like_etcd)
         check(SSL_set_min_proto_version(tls->ssl, TLS1_2_VERSION) == 1);
     if (options->role == TLS_DIALS_HOST) {

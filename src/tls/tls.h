@@ -29,8 +29,8 @@ enum tls_demand { TLS_WANTS_NO_CERTIFICATE, TLS_ALLOWS_CERTIFICATE, TLS_REQUIRES
 struct tls_options {
     enum tls_role role;
     enum tls_demand demand;
-    const char *host; /* for TLS_DIALS_HOST and _ETCD: a name or an address, without a port */
-    bool http; /* for TLS_ACCEPTS_CLIENT: negotiates HTTP by ALPN, and also accepts TLS 1.2 */
+    const char *host;   /* for TLS_DIALS_HOST and _ETCD: a name or an address, without a port */
+    bool http;          /* for TLS_ACCEPTS_CLIENT: also accepts TLS 1.2, as HTTP clients need */
     bool admits_guests; /* for TLS_ACCEPTS_CLIENT: see tls_is_guest() */
     bool can_wait;      /* for TLS_DIALS_HOST: see tls_hello_can_wait() */
 };
@@ -94,8 +94,6 @@ X509 *tls_peer_certificate(const struct tls *tls);
  * up, separated by spaces (malloc'd).
  */
 bool tls_peer_has_address(const struct tls *tls, const char *address, char **ret_names);
-/* Whether the client has offered HTTP by ALPN to a session without the option `http`. */
-bool tls_has_declined_http(const struct tls *tls);
 /* Whether both sides have agreed, by ALPN, that the client is a guest. A guest is not asked for a
  * certificate, regardless of enum tls_demand, and may only present an invitation's token. */
 bool tls_is_guest(const struct tls *tls);

@@ -46,8 +46,9 @@ static struct http_server *get_server(void) {
 
     if (server.fallback)
         return &server;
-    network_init(&server.port.network, uv_default_loop());
-    backpressure_init(&server.port.backpressure, &server.port.network, CLIENT_OUTPUT_TOTAL_MAX);
+    server.port = &server.own_port;
+    network_init(&server.port->network, uv_default_loop());
+    backpressure_init(&server.port->backpressure, &server.port->network, CLIENT_OUTPUT_TOTAL_MAX);
     list_init(&server.timed);
     http_server_add_page(&server, "/p", serve_page, NULL);
     rpc_server_add(rpc_server_new(&server, NULL, false), methods, 2, NULL);
@@ -76,7 +77,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     uint8_t mode = take_byte(&input);
     struct http_client client = {.server = get_server(),
                                  .protocol = mode & 1 ? &http2_protocol : &http1_protocol};
-    struct network *network = &client.server->port.network;
+    struct network *network = &client.server->port->network;
 
     list_init(&client.streams);
     list_init(&client.waiting);

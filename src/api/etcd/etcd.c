@@ -45,7 +45,8 @@ struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_serve
     for (size_t i = 0; i < countof(tables); i++)
         for (const struct rpc_method *method = tables[i]; method->path; method++)
             rpc_server_add(rpc, method, 1, etcd);
-    etcd_add_health(etcd, rpc, http);
+    etcd_add_health(etcd, rpc);
+    etcd_add_pages(etcd, http);
     return etcd;
 }
 

@@ -14,9 +14,11 @@
 
 struct etcd;
 
-/* Creates the adapter, and adds all of etcd's methods to `rpc`. */
+/* Creates the adapter, and adds all of etcd's methods to `rpc`, and its pages to `http`. */
 struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_server *rpc,
                       struct http_server *http);
+/* Adds /version and /health to a further server. */
+void etcd_add_pages(struct etcd *etcd, struct http_server *http);
 
 /* Replaces the settings. They apply to the calls that start afterwards. */
 void etcd_configure(struct etcd *etcd, const struct etcd_settings *settings);

@@ -1,7 +1,5 @@
 #include "api/native/client_door.h"
 
-#include <stdio.h>
-
 #include "base/memory.h"
 #include "metrics/statistics.h"
 #include "api/native/client_door_private.h"
@@ -74,8 +72,13 @@ int client_door_open(struct client_door **ret, const struct client_door_options 
     return 0;
 }
 
-void client_door_set_etcd_address(struct client_door *door, const char *address) {
-    snprintf(door->sessions.etcd_address, sizeof door->sessions.etcd_address, "%s", address);
+void client_door_pass_http(struct client_door *door, client_http_successor successor, void *data) {
+    door->sessions.http_successor = successor;
+    door->sessions.http_successor_data = data;
+}
+
+struct port *client_door_tcp(struct client_door *door) {
+    return &door->sessions.port;
 }
 
 void client_door_set_rules(struct client_door *door, const struct secure_rules *rules) {

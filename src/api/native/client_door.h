@@ -11,7 +11,7 @@
 #include <uv.h>
 
 #include "base/error.h"
-#include "net/secure.h"
+#include "net/port.h"
 #include "service/service.h"
 
 struct client_door;
@@ -39,8 +39,15 @@ void client_door_adopt(struct client_door *door, struct connection *from, struct
 /* Takes over the two limits of the options. Connections that are open stay. */
 void client_door_set_limits(struct client_door *door, unsigned max_connections,
                             unsigned max_in_flight);
-/* Sets the address that the journal names when an etcd client dials this port. It is copied. */
-void client_door_set_etcd_address(struct client_door *door, const char *address);
+
+/* Must take over the connection and its slot; see connection_take_over() and port_move_slot(). */
+typedef void (*client_http_successor)(void *data, struct connection *connection,
+                                      struct port_slot *slot, struct bytes input);
+/* Passes the connections that speak HTTP to `successor`, if caller_is_known(). */
+void client_door_pass_http(struct client_door *door, client_http_successor successor, void *data);
+/* The port whose rules and limits those connections keep. */
+struct port *client_door_tcp(struct client_door *door);
+
 /* Also applies to open connections. Before old credentials are freed. */
 void client_door_set_rules(struct client_door *door, const struct secure_rules *rules);
 /* Whether it listens on loopback only, where no other machine reaches it. */

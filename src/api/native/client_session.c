@@ -16,6 +16,7 @@
 #include "net/caller.h"
 #include "net/recheck.h"
 #include "proto/before_login.h"
+#include "proto/proxy_greeting.h"
 #include "proto/receipts.h"
 #include "proto/requests.h"
 #include "service/auth/callers.h"
@@ -285,22 +286,6 @@ static void complain_of(struct client_session *session, const char *reason) {
              "Closed a connection from %s to the client port: %s.", address, reason);
 }
 
-/* Names the etcd port if a connection that is ending was meant for HTTP, because etcd's clients
- * report only a timeout. HTTP starts with the name of a method, and a frame with 0. With TLS, a gRPC
- * client may leave before it has sent anything. `first_byte` is 0 if it is unknown. */
-static void complain_of_http(struct client_session *session, uint8_t first_byte) {
-    const struct tls *tls = session->connection.secure.tls;
-    const char *address = session->sessions->etcd_address;
-    _cleanup_free_ char *reason = NULL;
-
-    if (session->identified || session->ended ||
-        !((first_byte >= 'A' && first_byte <= 'Z') || (tls && tls_has_declined_http(tls))))
-        return;
-    reason = xasprintf("the other side speaks HTTP. etcd's clients need the etcd port, %s",
-                       address[0] ? address : "which ListenEtcd= opens");
-    complain_of(session, reason);
-}
-
 static void on_revoked(struct service_client *client) {
     connection_distrust(&container_of(client, struct client_session, client)->connection,
                         REVOKED_CLIENT_REASON);
@@ -465,6 +450,30 @@ static bool is_about_watches(const Raftkv__V1__Request *message) {
 
 /* ---- frames ---- */
 
+/* Passes a connection with HTTP on. That starts with the name of a method, or with the greeting of
+ * a proxy, whereas a frame starts with 0. */
+static void on_first_input(struct connection *connection, struct bytes input) {
+    struct client_session *session = container_of(connection, struct client_session, connection);
+    const struct client_sessions *all = session->sessions;
+    const uint8_t first = input.data[0];
+    const char *objection = caller_objection(connection);
+    _cleanup_free_ char *reason = NULL, *message = NULL;
+
+    if (!all->http_successor || (first != PROXY_GREETING && (first < 'A' || first > 'Z')))
+        return;
+    if (caller_is_known(connection)) {
+        all->http_successor(all->http_successor_data, connection, &session->slot, input);
+        client_session_close(session);
+        return;
+    }
+    objection = objection ?: "the client has no certificate";
+    reason = xasprintf("the other side speaks HTTP, but %s. Such clients need the etcd port of "
+                       "ListenEtcd=", objection);
+    complain_of(session, reason);
+    message = xasprintf("This port does not serve etcd's API, because %s.", objection);
+    client_session_reject(session, ERROR_UNAUTHENTICATED, message);
+}
+
 static void on_frame(struct connection *connection, const uint8_t *data, size_t size) {
     struct client_session *session = container_of(connection, struct client_session, connection);
     ProtobufCMessage *message;
@@ -554,7 +563,6 @@ static void on_too_large(struct connection *connection, size_t length) {
 
     if (!session->guest && tls_begins_with((uint8_t)(length >> 24)))
         complain_of(session, "the other side speaks TLS, and this node has no certificate");
-    complain_of_http(session, (uint8_t)(length >> 24));
     snprintf(text, sizeof text, "The frame has %zu bytes; at most %zu are allowed.", length,
              connection->reader.frame_max);
     client_session_reject(session, ERROR_TOO_LARGE, text);
@@ -564,7 +572,6 @@ static void on_refused(struct connection *connection, const char *reason) {
     struct client_session *session = container_of(connection, struct client_session, connection);
 
     complain_of(session, reason);
-    complain_of_http(session, connection->secure.first_byte);
     client_session_reject(
         session, ERROR_UNAUTHENTICATED,
         "The connection is plain, and this port requires TLS; the request had no effect.");
@@ -610,7 +617,6 @@ static void on_ended(struct connection *connection, int status) {
     struct client_session *session = container_of(connection, struct client_session, connection);
 
     (void)status;
-    complain_of_http(session, 0);
     client_session_close(session);
 }
 
@@ -625,6 +631,7 @@ static void on_closed(struct connection *connection) {
 }
 
 static const struct connection_events events = {
+    .first_input = on_first_input,
     .frame = on_frame,
     .holds_input = on_holds_input,
     .too_large = on_too_large,

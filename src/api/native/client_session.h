@@ -6,6 +6,7 @@
 
 #include <sys/queue.h>
 
+#include "api/native/client_door.h"
 #include "base/complaints.h"
 #include "base/limits.h"
 #include "net/port.h"
@@ -28,7 +29,8 @@ struct client_sessions {
     unsigned dead_after_s;  /* a connection is closed if its machine is silent for so long */
     struct deadline search_for_dead; /* active while sessions are open */
     struct complaints complaints;
-    char etcd_address[ADDRESS_MAX + 1]; /* for messages; empty if the node has no etcd port */
+    client_http_successor http_successor; /* may be NULL */
+    void *http_successor_data;
     bool plain_passwords; /* as of the door's options */
     enum status_rule status_rule; /* the same */
     bool draining;        /* a session ends as soon as none of its requests is under way */

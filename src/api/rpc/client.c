@@ -103,6 +103,10 @@ const struct asker *rpc_asker(const struct rpc_call *call) {
     return &call->client->asker;
 }
 
+struct http_client *rpc_http_client(const struct rpc_call *call) {
+    return call->client->http;
+}
+
 struct flow *rpc_flow(struct rpc_call *call) {
     return &call->client->flow;
 }

@@ -97,6 +97,8 @@ struct rpc_gate {
  * may send passwords even on connections that others could read: asker.exposed is never set. */
 struct rpc_server *rpc_server_new(struct http_server *http, struct service *service,
                                   bool plain_passwords);
+/* Makes the server the fallback handler of a further HTTP server. */
+void rpc_server_serve(struct rpc_server *server, struct http_server *http);
 /* Adds a static table of methods. A method that is in no table is answered with Unimplemented, or
  * 404. */
 void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods, size_t count,
@@ -137,6 +139,8 @@ bool rpc_is_json(const struct rpc_call *call);
 /* Returns the caller's identity as far as the connection determines it: the address, the user in
  * the certificate, and whether others could read the connection. */
 const struct asker *rpc_asker(const struct rpc_call *call);
+/* The HTTP connection that carries the call. */
+struct http_client *rpc_http_client(const struct rpc_call *call);
 /* The connection's flow, for service_caller. It outlives the calls. */
 struct flow *rpc_flow(struct rpc_call *call);
 /* The connection's entry in the list of clients. It outlives the calls. */

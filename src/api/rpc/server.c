@@ -107,14 +107,18 @@ static void on_request(void *data, struct http_stream *stream) {
     }
 }
 
+void rpc_server_serve(struct rpc_server *server, struct http_server *http) {
+    http_server_set_fallback(http, on_request, server);
+    http_server_set_refuser(http, on_refusal);
+}
+
 struct rpc_server *rpc_server_new(struct http_server *http, struct service *service,
                                   bool plain_passwords) {
     struct rpc_server *server = xcalloc(1, sizeof *server);
 
     server->service = service;
     server->plain_passwords = plain_passwords;
-    http_server_set_fallback(http, on_request, server);
-    http_server_set_refuser(http, on_refusal);
+    rpc_server_serve(server, http);
     return server;
 }
 

@@ -1,5 +1,7 @@
 #include "daemon/ports/etcd_port.h"
 
+#include <stdio.h>
+
 #include "api/etcd/etcd.h"
 #include "api/native/client_door.h"
 #include "base/journal.h"
@@ -19,13 +21,12 @@ static void warn_if_unprotected(struct etcd_port *port, const struct etcd_port_o
     service_set_unprotected(how->service);
 }
 
-static void advertise(const struct etcd_port_options *how) {
+static void advertise(struct etcd_port *port, const struct etcd_port_options *how) {
     const char *address = how->options->advertise_etcd;
     const char *scheme = how->rules.credentials ? "https://" : "http://";
-    _cleanup_free_ char *url = xasprintf("%s%s", strchr(address, '/') ? "" : scheme, address);
 
-    service_set_etcd_url(how->service, url);
-    client_door_set_etcd_address(how->clients, address);
+    snprintf(port->url, sizeof port->url, "%s%s", strchr(address, '/') ? "" : scheme, address);
+    service_set_etcd_url(how->service, port->url);
     service_set_etcd_name(how->service, how->options->name);
 }
 
@@ -54,8 +55,13 @@ static void pass_to_clients(void *clients, struct connection *connection, struct
     client_door_adopt(clients, connection, input);
 }
 
-int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
-                   struct failure *failure) {
+static void pass_to_http(void *http, struct connection *connection, struct port_slot *slot,
+                         struct bytes input) {
+    http_server_adopt(http, connection, slot, input);
+}
+
+static int open_own_port(struct etcd_port *port, const struct etcd_port_options *how,
+                         struct failure *failure) {
     const struct http_server_options http_options = {
         .loop = how->loop,
         .name = "etcd",
@@ -65,45 +71,65 @@ int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
         .max_streams = (unsigned)how->options->etcd_max_streams,
         .rules = how->rules,
     };
-    int r;
+    int r = http_server_open(&port->http, &http_options, failure);
 
-    if (!http_options.listen[0])
-        return 0;
-    r = http_server_open(&port->http, &http_options, failure);
     if (r != 0)
         return r;
     http_server_port(port->http)->keeps_reserve = true;
     if (how->options->clients_on_etcd_port)
         http_server_set_successor(port->http, pass_to_clients, how->clients);
-    port->mode = http_options.starts_held ? PORT_MODE_SILENT : PORT_MODE_SERVING;
-    advertise(how);
+    if (http_options.starts_held)
+        port->mode = PORT_MODE_SILENT;
+    advertise(port, how);
     warn_if_unprotected(port, how);
-    port->rpc = rpc_server_new(port->http, how->service, how->options->plain_passwords);
-    port->etcd = etcd_new(how->loop, how->service, port->rpc, port->http);
-    configure(port, how->options);
+    rpc_server_serve(port->rpc, port->http);
+    etcd_add_pages(port->etcd, port->http);
     return 0;
 }
 
-void etcd_port_follow(struct etcd_port *port, struct node_condition condition) {
-    enum port_mode mode = condition_port_mode(condition, port->mode);
+int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
+                   struct failure *failure) {
+    const struct options *options = how->options;
 
-    if (port->etcd)
-        etcd_follow(port->etcd, condition);
-    if (!port->http || mode == port->mode)
+    port->mode = PORT_MODE_SERVING;
+    port->on_client_port = http_server_new_on(client_door_tcp(how->clients), "client",
+                                              (unsigned)options->etcd_max_streams);
+    client_door_pass_http(how->clients, pass_to_http, port->on_client_port);
+    port->rpc = rpc_server_new(port->on_client_port, how->service, options->plain_passwords);
+    port->etcd = etcd_new(how->loop, how->service, port->rpc, port->on_client_port);
+    configure(port, options);
+    return options->listen_etcd[0] ? open_own_port(port, how, failure) : 0;
+}
+
+/* A proxy sends all calls of its programs to one node, so that node must be able to serve watches.
+ */
+static void apply_mode(struct http_server *http, enum port_mode mode, bool refuses_watches) {
+    http_server_refuse_http1(http, mode == PORT_MODE_SILENT || mode == PORT_MODE_NO_HTTP);
+    http_server_refuse_http2(http, mode != PORT_MODE_SERVING);
+    http_server_decline_proxies(http, mode != PORT_MODE_SERVING || refuses_watches);
+}
+
+void etcd_port_follow(struct etcd_port *port, struct node_condition condition) {
+    const enum port_mode mode = condition_port_mode(condition, port->mode);
+    const bool refuses_watches = condition_refuses(condition, USE_WATCH);
+
+    if (!port->etcd)
         return;
-    if (port->mode == PORT_MODE_SILENT)
+    etcd_follow(port->etcd, condition);
+    if (port->mode == PORT_MODE_SILENT && mode != PORT_MODE_SILENT)
         listener_start(&http_server_port(port->http)->listener);
     port->mode = mode;
-    http_server_refuse_http1(port->http, mode == PORT_MODE_NO_HTTP);
-    http_server_refuse_http2(port->http, mode != PORT_MODE_SERVING);
+    apply_mode(port->on_client_port, mode, refuses_watches);
+    if (port->http)
+        apply_mode(port->http, mode, refuses_watches);
 }
 
 void etcd_port_reload(struct etcd_port *port, const struct options *options,
                       unsigned max_connections) {
-    if (!port->http)
-        return;
-    http_server_port(port->http)->max_connections = max_connections;
-    configure(port, options);
+    if (port->http)
+        http_server_port(port->http)->max_connections = max_connections;
+    if (port->etcd)
+        configure(port, options);
 }
 
 void etcd_port_add_statistics(const struct etcd_port *port, struct statistics *statistics) {
@@ -124,12 +150,15 @@ void etcd_port_add_statistics(const struct etcd_port *port, struct statistics *s
 }
 
 void etcd_port_drain(struct etcd_port *port) {
+    if (port->on_client_port)
+        http_server_drain(port->on_client_port);
     if (port->http)
         http_server_drain(port->http);
 }
 
 bool etcd_port_is_responding(const struct etcd_port *port) {
-    return port->http && http_server_is_responding(port->http);
+    return (port->on_client_port && http_server_is_responding(port->on_client_port)) ||
+           (port->http && http_server_is_responding(port->http));
 }
 
 static void on_closed(void *data) {
@@ -139,9 +168,14 @@ static void on_closed(void *data) {
 }
 
 void etcd_port_close(struct etcd_port *port) {
-    if (!port->http)
-        return;
-    http_server_close(port->http, on_closed, port);
+    if (port->on_client_port)
+        http_server_end_clients(port->on_client_port);
+    if (port->http)
+        http_server_close(port->http, on_closed, port);
     port->rpc = rpc_server_free(port->rpc);
     port->etcd = etcd_free(port->etcd);
+}
+
+void etcd_port_leave_client_port(struct etcd_port *port) {
+    port->on_client_port = http_server_free(port->on_client_port);
 }

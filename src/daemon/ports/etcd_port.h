@@ -1,4 +1,5 @@
-/* etcd_port: the server for ListenEtcd=. If that is not set, these functions do nothing. */
+/* etcd_port: serves etcd's API on the client port, and on the port of ListenEtcd= if that is set.
+ */
 #pragma once
 
 #include <uv.h>
@@ -8,10 +9,12 @@
 
 /* A zeroed struct is a closed port. */
 struct etcd_port {
-    struct http_server *http; /* NULL: not open, or closed */
+    struct http_server *http; /* for ListenEtcd=; NULL: not set, not open, or closed */
+    struct http_server *on_client_port;
     struct rpc_server *rpc;
     struct etcd *etcd;
     enum port_mode mode;
+    char url[sizeof "https://" + ADDRESS_MAX]; /* that `http` advertises, or empty */
 };
 
 struct etcd_port_options {
@@ -20,7 +23,7 @@ struct etcd_port_options {
     const struct options *options;
     unsigned max_connections;
     struct secure_rules rules;
-    struct client_door *clients; /* serves native clients with ClientsOnEtcdPort=yes */
+    struct client_door *clients;
 };
 
 /* Returns 0, or an error code with a failure. */
@@ -36,3 +39,5 @@ void etcd_port_drain(struct etcd_port *port);
 bool etcd_port_is_responding(const struct etcd_port *port);
 /* Starts closing the port. port->http becomes NULL once all connections have closed. */
 void etcd_port_close(struct etcd_port *port);
+/* Call it once the client port has closed. */
+void etcd_port_leave_client_port(struct etcd_port *port);

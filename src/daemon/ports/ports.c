@@ -143,9 +143,9 @@ int ports_open(struct ports *ports, struct node *node, struct descriptor_shares 
     if (r != 0)
         return r;
     set_shares(ports, descriptors);
+    etcd_set_peer_tls(ports->etcd.etcd, links.rules.credentials != NULL);
     if (ports->etcd.http) {
         http_server_port(ports->etcd.http)->budget = &ports->budget;
-        etcd_set_peer_tls(ports->etcd.etcd, links.rules.credentials != NULL);
         metrics_port_add_pages(&ports->metrics, ports->etcd.http);
     }
     return metrics_port_open(&ports->metrics, ports->loop, options->listen_metrics, &metrics,
@@ -251,6 +251,7 @@ static void clients_closed(void *data) {
     struct ports *ports = data;
 
     ports->clients = NULL;
+    etcd_port_leave_client_port(&ports->etcd);
 }
 
 static void links_closed(void *data) {

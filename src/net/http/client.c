@@ -2,6 +2,9 @@
  * drains it. */
 #include "net/http/private.h"
 
+#include "base/utf8.h"
+#include "proto/proxy_greeting.h"
+
 enum {
     REVIEW_MS = 500,
     /* How long requests in flight may continue once their client is no longer trusted. */
@@ -17,6 +20,14 @@ static struct http_client *client_of(struct connection *connection) {
 
 struct connection *http_client_connection(struct http_client *client) {
     return &client->connection;
+}
+
+const char *http_client_proxy_url(const struct http_client *client) {
+    return client->proxy_url;
+}
+
+bool http_client_is_adopted(const struct http_client *client) {
+    return client->server->port != &client->server->own_port;
 }
 
 void http_client_set_data(struct http_client *client, void *data, void (*release)(void *data)) {
@@ -81,7 +92,7 @@ bool http_needs_slot(const struct http_stream *stream) {
 }
 
 bool http_claim_slot(struct http_stream *stream, const struct port_claimant *claimant) {
-    if (port_claim(&stream->client->server->port, &stream->client->slot, *claimant))
+    if (port_claim(stream->client->server->port, &stream->client->slot, *claimant))
         return true;
     stream->unprocessed = true;
     if (http_is_version_2(stream))
@@ -97,7 +108,7 @@ bool http_claim_slot(struct http_stream *stream, const struct port_claimant *cla
 /* Aborts the streams whose output has not moved for too long. TCP notices a client that does not
  * read its socket, but not one that keeps an HTTP/2 window closed. */
 static void abort_stalled_streams(struct http_client *client, uint64_t now) {
-    const struct backpressure *backpressure = &client->server->port.backpressure;
+    const struct backpressure *backpressure = &client->server->port->backpressure;
 
     for (struct list *link = client->streams.next; link != &client->streams; link = link->next) {
         struct http_stream *stream = container_of(link, struct http_stream, link);
@@ -133,7 +144,7 @@ static void review(struct deadline *deadline) {
     LIST_EACH (struct http_client, client, &server->clients, link)
         review_client(client, http_now(server));
     if (!list_empty(&server->clients))
-        deadline_start(&server->port.network, deadline, REVIEW_MS);
+        deadline_start(&server->port->network, deadline, REVIEW_MS);
 }
 
 /* ---- events of the connection ---- */
@@ -205,13 +216,51 @@ static bool waits_for_origin(struct http_client *client, struct bytes input) {
     return true;
 }
 
+static void answer_proxy(struct http_client *client, uint8_t answer) {
+    connection_write(&client->connection, (struct bytes){&answer, 1});
+    connection_touch(&client->connection);
+}
+
+static bool is_greeting(const struct http_client *client, struct bytes input) {
+    return !client->protocol && !client->proxy_url && client->preface_matched == 0 &&
+           (client->first_input.size > 0 || input.data[0] == PROXY_GREETING);
+}
+
+/* Collects the greeting of a proxy, and answers it. A proxy sends nothing else until then. */
+static void take_greeting(struct http_client *client, struct bytes input) {
+    const struct http_server *server = client->server;
+    struct buffer *greeting = &client->first_input;
+
+    buffer_append(greeting, input.data, input.size);
+    if (greeting->size > PROXY_URL_MAX + 2) {
+        http_close_now(client);
+        return;
+    }
+    if (input.data[input.size - 1] != '\n')
+        return;
+    if (server->declines_proxies || server->refusal) {
+        answer_proxy(client, PROXY_DECLINED);
+        http_close_when_read(client);
+    } else if (client->refusal || !utf8_is_text(greeting->data, greeting->size)) {
+        http_close_now(client);
+    } else {
+        client->proxy_url = xasprintf("%.*s", (int)greeting->size - 2, (char *)greeting->data + 1);
+        buffer_deinit(greeting);
+        answer_proxy(client, PROXY_ACCEPTED);
+    }
+}
+
 static void on_input(struct connection *connection, const uint8_t *data, size_t size) {
     struct http_client *client = client_of(connection);
     struct bytes input = {data, size};
 
     if (!client->protocol && waits_for_origin(client, input))
         return;
-    if (!client->protocol && client->preface_matched == 0 && data[0] == 0 &&
+    if (is_greeting(client, input)) {
+        take_greeting(client, input);
+        return;
+    }
+    if (!client->protocol && !client->proxy_url && client->preface_matched == 0 && data[0] == 0 &&
         client->server->successor) {
         pass_on(client, input);
         return;
@@ -238,7 +287,7 @@ static void on_turn(struct connection *connection) {
      * another turn. */
     else if (after > before && (!goes_on || after >= WRITE_BYTES || !list_empty(&client->waiting)))
         connection_touch(connection);
-    backpressure_enforce(&client->server->port.backpressure);
+    backpressure_enforce(&client->server->port->backpressure);
 }
 
 static void on_refused(struct connection *connection, const char *reason) {
@@ -292,7 +341,8 @@ static void on_ended(struct connection *connection, int status) {
 static void on_closed(struct connection *connection) {
     struct http_client *client = client_of(connection);
 
-    port_release(&client->server->port, &client->slot);
+    port_release(client->server->port, &client->slot);
+    free(client->proxy_url);
     free(client);
 }
 
@@ -304,7 +354,8 @@ static bool has_stopped_explaining(const struct http_server *server) {
            (server->refusal && http_now(server) - server->draining_since >= EXPLAIN_STOP_MS);
 }
 
-void http_client_accept(struct http_server *server) {
+/* Sets up a client that has its slot, but no socket yet. */
+static void init_client(struct http_client *client, struct http_server *server) {
     static const struct connection_events events = {
         .frame = on_input,
         .refused = on_refused,
@@ -313,10 +364,8 @@ void http_client_accept(struct http_server *server) {
         .ended = on_ended,
         .closed = on_closed,
     };
-    struct http_client *client = xcalloc(1, sizeof *client);
 
     client->server = server;
-    port_admit(&server->port, &client->slot);
     client->idle_since = http_now(server);
     client->refusal = server->refusal;
     if (port_slot_is_refused(&client->slot))
@@ -327,12 +376,31 @@ void http_client_accept(struct http_server *server) {
     list_append(&server->clients, &client->link);
     server->client_review.passed = review;
     if (!server->client_review.active)
-        deadline_start(&server->port.network, &server->client_review, REVIEW_MS);
-    connection_init(&client->connection, &server->port.network, &events, FRAME_NONE, 0);
-    port_count_input(&server->port, &client->connection, http_client_evict);
-    if (listener_accept(&server->port.listener, &client->connection.tcp) < 0 ||
+        deadline_start(&server->port->network, &server->client_review, REVIEW_MS);
+    connection_init(&client->connection, &server->port->network, &events, FRAME_NONE, 0);
+    port_count_input(server->port, &client->connection, http_client_evict);
+}
+
+void http_client_accept(struct http_server *server) {
+    struct http_client *client = xcalloc(1, sizeof *client);
+
+    port_admit(server->port, &client->slot);
+    init_client(client, server);
+    if (listener_accept(&server->port->listener, &client->connection.tcp) < 0 ||
         client->slot.admission == PORT_OVERRUN || has_stopped_explaining(server) ||
         connection_start(&client->connection, CONNECTION_ACCEPTED, HTTP_STALL_TIMEOUT_MS / 1000) <
             0)
         http_close_now(client);
+}
+
+void http_server_adopt(struct http_server *server, struct connection *from, struct port_slot *slot,
+                       struct bytes input) {
+    struct http_client *client = xcalloc(1, sizeof *client);
+
+    port_move_slot(&client->slot, slot);
+    init_client(client, server);
+    if (connection_take_over(&client->connection, from, HTTP_STALL_TIMEOUT_MS / 1000) < 0)
+        http_close_now(client);
+    else
+        on_input(&client->connection, input.data, input.size);
 }

@@ -7,7 +7,7 @@
 #include "net/http/private.h"
 
 static struct network *network_of(const struct http_stream *stream) {
-    return &stream->client->server->port.network;
+    return &stream->client->server->port->network;
 }
 
 void http_count_memory(struct http_stream *stream, size_t *counted, size_t size) {

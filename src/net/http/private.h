@@ -13,7 +13,8 @@ struct http_page;
 struct http_header;
 
 struct http_server {
-    struct port port;
+    struct port *port; /* `own_port`, or that of http_server_new_on() */
+    struct port own_port;
     const char *name;
     struct http_page *pages;
     size_t page_count;
@@ -23,7 +24,7 @@ struct http_server {
     http_successor successor; /* may be NULL */
     void *successor_data;
     unsigned max_streams; /* 0: HTTP_STREAMS_MAX */
-    bool refuses_http1, refuses_http2;
+    bool refuses_http1, refuses_http2, declines_proxies;
 
     struct list clients; /* the clients that have not ended */
     struct list timed;   /* streams that have `timeout_at` or `request_due` set */
@@ -50,6 +51,8 @@ struct http_client {
     struct origin_check *origin; /* the origin check that first_input waits for; NULL: none */
     struct buffer first_input;
     bool origin_checked;
+    /* From the greeting of a proxy; NULL: there was none. first_input collects the greeting. */
+    char *proxy_url;
     struct list streams;
     struct list waiting;    /* streams that wait for a ready() event */
     struct list expendable; /* see http_set_expendable(); the oldest is first */
@@ -127,7 +130,7 @@ struct http_protocol {
 extern const struct http_protocol http1_protocol, http2_protocol;
 
 static inline uint64_t http_now(const struct http_server *server) {
-    return uv_now(server->port.network.loop);
+    return uv_now(server->port->network.loop);
 }
 
 static inline size_t http_queued(const struct http_stream *stream) {

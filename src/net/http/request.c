@@ -29,7 +29,7 @@ struct http_stream *http_stream_new(struct http_client *client) {
     list_init(&stream->timed_link);
     list_init(&stream->expendable_link);
     stream->holder.evict = http_stream_evict;
-    holder_assign(&stream->holder, &client->server->port.network.accounts.unidentified);
+    holder_assign(&stream->holder, &client->server->port->network.accounts.unidentified);
     http_count_memory(stream, &stream->own_memory, STREAM_MEMORY);
     http_await_body(stream, true);
     return stream;

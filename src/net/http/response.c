@@ -147,11 +147,11 @@ static bool has_capacity(const struct http_stream *stream, size_t window) {
     struct http_client *client = stream->client;
 
     return client->connection.owner_output < HTTP_CLIENT_OUTPUT_MAX &&
-           backpressure_allows(&client->server->port.backpressure, http_unsent(stream), window);
+           backpressure_allows(&client->server->port->backpressure, http_unsent(stream), window);
 }
 
 bool http_client_has_capacity(struct http_client *client) {
-    return backpressure_allows(&client->server->port.backpressure,
+    return backpressure_allows(&client->server->port->backpressure,
                                client->complete_unsent + connection_pending(&client->connection),
                                CLIENT_OUTPUT_MAX);
 }

@@ -40,6 +40,19 @@ typedef void (*http_refuser)(struct http_stream *stream, unsigned status, const 
 [[nodiscard]] int http_server_open(struct http_server **ret,
                                    const struct http_server_options *options,
                                    struct failure *failure);
+/* Creates a server for those connections of another protocol's port that turn out to speak HTTP.
+ * They keep that port's TLS rules and limits. `name` and `max_streams` are as in
+ * http_server_options. Instead of http_server_close(), call http_server_end_clients() before the
+ * port closes, and http_server_free() after it has closed. */
+struct http_server *http_server_new_on(struct port *port, const char *name, unsigned max_streams);
+/* Takes over such a connection with its slot and its first input; see connection_take_over(). */
+void http_server_adopt(struct http_server *server, struct connection *from, struct port_slot *slot,
+                       struct bytes input);
+/* Aborts the remaining requests, and closes all connections. */
+void http_server_end_clients(struct http_server *server);
+/* Takes NULL; returns NULL. */
+struct http_server *http_server_free(struct http_server *server);
+
 /* Adds a page: `handler` serves GET, HEAD and OPTIONS for exactly `path`, which must be a static
  * string. A request body is discarded. */
 void http_server_add_page(struct http_server *server, const char *path, http_handler handler,
@@ -56,6 +69,9 @@ void http_server_refuse_http1(struct http_server *server, bool refuses);
 /* While `refuses` is set, connections with HTTP/2 are closed. New ones are closed before the server
  * sends its preface. */
 void http_server_refuse_http2(struct http_server *server, bool refuses);
+/* While `declines` is set, the connections of proxies are drained, and new ones are sent to another
+ * node (proto/proxy_greeting.h). */
+void http_server_decline_proxies(struct http_server *server, bool declines);
 
 /* Receives a connection that does not speak HTTP. Unless the function calls connection_take_over(),
  * the connection is closed afterwards. */

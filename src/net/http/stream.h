@@ -113,6 +113,11 @@ void http_set_expendable(struct http_stream *stream, bool is_expendable);
 
 struct http_client *http_stream_client(const struct http_stream *stream);
 struct connection *http_client_connection(struct http_client *client);
+/* Returns the URL of the proxy through which the client is connected (proto/proxy_greeting.h), or
+ * NULL. */
+const char *http_client_proxy_url(const struct http_client *client);
+/* Whether the client is connected to a server from http_server_new_on(). */
+bool http_client_is_adopted(const struct http_client *client);
 /* Whether the connection is a candidate, which still has to claim a slot (net/port.h). */
 bool http_needs_slot(const struct http_stream *stream);
 /* Claims a slot for a connection that is a candidate (net/port.h). Call it before

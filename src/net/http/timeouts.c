@@ -15,7 +15,7 @@ static void schedule(struct http_stream *stream) {
     list_append(&server->timed, &stream->timed_link);
     server->stream_review.passed = review;
     if (!server->stream_review.active)
-        deadline_start(&server->port.network, &server->stream_review, REVIEW_MS);
+        deadline_start(&server->port->network, &server->stream_review, REVIEW_MS);
 }
 
 static bool expire(uint64_t *time, uint64_t now) {

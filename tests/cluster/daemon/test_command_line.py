@@ -31,6 +31,9 @@ def test_temporary_nodes_are_apart_and_leave_nothing(directory, place, number):
         Ctl(f"--endpoints={address_of(first)}")("put", "colour", "blue")
         Ctl(f"--endpoints={address_of(second)}")("get", "colour", status=12)
         assert "raftkv_disk_ballast_bytes 0\n" in Ctl(f"--endpoints={address_of(first)}")("metrics").stdout
+        url = re.search(r"^ETCD_ENDPOINTS=(.*)\n", first.said(), re.M)[1]
+        found = run("curl", "--noproxy", "*", f"{url}/v3/kv/range", "-d", '{"key": "Y29sb3Vy"}')
+        assert '"value":"Ymx1ZQ=="' in found.stdout
         assert first.end(number) == second.end(number) == 0
     assert not any(place.iterdir())
 

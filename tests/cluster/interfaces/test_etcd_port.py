@@ -11,7 +11,6 @@ import pytest
 from h2.events import ConnectionTerminated
 
 from lib.certificates import Authority, client_context, openssl
-from lib.client import Client
 from lib.cluster import free_port
 from lib.http_clients import Http2, read_to_end
 from lib.secured import reload, says
@@ -134,44 +133,6 @@ def test_only_the_etcd_port_may_have_tls_and_its_clients_another_ca(make_node, d
     context = clients.user(directory)
     context.load_verify_locations(authority.certificate)
     assert is_served(port, context) and not is_served(port, authority.user(directory))
-
-
-PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-
-
-@pytest.mark.parametrize(
-    "node_has_tls, protocols, sent",
-    [
-        (False, None, PREFACE),
-        (False, None, b"GET /version HTTP/1.1\r\n\r\n"),
-        (True, None, PREFACE),
-        (True, [], PREFACE),
-        (True, ["grpc-exp", "h2"], b""),  # gRPC leaves if the server does not choose h2
-    ],
-    ids=["grpc", "json", "without-tls", "without-alpn", "alpn"],
-)
-def test_an_etcd_client_on_the_client_port_is_logged_once(
-    secured, make_node, port, node_has_tls, protocols, sent
-):
-    settings = secured.cluster.settings = [f"ListenEtcd=127.0.0.1:{port}"] if node_has_tls else []
-    node = secured.make_node(bootstrap=True) if node_has_tls else make_node(bootstrap=True)
-    node.start()
-    context = None if protocols is None else client_context(secured.user)
-    if protocols:
-        context.set_alpn_protocols(protocols)
-        with Client(node.client_port, tls=context) as client:  # the offer alone does no harm
-            client.status()
-    connect(node.client_port).close()
-    with node.client() as client:
-        client.call("put", key=b"key")
-    assert "HTTP" not in node.said()
-    for _ in range(3):
-        with connect(node.client_port, context) as connection:
-            connection.sendall(sent)
-    advice = f"127.0.0.1:{port}" if settings else "which ListenEtcd= opens"
-    says(node, f"client port: the other side speaks HTTP. etcd's clients need the etcd port, {advice}.")
-    node.stop()
-    assert node.said().count("speaks HTTP") == 1
 
 
 def test_connections_are_limited_and_told_of_a_stop(make_node, port):

@@ -362,3 +362,12 @@ def test_a_restore_ends_all_invitations_and_a_node_without_the_key_admits_no_gue
         invite(node, "shop")
     with pytest.raises(ssl.SSLError, match="certificate required"), guest(node) as client:
         client.receive()
+
+
+def test_a_guest_gets_no_http(site):
+    node = site.cluster.leader()
+    invite(node, "uses-http")
+    for request in b"GET /version HTTP/1.1\r\n\r\n", b"+http://127.0.0.1:1\n":
+        with guest(node) as client:
+            client.socket.sendall(request)
+            assert "does not serve etcd's API" in client.receive().error.message

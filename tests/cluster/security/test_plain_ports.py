@@ -130,3 +130,10 @@ def test_a_world_readable_key_works_only_in_a_mounted_secret(secured, directory,
         *options * (naming == "option"), "status", variables={"RAFTKV_TLS": str(secret)},
     )  # fmt: skip
     assert (result.returncode == 0) == read_only and ("chmod o=" in result.stderr) != read_only, result.stderr
+
+
+def test_the_client_port_serves_http_only_to_the_accounts_that_it_trusts(make_cluster):
+    [node] = make_cluster(1).nodes
+    words = "curl", "-s", "--noproxy", "*", "--http0.9", f"http://{node.client_address}/version"
+    assert b"etcdserver" in run(*words, text=False).stdout
+    assert b"belongs to another account" in run(*OTHER, *words, text=False).stdout

@@ -103,8 +103,8 @@ static void send_pieces(struct rpc_call *call) {
         Etcd__RangeResponse piece = make_piece(task->pieces_left-- == 0);
 
         rpc_send_piece(call, &piece.base, piece.more);
-        if (network_unsent(&http->port.network) > unsent_peak)
-            unsent_peak = network_unsent(&http->port.network);
+        if (network_unsent(&http->port->network) > unsent_peak)
+            unsent_peak = network_unsent(&http->port->network);
         if (piece.more) {
             finish(call);
             return;
@@ -159,7 +159,7 @@ static void serve_counts(void *data, struct http_stream *stream) {
     for (struct list *link = tasks.next; link != &tasks; link = link->next)
         calls++;
     snprintf(text, sizeof text, "{\"calls\":%zu,\"unsent\":%zu,\"unsent_peak\":%zu,\"held\":%zu}",
-             calls, network_unsent(&http->port.network), unsent_peak, http->port.network.held);
+             calls, network_unsent(&http->port->network), unsent_peak, http->port->network.held);
     http_respond_text(stream, 200, text);
 }
 
@@ -213,10 +213,10 @@ static void configure(char *setting) {
     if (strcmp(name, "timeout_ms") == 0) {
         http->request_timeout_ms = http->stall_timeout_ms = http->idle_timeout_ms = value;
     } else if (strcmp(name, "input_limit") == 0) {
-        http->port.network.held_max = value;
+        http->port->network.held_max = value;
     } else {
-        http->port.backpressure.limit = value;
-        http->port.backpressure.stall_ms = 1;
+        http->port->backpressure.limit = value;
+        http->port->backpressure.stall_ms = 1;
     }
 }
 

@@ -46,11 +46,12 @@ static int setup(void **fixture) {
     static const struct rpc_method method = {
         "/u", {"u"}, RPC_UNARY, &etcd__range_request__descriptor, .message = on_request};
     static const struct connection_events events = {.closed = on_closed};
-    struct network *network = &test.server.port.network;
+    struct network *network = &test.server.own_port.network;
 
     (void)fixture;
+    test.server.port = &test.server.own_port;
     network_init(network, uv_default_loop());
-    backpressure_init(&test.server.port.backpressure, network, CLIENT_OUTPUT_TOTAL_MAX);
+    backpressure_init(&test.server.own_port.backpressure, network, CLIENT_OUTPUT_TOTAL_MAX);
     list_init(&test.server.timed);
     test.rpc = rpc_server_new(&test.server, NULL, false);
     rpc_server_add(test.rpc, &method, 1, NULL);

@@ -13,7 +13,7 @@ extern const struct rpc_method etcd_cluster_methods[];
 extern const struct rpc_method etcd_member_changes_methods[];
 extern const struct rpc_method etcd_maintenance_methods[];
 extern const struct rpc_method etcd_snapshot_methods[];
-void etcd_add_health(struct etcd *etcd, struct rpc_server *server, struct http_server *http);
+void etcd_add_health(struct etcd *etcd, struct rpc_server *server);
 
 /* ---- private to this folder ---- */
 

@@ -2,12 +2,15 @@
 #include <stdio.h>
 
 #include "api/etcd/admin/admin.h"
+#include "base/without_const.h"
+#include "net/connection.h"
 #include "proto/copy.h"
 
 struct listed_member {
     Etcd__Member message;
-    char *peer_urls[1];
+    char *peer_urls[1], *client_urls[1];
     char peer_url[sizeof "https://" + ADDRESS_MAX];
+    char client_url[sizeof "https://" + ADDRESS_MAX];
 };
 
 const char *etcd_peer_scheme(const struct etcd *etcd) {
@@ -16,6 +19,25 @@ const char *etcd_peer_scheme(const struct etcd *etcd) {
 
 static uint64_t public_id(const Raftkv__V1__Member *member) {
     return member->reservation_id ?: member->id;
+}
+
+/* Returns the member's URL for this client, or "". Some clients replace their endpoints with these
+ * URLs, so each is of the kind that the client has come through: the proxy, the client port or the
+ * etcd port. */
+static char *find_client_url(struct etcd_call *call, const Raftkv__V1__Member *member,
+                             struct listed_member *listed) {
+    struct http_client *client = rpc_http_client(call->rpc);
+
+    if (member->reserved)
+        return member->etcd_url;
+    if (http_client_proxy_url(client))
+        return without_const(http_client_proxy_url(client));
+    if (!http_client_is_adopted(client) || !member->client_address[0])
+        return member->etcd_url;
+    snprintf(listed->client_url, sizeof listed->client_url, "%s://%s",
+             connection_is_secure(http_client_connection(client)) ? "https" : "http",
+             member->client_address);
+    return listed->client_url;
 }
 
 /* Converts a member to etcd's message. A member that was added as a voter is never reported as a
@@ -33,8 +55,9 @@ static Etcd__Member *list_member(struct etcd_call *call, Raftkv__V1__Member *mem
         listed->message.name = member->etcd_name[0] ? member->etcd_name : member->name;
     listed->message.peerurls = listed->peer_urls;
     listed->message.n_peerurls = 1;
-    listed->message.clienturls = &member->etcd_url;
-    listed->message.n_clienturls = member->etcd_url[0] ? 1 : 0;
+    listed->client_urls[0] = find_client_url(call, member, listed);
+    listed->message.clienturls = listed->client_urls;
+    listed->message.n_clienturls = listed->client_urls[0][0] ? 1 : 0;
     listed->message.islearner = member->role != RAFTKV__V1__ROLE__ROLE_VOTER && !member->promoting;
     return &listed->message;
 }

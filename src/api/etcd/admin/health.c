@@ -126,8 +126,11 @@ void etcd_add_health_page(struct http_server *http, struct service *service) {
     http_server_add_page(http, "/health", serve_health, service);
 }
 
-void etcd_add_health(struct etcd *etcd, struct rpc_server *server, struct http_server *http) {
-    rpc_server_add(server, methods, countof(methods), etcd);
+void etcd_add_pages(struct etcd *etcd, struct http_server *http) {
     http_server_add_page(http, "/version", serve_version, etcd);
     etcd_add_health_page(http, etcd->service);
+}
+
+void etcd_add_health(struct etcd *etcd, struct rpc_server *server) {
+    rpc_server_add(server, methods, countof(methods), etcd);
 }
