@@ -89,7 +89,7 @@ A node can be accessed with:
 - *raftkvctl*(1), over TCP or D-Bus.
 - *busctl*(1) or any D-Bus library on the same machine, with the bus name _org.raftkv1.NAME_. See *org.raftkv1*(5).
 - *libraftkv*(3), for C programs.
-- Clients of etcd's v3 API, over gRPC or JSON, if _ListenEtcd_= is set.
+- Clients of etcd's v3 API, over gRPC or JSON: through *raftkvctl proxy*, on the client port, or on the port of _ListenEtcd_=.
 - A small protobuf protocol over TCP, defined in _/usr/share/raftkv-client/raftkv.proto_. It runs inside TLS 1.3 if the node has a certificate.
 
 # FILES

@@ -840,6 +840,37 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 	*--forget*=_HOST_
 		Delete this host's reports that are in the state absent. This does not resume a stopped rollout.
 
+## Programs with etcd's clients
+
+*proxy* [-- _COMMAND_...]
+	Gives the programs of this machine an endpoint with etcd's API, as gRPC and JSON, without TLS. It relays each connection to
+	the client port of one member, as the user of its own certificate, and never interprets or repeats a request. It cannot log in
+	with a password, and the members need release 0.14.0 or later.
+
+	The proxy chooses its member as *libraftkv*(3) does, and learns the addresses of new members. It leaves a member that hangs, has
+	no leader or cannot serve watches, and closes the connections to it; for a member that hangs, that takes up to 2 s. The programs
+	then reconnect. Each new connection uses the current certificate and CAs. It waits for a member for at most *--timeout*=, and is
+	then closed. In etcd's member list, every member has the proxy's URL.
+
+	Only root and the proxy's own account can connect. Up to 4,096 connections are served, or fewer if the hard limit of open files
+	is below 8,320; further ones wait. A connection takes at most about 150 KiB of memory, however slowly its program reads.
+
+	With _COMMAND_, the proxy first waits until a member accepts it. It then runs the command with the URL in _ETCD\_ENDPOINTS_ and
+	_ETCDCTL\_ENDPOINTS_, passes signals on as *lock --forward-reload* does, and exits with the command's status. Without a
+	command, it prints _ETCD\_ENDPOINTS=URL_, and serves until SIGTERM or SIGINT, also through an outage of the cluster.
+
+	*--listen*=_ADDRESS_
+		A loopback address such as _127.0.0.1:2379_, or the path of a Unix socket, which must contain a slash. Port 0 selects a
+		free port, and is the default with _COMMAND_. The socket has mode 0600, and whoever may write to it is served. A port needs
+		AF\_NETLINK and the kernel's module tcp\_diag, which tell who owns a connection.
+
+	*--directory*=_DIR_
+		Use the certificate and _client.conf_ that *join --directory*= has written. Root first becomes the owner of _DIR_. The
+		proxy exits with status 1 if _DIR_ is replaced or gets a new owner. This cannot be used with _COMMAND_.
+
+	_raftkv-proxy@DIR.service_ runs the proxy for _DIR_, escaped with *systemd-escape --path*. It listens on 127.0.0.1:2379,
+	unless a drop-in sets _Environment=LISTEN=ADDRESS_. An upgrade of the package restarts it.
+
 ## Leases
 
 *lease* _ACTION_ [_SECONDS_|_ID_]
@@ -1637,7 +1668,7 @@ _RAFTKV_INHERITED_
 	Records which variables a command has inherited from *raftkvctl*. Do not set it yourself.
 
 _RAFTKV_MEMBERS_FILE_
-	*lock*, *elect* and *watch* set this variable for their command. The file that it names lets *raftkvctl* and *libraftkv*(3) find
+	*lock*, *elect*, *proxy* and *watch* set this variable for their command. The file that it names lets *raftkvctl* and *libraftkv*(3) find
 	members that have joined after the command started, as long as the Unix user and _$RAFTKV\_ENDPOINTS_ are unchanged. Do not set
 	it yourself.
 

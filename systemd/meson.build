@@ -42,7 +42,7 @@ renew_unit = configure_file(
   configuration: {'BINDIR': get_option('prefix') / get_option('bindir')},
   install_dir: unit_directory,
 )
-foreach name : ['raftkv-singleton@.service', 'raftkv-guard@.service', 'raftkv-pull@.service']
+foreach name : ['raftkv-singleton@.service', 'raftkv-guard@.service', 'raftkv-proxy@.service', 'raftkv-pull@.service']
   configure_file(
     input: name + '.in',
     output: name,

@@ -328,6 +328,7 @@ struct client_status client_status(const struct raftkv_client *client) {
         .is_connected = client->current && client->current->has_answered,
         .answered_at = client->answered_at,
         .address = client->current ? client->current->address : NULL,
+        .connection = client->current ? client->current->number : 0,
         .round_trip_ms = client->current ? client->current->line.round_trip : 0,
         .unreachable = client->unreachable.message,
         .reached_node = client->reached_node,

@@ -45,6 +45,8 @@ struct connection {
     struct raftkv_client *client;
     char *address;
     union socket_address peer;
+    uint64_t number;    /* unique within its client, and never 0 */
+    int segment_size;   /* as in struct dial */
     struct list output; /* calls that are being sent */
     size_t written;     /* bytes sent of the first call in `output` */
     bool blocked;       /* sending waits until the socket is writable */

@@ -5,7 +5,7 @@
  *   commands
  *   rotation
  *   setup
- *   backup, bulk, pull, singleton
+ *   backup, bulk, proxy, pull, singleton
  *   lock, rollout
  *   certificates
  *   compare, etcd, routing

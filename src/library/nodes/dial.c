@@ -4,6 +4,7 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/epoll.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/memory.h"
@@ -38,18 +39,26 @@ static void on_ready(struct source *source, uint32_t) {
     finish(container_of(source, struct dial, source), error ? -error : source->fd);
 }
 
-static int start_connecting(struct dial *dial, const union socket_address *address) {
-    int fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+int dial_socket(const union socket_address *address, int segment_size) {
+    int fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), error;
 
-    dial->source = (struct source){.fd = fd, .ready = on_ready};
     if (fd < 0)
         return -errno;
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
-    if (dial->segment_size > 0)
-        setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &dial->segment_size, sizeof(int));
-    if (connect(fd, &address->any, sizeof *address) < 0 && errno != EINPROGRESS)
-        return -errno;
-    return loop_add(dial->loop, &dial->source, EPOLLOUT);
+    if (segment_size > 0)
+        setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &segment_size, sizeof(int));
+    if (connect(fd, &address->any, sizeof *address) == 0 || errno == EINPROGRESS)
+        return fd;
+    error = errno;
+    close(fd);
+    return -error;
+}
+
+static int start_connecting(struct dial *dial, const union socket_address *address) {
+    int fd = dial_socket(address, dial->segment_size);
+
+    dial->source = (struct source){.fd = fd < 0 ? -1 : fd, .ready = on_ready};
+    return fd < 0 ? fd : loop_add(dial->loop, &dial->source, EPOLLOUT);
 }
 
 void dial_address(struct dial *dial, struct loop *loop, const union socket_address *address,

@@ -26,6 +26,8 @@ struct dial {
     int error;        /* a negative errno that is still to be reported, or 0 */
 };
 
+/* Returns a non-blocking socket that has started to connect, or a negative errno. */
+[[nodiscard]] int dial_socket(const union socket_address *address, int segment_size);
 /* Starts to connect. done() is called later, never from within this function. */
 void dial_address(struct dial *dial, struct loop *loop, const union socket_address *address,
                   dial_cb done);

@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "library/nodes/nodes.h"
 
 enum {
@@ -22,6 +23,8 @@ enum {
      * so it would choose such paths again and again. Segments of this size fit through tunnels, and
      * within the smallest MTU that IPv6 allows. */
     SAFE_SEGMENT_SIZE = 1024,
+    KEEPALIVE_IDLE_S = 30,
+    KEEPALIVE_INTERVAL_S = 5,
 };
 
 /* ---- who needs a node ---- */
@@ -106,6 +109,8 @@ static void on_dialled(struct dial *dial, int result) {
     }
     make_room(candidate);
     connection->peer = candidate->address;
+    connection->number = candidates_next_number(endpoint->client);
+    connection->segment_size = dial->segment_size;
     list_append(&endpoint->client->connections, &connection->entry);
     trial_begin(connection);
 }
@@ -236,4 +241,24 @@ void search_woken(struct raftkv_client *client) {
         for (size_t i = 0; i < DIALS_MAX; i++)
             dial_woken(&candidate->dials[i]);
     }
+}
+
+int client_dial_again(struct raftkv_client *client, int *ret_fd, struct tls **ret_tls,
+                      struct failure *failure) {
+    const struct connection *model = client->current;
+    _cleanup_close_ int fd = model ? dial_socket(&model->peer, model->segment_size) : -ENOTCONN;
+    int r;
+
+    if (fd < 0)
+        return failure_set(failure, ERROR_UNAVAILABLE, "%s.", strerror(-fd));
+    r = secure_begin(ret_tls, &client->files, model->address, false, failure);
+    if (r != 0)
+        return r;
+    /* The client's own connection does not show that a firewall has forgotten this one. */
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){KEEPALIVE_IDLE_S}, sizeof(int));
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &(int){KEEPALIVE_INTERVAL_S}, sizeof(int));
+    setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int));
+    *ret_fd = fd;
+    fd = -1;
+    return 0;
 }

@@ -1,8 +1,6 @@
 #include "raftkvctl/certificates/renewal.h"
 
 #include <ctype.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/stat.h>
@@ -11,17 +9,16 @@
 #include <unistd.h>
 
 #include "base/address.h"
-#include "base/environment.h"
 #include "base/message_ids.h"
 #include "cluster/saved_endpoints.h"
 #include "config/local_nodes.h"
 #include "library/internal.h"
 #include "raftkvctl/certificates/certificate.h"
 #include "raftkvctl/certificates/new_authority.h"
+#include "raftkvctl/certificates/owned_directory.h"
 #include "raftkvctl/core/endpoints_file.h"
 #include "raftkvctl/dbus/bus.h"
 #include "raftkvctl/output/notice.h"
-#include "raftkvctl/routing/routing.h"
 #include "tls/certificates/signer.h"
 #include "tls/certificates/spare.h"
 #include "tls/user.h"
@@ -302,35 +299,15 @@ static unsigned follow_step(const struct invocation *invocation, const char *dir
     return certificate_renewal_due(certificate, time(NULL)) > now ? 1 : STILL_DUE_PAUSE_S;
 }
 
-/* The directory with the certificate, which is also the working directory. */
-struct place {
-    const char *path;   /* absolute */
-    struct stat status; /* at the start */
-};
-
-/* Returns how the directory has changed since the start, or NULL. */
-static const char *find_change(const struct place *place) {
-    struct stat status;
-
-    /* Unlike stat("."), this needs no permission to enter the directory. */
-    if (fstatat(AT_FDCWD, "", &status, AT_EMPTY_PATH) == 0 && status.st_uid != place->status.st_uid)
-        return "has a new owner";
-    if (stat(place->path, &status) == 0 &&
-        (status.st_dev != place->status.st_dev || status.st_ino != place->status.st_ino))
-        return "has been replaced";
-    return NULL;
-}
-
 /* Keeps the certificate renewed until its directory changes, and returns a description of that
- * change. The process has permanently switched to the account of the directory's earlier owner, so
- * only a new process can continue. */
+ * change. */
 static const char *follow(const struct invocation *invocation, struct tracker *tracker,
-                          const struct place *place) {
+                          const struct owned_directory *place) {
     const char *directory = tracker->route.login.tls.directory, *change;
     struct setbacks setbacks = {0};
     uint64_t step_at = 0;
 
-    while (!(change = find_change(place))) {
+    while (!(change = owned_directory_find_change(place))) {
         unsigned seconds;
 
         new_authority_take_local(directory);
@@ -357,15 +334,8 @@ bool renewal_needs_node(const struct arguments *arguments, const char *directory
     return arguments->follow || load_renewable(directory, &certificate, &failure) == 0;
 }
 
-static int become(const struct stat *owned) {
-    if (owner_take_groups(owned) < 0 || setgid(getegid()) < 0 || setuid(owned->st_uid) < 0)
-        return -1;
-    unsetenv("XDG_CONFIG_HOME");
-    return unsetenv("HOME");
-}
-
 static int renew_and_show(struct invocation *invocation, struct tracker *tracker,
-                          const struct place *place) {
+                          const struct owned_directory *place) {
     const struct invocation routed = {.arguments = invocation->arguments, .route = &tracker->route};
     const char *directory = tracker->route.login.tls.directory;
     _cleanup_free_ char *path = certificate_path(place->path, FILE_CERTIFICATE);
@@ -393,30 +363,12 @@ static int renew_and_show(struct invocation *invocation, struct tracker *tracker
 }
 
 int renewal_run(struct invocation *invocation, const char *directory) {
-    struct arguments arguments = *invocation->arguments;
-    bool names_file = arguments.config && strcmp(arguments.config, CONFIG_NONE) != 0;
-    /* The working directory changes below. */
-    _cleanup_free_ char *config = names_file ? absolute_path(arguments.config) : NULL;
-    _cleanup_free_ char *place = realpath(directory, NULL);
+    const unsigned flags = invocation->arguments->follow ? COMMAND_KEEPS_RUNNING : 0;
+    _cleanup_(owned_directory_deinit) struct owned_directory place = {0};
     _cleanup_(tracker_deinit) struct tracker tracker = {0};
-    struct stat status;
 
-    if (!place || chdir(place) < 0 || stat(".", &status) < 0 ||
-        (geteuid() == 0 && status.st_uid != 0 && become(&status) < 0))
-        return fail_local(invocation, "%s: %s", directory, strerror(errno));
-    if (!arguments.config && access(CONFIG_CLIENT_FILE, F_OK) == 0)
-        config = xasprintf("%s/" CONFIG_CLIENT_FILE, place);
-    arguments.config = config ?: arguments.config;
-    /* Root uses the working directory instead of the path, because the owner of a parent directory
-     * could still make that path lead elsewhere. */
-    arguments.tls = (struct tls_choice){.directory = geteuid() == 0 ? "." : place};
-    arguments.set_by.directory = SETTING_BY_OPTION;
-    arguments.set_by.authority = arguments.set_by.certificate = SETTING_UNSET;
-    if (config)
-        arguments.set_by.config = SETTING_BY_OPTION;
-    arguments.flags = COMMAND_TLS_FILES | (arguments.follow ? COMMAND_KEEPS_RUNNING : 0);
-    return route_resolve(invocation, &arguments, &tracker.route)
-               ?: renew_and_show(invocation, &tracker, &(struct place){place, status});
+    return owned_directory_enter(&place, invocation, directory, flags, &tracker.route)
+               ?: renew_and_show(invocation, &tracker, &place);
 }
 
 /* As "systemd-escape --path". */

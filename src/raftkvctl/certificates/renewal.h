@@ -8,10 +8,7 @@ bool renewal_needs_node(const struct arguments *arguments, const char *directory
 /*
  * Asks a node to renew the certificate in `directory`: once, or with --follow whenever renewal is
  * due. If the directory has a client.conf, the function uses the endpoints in that file, and keeps
- * them current. Returns an exit status.
- *
- * When run as root, the process first switches to the account that owns the directory, because that
- * user could otherwise redirect root's writes.
+ * them current. Root acts as the directory's owner (owned_directory.h). Returns an exit status.
  */
 [[nodiscard]] int renewal_run(struct invocation *invocation, const char *directory);
 

@@ -8,6 +8,7 @@
 #include "raftkvctl/core/help.h"
 #include "raftkvctl/core/option_rules.h"
 #include "raftkvctl/lock/lock.h"
+#include "raftkvctl/proxy/proxy.h"
 #include "raftkvctl/pull/pull.h"
 #include "raftkvctl/rollout/rollout.h"
 #include "raftkvctl/rotation/rotation.h"
@@ -224,6 +225,17 @@ const struct command commands[] = {
                  "raftkvctl rollout nginx/ --retry\n"
                  "raftkvctl rollout --forget=web-3",
      .flags = COMMAND_HASHES | COMMAND_ANY_MEMBER},
+    {"proxy", "[-- COMMAND...]", "Give local programs etcd's API, without TLS",
+     "Relays the connections of local programs to a member, as the user of its own certificate. It "
+     "follows failures, new certificates and new members, and serves only root and its own "
+     "account. With COMMAND, it passes its address in ETCD_ENDPOINTS and ETCDCTL_ENDPOINTS, and "
+     "exits with the command's status. raftkv-proxy@.service runs it as a service.",
+     OPTIONS(OPTION_LISTEN, OPTION_PROXY_DIRECTORY), 0, INT_MAX, run_proxy, GROUP_KEYS,
+     .examples = "raftkvctl proxy -- etcdctl get app/colour\n"
+                 "raftkvctl proxy --listen=127.0.0.1:2379",
+     .flags = COMMAND_ANY_MEMBER | COMMAND_KEEPS_RUNNING | COMMAND_NEEDS_TCP,
+     .refused = OPTIONS(OPTION_BUS, OPTION_NODE, OPTIONS_LOGIN), .ignored = OPTIONS(OPTION_OUTPUT),
+     .variant = {OPTION_PROXY_DIRECTORY, COMMAND_LOCAL}},
     {"diff", "[KEY]", "Show how keys have changed",
      "Compares KEY, or the keys selected by --prefix, --match and --exclude, between two points. A "
      "point is a revision or a time, and --to defaults to now. Text values are shown as a unified "

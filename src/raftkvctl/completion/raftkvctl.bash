@@ -75,7 +75,7 @@ _raftkvctl() {
         'invitation revoke') offer=(-W "$(__raftkvctl_listed invitation list)") ;;
         'certificate list') offer=(-W "$(__raftkvctl_listed user list)") ;;
         archive | backup | check | import | 'backup-etcd '* | 'certificate '*) offer=(-f) ;;
-        'backup '* | 'lock '* | 'elect '* | 'pull '*' '*) compopt -o default ;; # a command follows "--"
+        'backup '* | 'lock '* | 'elect '* | proxy | 'proxy '* | 'pull '*' '*) compopt -o default ;; # a command follows "--"
         push | 'pull '*) offer=(-d) ;;
         *' '*) ;;
         *) offer=(-W "$(__raftkvctl_verbs "${positional[0]}")") ;;

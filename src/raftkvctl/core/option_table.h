@@ -171,6 +171,14 @@ OPTION(OPTION_RETRY_ROLLOUT, bool, retry_rollout, parse_flag, "retry", NULL,
 OPTION(OPTION_FORGET, const char *, forget, parse_text, "forget", "HOST",
        "Remove this absent machine from the list", .exact = true)
 
+/* ---- proxy ---- */
+
+OPTION(OPTION_LISTEN, const char *, listen, parse_text, "listen", "ADDRESS",
+       "A loopback HOST:PORT, or the path of a Unix socket (default: a free port)", .exact = true,
+       .repeat = REPEAT_OVERRIDES)
+OPTION(OPTION_PROXY_DIRECTORY, const char *, proxy_directory, parse_path, "directory", "DIR",
+       "Use the files that join has written there, and run as their owner", .exact = true)
+
 /* ---- leases, locks and elections ---- */
 
 OPTION(OPTION_LEASE, uint64_t, lease, parse_number, "lease", "ID", "Attach the key to this lease")

@@ -435,8 +435,8 @@ int command_arguments_parse(struct arguments *arguments, int argc, char **argv,
         return -EINVAL;
     arguments->flags = arguments->command->flags;
     /* Without the name of a lock, a command that would hold one only reads. */
-    if ((arguments->flags & COMMAND_NEEDS_TCP) && arguments->command->arguments_max > 0 &&
-        arguments->positional_count == 0)
+    if ((arguments->flags & COMMAND_NEEDS_TCP) && arguments->command->group == GROUP_LEASES &&
+        arguments->command->arguments_max > 0 && arguments->positional_count == 0)
         arguments->flags = COMMAND_ANY_MEMBER;
     if (arguments->command->variant.flags && arguments->given[arguments->command->variant.option])
         arguments->flags = arguments->command->variant.flags;

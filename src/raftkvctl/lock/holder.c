@@ -13,8 +13,6 @@
 #include "raftkvctl/process/descendants.h"
 #include "raftkvctl/process/process.h"
 
-enum { STATUS_CANNOT_RUN = 126, STATUS_NOT_FOUND = 127 }; /* as in a shell */
-
 enum {
     OUTAGE_MS = 20000,       /* the longest outage that a waiter survives; see raftkvctl(1) */
     RECONNECT_MS = 1500,     /* how long the library may take to notice that a node is back */
@@ -325,8 +323,8 @@ static int start_command(struct holder *holder) {
     r = start_job(holder);
     if (r == 0)
         return 0;
-    return fail_status(holder->invocation, r == -ENOENT ? STATUS_NOT_FOUND : STATUS_CANNOT_RUN,
-                       "%s: %s", holder->contender.claim.words[0], strerror(-r));
+    return fail_status(holder->invocation, job_start_status(r), "%s: %s",
+                       holder->contender.claim.words[0], strerror(-r));
 }
 
 static int print_token(const struct holder *holder) {

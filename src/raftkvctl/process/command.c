@@ -142,7 +142,9 @@ static int supervise(struct command_job *job, void *data) {
 int job_command_run(const struct job_command *command, struct job_outcome *ret) {
     struct execution execution = {
         .command = command, .pipe = -1, .echo = -1, .shared = SHARED_OUTPUT_NULL};
-    struct command_job job = {.background = command->background, .mask = command->mask};
+    struct command_job job = {.background = command->background,
+                              .mask = command->mask,
+                              .forwards_reload = command->forwards_reload};
     int r;
 
     execution.outcome =

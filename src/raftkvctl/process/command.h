@@ -15,6 +15,7 @@ struct job_command {
     sigset_t mask;
     uint64_t timeout_ms;   /* the command is killed after this time; 0: no limit */
     bool kill_descendants; /* kill the descendants even if the command exits normally */
+    bool forwards_reload;  /* as in struct command_job */
     bool captures_output;  /* collect stdout and stderr instead of passing them through */
     bool echoes_output;    /* also copy the captured output to standard error */
     /* raftkvctl will print a summary to the same standard output, so find out whether the command

@@ -86,6 +86,8 @@ static inline bool job_signal_is_ending(int number) {
 
 /* Converts a status from waitpid() to the exit status that a shell would report. */
 [[nodiscard]] int job_exit_status(int wait_status);
+/* The same for the negative errno with which a command could not be started. */
+[[nodiscard]] int job_start_status(int r);
 
 /* ---- in the front, the process that the user started ---- */
 

@@ -18,6 +18,12 @@ int job_exit_status(int wait_status) {
     return WIFSIGNALED(wait_status) ? 128 + WTERMSIG(wait_status) : WEXITSTATUS(wait_status);
 }
 
+int job_start_status(int r) {
+    enum { STATUS_CANNOT_RUN = 126, STATUS_NOT_FOUND = 127 };
+
+    return r == -ENOENT ? STATUS_NOT_FOUND : STATUS_CANNOT_RUN;
+}
+
 /* ---- the supervisor's parent: the process that the user started, called the front ---- */
 
 void job_become_supervisor(struct command_job *job) {

@@ -13,6 +13,7 @@ LOCAL = {"backup-etcd", "certificate", "check", "help"}  # they ask no raftkv no
 ELSEWHERE = {"accept", "reject", "watch", "lock", "elect"}
 ELSEWHERE |= {"metrics", "clients"}  # test_metrics.py
 ELSEWHERE |= {"singleton"}  # test_lock_reports.py
+ELSEWHERE |= {"proxy"}  # test_proxy.py: it works over TCP only
 ELSEWHERE |= {"rollout"}  # test_rollout.py
 ELSEWHERE |= {"recover"}  # test_emergencies.py
 ELSEWHERE |= {"archive"}  # test_archiver.py

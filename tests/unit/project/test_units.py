@@ -66,7 +66,7 @@ def check_archive_unit(directory, service, backup):
     check_soundness(directory, instance)
 
 
-def check_renew_unit(directory, service):
+def check_directory_unit(directory, service):
     """It starts as root, to become the owner of its directory, and so is more exposed than the others."""
     instance = Path(directory) / service.name.replace("@", "@etc-patroni-raftkv")
     instance.write_text(re.sub(r"=/\S*/raftkvctl ", "=/bin/true ", service.read_text()))
@@ -130,7 +130,9 @@ def main():
         check_singleton_units(directory, unit.parent)
         check_backup_units(directory, backup, timer)
         check_archive_unit(directory, archive, backup)
-        check_renew_unit(directory, renew)
+        check_directory_unit(directory, renew)
+        check_directory_unit(directory, unit.with_name("raftkv-proxy@.service"))
+        check_address_families(unit.with_name("raftkv-proxy@.service").read_text())
         check_rotate_units(
             directory, unit.with_name("raftkv-rotate@.service"), timer.with_name("raftkv-rotate.socket")
         )
