@@ -501,6 +501,8 @@ Raftkv__V1__Health *health_select(const Raftkv__V1__StatusResponse *status, unsi
         add_differences(health, status);
     if (topics & HEALTH_STUCK_TURN)
         add_stuck_turn(health, status);
+    for (size_t i = 0; topics & HEALTH_EXPIRING_CLIENTS && i < status->n_members; i++)
+        add_expiring_clients(health, status->members[i]);
     return health;
 }
 

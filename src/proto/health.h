@@ -15,7 +15,11 @@
  */
 Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint64_t min_index);
 
-enum health_topic { HEALTH_DIFFERENCES = 1 << 0, HEALTH_STUCK_TURN = 1 << 1 };
+enum health_topic {
+    HEALTH_DIFFERENCES = 1 << 0,
+    HEALTH_STUCK_TURN = 1 << 1,
+    HEALTH_EXPIRING_CLIENTS = 1 << 2,
+};
 /* Returns only the problems and warnings that health_judge() finds on these topics. */
 Raftkv__V1__Health *health_select(const Raftkv__V1__StatusResponse *status, unsigned topics);
 

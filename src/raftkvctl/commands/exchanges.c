@@ -82,7 +82,7 @@ static void report_delays(const Raftkv__V1__StatusResponse *status, const Raftkv
 
     if (health->slowness[0])
         notice("%s", slowness);
-    report_health_warnings(status, health, HEALTH_STUCK_TURN);
+    report_health_warnings(status, health, HEALTH_STUCK_TURN | HEALTH_EXPIRING_CLIENTS);
 }
 
 static int show_status(struct invocation *invocation, const Response *response) {

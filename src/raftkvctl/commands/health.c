@@ -269,6 +269,8 @@ int run_health(struct invocation *invocation, const struct arguments *arguments)
     if (r != 0)
         return report_unanswered(invocation, r, response != NULL, &failure);
     check(health);
+    if (!invocation->output.terminal && !invocation->output.json)
+        report_health_warnings(status->status, health, HEALTH_EXPIRING_CLIENTS);
     if (health->state == UNAVAILABLE ||
         (arguments->strict && (health->state != HEALTHY || health->tolerated_failures == 0)))
         return report_unsafe(invocation, health);

@@ -119,6 +119,9 @@ def test_a_connection_whose_certificate_expires_soon_is_named_to_users_and_scrap
         assert warning.startswith(f"user shop at 127.0.0.1 is connected to {used.name} with")
         assert "a certificate that expires at" in warning
         assert warning in ask(asked, secured.user, "-o", "json", "status").stdout
+        for command in "health", "status":
+            assert warning in ask(asked, secured.user, command).stderr
+            assert warning in ctl(asked, command, bus=True).stderr
         assert expiries() == {'{user="shop",address="127.0.0.1"}': 1}
         assert "shop" not in stranger.call("metrics").text
         assert not stranger.status(cluster=True).health.warnings
