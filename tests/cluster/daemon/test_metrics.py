@@ -12,7 +12,7 @@ import pytest
 
 from lib.certificates import client_context
 from lib.client import Client
-from lib.clocks import DAY
+from lib.clocks import DAY, Clock
 from lib.cluster import run
 from lib.ctl import ctl
 from lib.faults import needs_preload, start_on_hanging_disk
@@ -126,6 +126,26 @@ def test_a_connection_whose_certificate_expires_soon_is_named_to_users_and_scrap
         assert "shop" not in stranger.call("metrics").text
         assert not stranger.status(cluster=True).health.warnings
     wait_until("the warning ends with the connections", lambda: not warnings("health") and not expiries())
+
+
+@needs_preload
+def test_a_connection_is_named_from_the_last_tenth_of_its_certificate_on(secured, directory):
+    node, clock = secured.make_node(bootstrap=True), Clock(directory / "clock")
+    node.start(**clock.variables)
+    shop = secured.authority.user(directory, "shop", days=10)
+
+    def warned_after(days):
+        clock.set(int(days * DAY))
+        with node.client() as client:
+            warnings = client.status(cluster=True).health.warnings
+        return [re.match(r"user (\w+) .* that (\w+) at", warning).groups() for warning in warnings]
+
+    with Client(node.client_port, tls=shop) as program:
+        program.status()
+        assert warned_after(8.5) == []
+        assert warned_after(9.5) == [("shop", "expires")]
+        assert not program.status(cluster=True).health.warnings, "the connection that asks is left out"
+        assert warned_after(11) == [("shop", "expired")]
 
 
 def test_scrapes_take_little_cpu_and_no_disk_io_and_ignore_slow_clients(make_node):

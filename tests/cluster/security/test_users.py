@@ -13,6 +13,7 @@ from lib.cluster import RAFTKVCTL, RAFTKVD, Cluster, Node, run
 from lib.ctl import Ctl
 from lib.locks import Program
 from lib.protocol import raftkv
+from lib.scraping import metrics_of
 from lib.terminal import Terminal
 from lib.tokens import fast_password
 from lib.waiting import wait_until
@@ -286,6 +287,31 @@ def test_a_lock_that_is_lost_with_a_permission_names_that_cause(make_cluster: An
             admin.call("set_role", role={"name": "work", "permissions": read_only})
             assert holder.wait() == 4
     assert "a key that you may not write" in holder.said()
+
+
+def test_a_lock_is_kept_and_released_after_access_control_is_turned_on(make_cluster, directory):
+    node = make_cluster(1).leader()
+    (directory / "password").write_text(TOKEN)
+    with node.client() as client:
+        client.call("set_user", user={"name": "worker", "roles": ["work"]}, password=TOKEN)
+        client.call("set_user", user={"name": "admin", "roles": ["admin"]}, password=TOKEN)
+    login = [RAFTKVCTL, f"--endpoints={node.client_address}", "--user=worker", "--password-file=password"]
+    command = ["sh", "-c", "echo running; until test -e done; do sleep 0.1; done"]
+    with Program(directory, "holder", *login, "lock", "job", "--ttl=6", "--", *command) as holder:
+        wait_until("it has the lock", lambda: "running" in holder.said())
+        with node.client() as admin:
+            admin.call("edit_access", edit="ACCESS_EDIT_ADD_ROLE", role="work")
+            set_role(admin, "work", b"locks/")
+            admin.call("authenticate", user="admin", password=TOKEN)
+            admin.call("edit_access", edit="ACCESS_EDIT_ADD_ROLE", role="admin")
+            set_role(admin, "admin")
+            admin.call("edit_access", edit="ACCESS_EDIT_ENABLE")
+            assert admin.call("access", only_named=True).enforced
+            renewed = metrics_of(node)["lease_renewals_total"]
+            wait_until("it renews", lambda: metrics_of(node)["lease_renewals_total"] > renewed + 1)
+            (directory / "done").touch()
+            assert holder.wait() == 0, holder.said()
+            assert not admin.call("list", prefix=b"locks/").items
 
 
 def test_health_needs_no_user_and_a_failed_login_is_logged_with_its_address(make_cluster: Any) -> None:
