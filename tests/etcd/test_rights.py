@@ -16,7 +16,7 @@ ROLES = dict(reader=(READ, b"a/"), other=(READ, b"b/"), writer=(WRITE, b"a/"), b
 COLUMNS = [None, *ROLES, "root"]
 TABLE = documented_rights("## Methods of the etcd port")
 STREAMS = ("RangeStream", "Watch", "Observe", "LeaseKeepAlive", "Snapshot", "Health.Watch")
-REFUSALS = ("permission denied", "user name is empty", "invalid auth token")
+REFUSAL = re.compile(r"(permission denied(: User \w+ .*\.)?|user name is empty|invalid auth token)$")
 UNIMPLEMENTED = 12
 
 
@@ -77,11 +77,11 @@ def is_allowed(client, method, fields):
             client.call(method, **fields)
             return True
         reason = getattr(client.stream(method, fields).receive(), "cancel_reason", "")
-        assert not reason or reason.endswith(REFUSALS)
+        assert not reason or REFUSAL.search(reason)
         return not reason
     except EtcdError as error:
         code, text = error.args
-        if text.endswith(REFUSALS) or (code == UNIMPLEMENTED and "to downgrade" in text):
+        if REFUSAL.search(text) or (code == UNIMPLEMENTED and "to downgrade" in text):
             return False
         assert re.search("(name|member) not found|already exists|not leader|compacted", text), (method, text)
         return True
