@@ -109,3 +109,35 @@ def test_protoc_generates_go_without_further_options(directory):
     subprocess.run(command, cwd=REPOSITORY / "proto", check=True)
     for name in ("raftkv", "snapshot"):
         assert re.search("^package raftkvv1$", (directory / f"raftkv/v1/{name}.pb.go").read_text(), re.M)
+
+
+# Prints each field of a oneof whose number, pointer or length is not 0 in a new message.
+UNCLEARED_FIELDS = r"""
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+#include "raftkv.pb-c.h"
+
+static void examine(const ProtobufCMessageDescriptor *type) {
+    _Alignas(max_align_t) char message[4096], zeros[8] = {0};
+
+    memset(message, 0x55, sizeof message);
+    protobuf_c_message_init(type, message);
+    for (const ProtobufCFieldDescriptor *f = type->fields; f < type->fields + type->n_fields; f++) {
+        size_t size = f->type == PROTOBUF_C_TYPE_BOOL || f->type == PROTOBUF_C_TYPE_UINT32 ? 4 : 8;
+
+        if (f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF && memcmp(message + f->offset, zeros, size) != 0)
+            printf("%s.%s\n", type->name, f->name);
+    }
+}
+"""
+
+
+def test_generated_c_clears_each_oneof_without_a_compiler_option(directory):
+    subprocess.run(["protoc-c", f"--c_out={directory}", "raftkv.proto"], cwd=REPOSITORY / "proto", check=True)
+    types = re.findall(r"MessageDescriptor (\w+__descriptor);", (directory / "raftkv.pb-c.h").read_text())
+    assert "raftkv__v1__compare__descriptor" in types
+    calls = "".join(f"examine(&{name});" for name in types)
+    (directory / "main.c").write_text(f"{UNCLEARED_FIELDS} int main(void) {{ {calls} }}")
+    subprocess.run(["cc", "main.c", "raftkv.pb-c.c", "-lprotobuf-c"], cwd=directory, check=True)
+    assert subprocess.check_output([directory / "a.out"], text=True) == ""
