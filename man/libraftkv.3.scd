@@ -123,8 +123,9 @@ raftkv_client_set_tls(client, "/etc/shop/ca.crt", "/etc/shop/tls.crt", "/etc/sho
 
 The files are read for each new connection, so a renewed certificate needs no restart. If the certificate has expired or is revoked,
 watches, mirrors and locks wait for its replacement, unless *raftkv_client_set_fail_if_refused*() was called. Even after that call,
-they wait if TLS files that have worked before become unreadable or disappear, or if the process has no free file descriptor. In those
-two cases, requests fail with Unavailable.
+they wait if TLS files that have worked before become invalid, or if the process has no free file descriptor. In those
+two cases, requests fail with Unavailable. While the files cannot be read, as after *setuid*(2), *chroot*(2) or *chdir*(2), the client
+uses those that it has read last.
 
 If the cluster has roles, the certificate identifies the user. With *raftkv_client_set_user*(), the client instead logs in on each
 connection with a password or token. Without TLS, the library first checks that the node accepts passwords on that connection.
@@ -152,8 +153,9 @@ parent must exit without freeing the client.
 If both processes need a client, the child calls *raftkv_client_new_like*(). That creates a new client with the settings of the
 inherited one, and does not read the configuration or a password file again.
 
-An *atexit*(3) handler or the destructor of a static C++ object may use a client. For that, loading the library initializes OpenSSL
-with *OPENSSL_INIT_NO_ATEXIT*; see *OPENSSL_init_crypto*(3). If OpenSSL has been shut down nevertheless, or if its configuration
+An *atexit*(3) handler or the destructor of a static C++ object may use a client. For that, creating a client initializes OpenSSL
+with *OPENSSL_INIT_NO_ATEXIT*; see *OPENSSL_init_crypto*(3). A program that uses OpenSSL before its first client must pass that
+option itself. If OpenSSL has been shut down nevertheless, or if its configuration
 allows no TLS, a request that needs a new TLS connection fails.
 
 # EARLIER REVISIONS
@@ -261,10 +263,10 @@ int main(void) {
 A thread of the library then renews the lease while the program is outside the library, over a connection of its own. If the lock is
 in doubt or lost, the program has a twelfth of the TTL to ask for that lock's state. Other calls do not count. Otherwise the
 thread prints the reason and ends the process with status 75, before the lease can expire. No exit handler runs, and child
-processes go on, so run such a program as a systemd unit.
+processes go on, so run such a program as a systemd unit. A program that was suspended for that long is ended as soon as it is resumed.
+To survive that, pass a callback.
 
-Choose a TTL of at least 20 round trips, because the thread must first connect and log in. That must still be possible after *chdir*(2)
-or *setuid*(2): the TLS files must stay readable, and a node without TLS must serve the new account. A child that takes over the client, as
+Choose a TTL of at least 20 round trips, because the thread must first connect and log in. A child that takes over the client, as
 after *daemon*(3), must call *raftkv_client_process*() or *raftkv_lock_wait*() before it works. That starts its own thread.
 
 Each holder has a higher fencing token than

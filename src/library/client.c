@@ -7,6 +7,7 @@
 
 #include "library/keeper.h"
 #include "library/nodes/nodes.h"
+#include "tls/usable.h"
 
 enum { TIMEOUT_DEFAULT_MS = 20000 };
 
@@ -152,6 +153,7 @@ int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) {
         free(client);
         return r;
     }
+    openssl_keep_until_exit();
     client->process = getpid();
     client->loop.expect = on_expected;
     client->loop.woken = on_woken;
@@ -268,6 +270,7 @@ void raftkv_client_set_tls(struct raftkv_client *client, const char *authority,
 
 void client_set_tls_choice(struct raftkv_client *client, const struct tls_choice *choice) {
     client->files.choice = choice;
+    client->files.parsed = tls_credentials_free(client->files.parsed);
 }
 
 void client_set_replaced_memory(struct raftkv_client *client, struct replaced_memory *memory) {
@@ -302,19 +305,20 @@ int raftkv_client_descriptor(const struct raftkv_client *client) {
 }
 
 int raftkv_client_wait(struct raftkv_client *client, int milliseconds) {
-    uint64_t until, now;
+    uint64_t started, until, now;
     int r;
 
     if (client->loop.turning)
         return -EDEADLK;
     if (list_empty(&client->sessions))
         return client_turn(client, milliseconds);
+    started = loop_now();
     /* A timer that is overdue shows for how long the program has been busy. */
     until = catch_up_until(client->loop.due);
     if (milliseconds > 0)
-        until = MIN(until, loop_now() + (uint64_t)milliseconds);
+        until = MIN(until, started + (uint64_t)milliseconds);
     r = client_turn(client, milliseconds);
-    while (r == 0 && (now = loop_now()) < until && sessions_await_renewal(client, now))
+    while (r == 0 && (now = loop_now()) < until && sessions_await_renewal(client, started, now))
         r = client_turn(client, (int)(until - now));
     return r;
 }

@@ -98,6 +98,7 @@ int client_new_for_renewals(struct raftkv_client **ret, const struct raftkv_clie
     client->files.choice = files->choice;
     if (files->given)
         raftkv_client_set_tls(client, files->authority, files->certificate, files->key);
+    secure_files_share(&client->files, files);
     raftkv_client_set_user(client, model->user, model->password);
     *ret = client;
     return 0;
@@ -120,6 +121,7 @@ int raftkv_client_new_like(struct raftkv_client **ret, const struct raftkv_clien
         raftkv_client_set_tls(client, files->authority, files->certificate, files->key);
     else if (model->tls_directory)
         set_tls_directory(client, model->tls_directory);
+    secure_files_share(&client->files, files);
     raftkv_client_set_user(client, model->user, model->password);
     client->timeout_ms = model->timeout_ms;
     client->waits_for_nodes = model->waits_for_nodes;

@@ -32,7 +32,7 @@ struct kept_lock {
     uint64_t token;
     struct raftkv_mirror *mirror; /* of the key; a short hold needs none */
     uint64_t mirror_at;           /* when the mirror is created, or replaced if it has failed */
-    uint64_t doubted_at;          /* when the thread found the lock in doubt; 0: it is not */
+    uint64_t doubted_at;          /* since when the lock is in doubt; 0: it is not */
     bool is_removed;
     atomic_bool is_lost, is_seen;
 };
@@ -114,7 +114,8 @@ static void guard(struct kept_lock *lock, uint64_t now) {
         lock->doubted_at = 0;
         return;
     }
-    lock->doubted_at = lock->doubted_at ?: now;
+    /* The thread may notice the doubt late, if the whole process was suspended. */
+    lock->doubted_at = lock->doubted_at ?: MIN(now, lease_certain_until(&lock->lease->terms));
     if (lock->is_seen) {
         /* The program's own renewal may end the doubt. */
         loop_wake(loop, now + grace(lock->lease));
@@ -248,6 +249,19 @@ static void update(struct raftkv_client *client) {
     eventfd_write(keeper->wakes_thread, 1);
 }
 
+/* Without TLS, a node judges a client by the account that has created its socket. So the thread's
+ * socket is created before the program gets its lock, and may drop its privileges. */
+static int dial_early(struct raftkv_client *copy, const struct raftkv_client *client) {
+    Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
+
+    if (client->files.parsed)
+        return 0;
+    body.stale = true;
+    client_call_new(copy, REQUEST_OF(MEMBERS, members, &body), copy->timeout_ms,
+                    (struct receiver){.take = call_ignore});
+    return client_turn(copy, 0);
+}
+
 static int start(struct raftkv_client *client) {
     struct keeper *keeper = xmalloc(sizeof *keeper);
     int r;
@@ -264,7 +278,7 @@ static int start(struct raftkv_client *client) {
         r = -errno;
     else
         r = loop_add(&client->loop, &keeper->wakes_program, EPOLLIN)
-                ?: copy_client(&keeper->client, client) ?: thread_start(&keeper->thread, run, keeper);
+                ?: copy_client(&keeper->client, client) ?: dial_early(keeper->client, client) ?: thread_start(&keeper->thread, run, keeper);
     if (r < 0) {
         deinit(keeper, client);
         return r;

@@ -7,6 +7,7 @@
  * held for more than a moment. A request that fails is no verdict, and is tried again. If the key
  * is gone or the lease may soon end, the thread wakes the program's loop. Unless the program then
  * asks for the lock's state, it is taken to be still working, and the thread ends the process.
+ * A process that was suspended beyond that time is ended at once.
  */
 #pragma once
 

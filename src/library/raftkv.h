@@ -142,7 +142,8 @@ void raftkv_client_set_timeout(struct raftkv_client *client, uint32_t millisecon
  * Sets the PEM files for TLS: the trusted CAs, and the client's certificate and private key. Pass
  * NULL for the last two to present no certificate, and NULL for `authority` to disable TLS. The
  * files are read for each new connection, so renewed files take effect with the next connection. If
- * they are invalid, requests fail with RAFTKV_ERROR_INVALID_ARGUMENT and the reason.
+ * they are invalid, requests fail with RAFTKV_ERROR_INVALID_ARGUMENT and the reason. If they can no
+ * longer be read, as after setuid(), the client uses those that it has read last.
  *
  * By default, the client uses the user's files, as raftkvctl(1) does, and no TLS if there are none.
  */

@@ -20,15 +20,6 @@ enum {
     OUTPUT_KEPT_MAX = 1024 * 1024, /* a larger buffer is freed when it is empty */
 };
 
-/* At its first use, OpenSSL registers an exit handler that frees its state for good. That handler
- * would run before the program's older exit handlers and C++ destructors, which may use a client.
- */
-__attribute__((constructor)) static void keep_openssl_until_the_end(void) {
-#ifdef OPENSSL_INIT_NO_ATEXIT
-    OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
-#endif
-}
-
 /* ---- files ---- */
 
 static char *copy(const char *path) {
@@ -110,27 +101,35 @@ static bool digest_files(const struct secure_files *files, uint8_t *ret) {
            EVP_Digest(text.data, text.size, ret, NULL, EVP_sha256(), NULL) == 1;
 }
 
+static bool has_certificate(const struct tls_credentials *credentials) {
+    return credentials && tls_credentials_have_certificate(credentials);
+}
+
+/* Keeps the parsed credentials if their files are out of reach, as after setuid() or chroot(). */
 static int load_if_changed(struct secure_files *files, struct failure *failure) {
+    _cleanup_(tls_credentials_freep) struct tls_credentials *loaded = NULL;
     uint8_t digest[sizeof files->digest] = {0};
+    int r;
 
     if (digest_files(files, digest) && files->parsed &&
         memcmp(digest, files->digest, sizeof digest) == 0)
         return 0;
-    memcpy(files->digest, digest, sizeof digest);
+    r = load(&loaded, files, failure);
+    if (r != 0)
+        return files->parsed && !tls_credentials_are_readable(files->parsed) ? 0 : r;
+    /* A file that is out of reach can also look like a choice of no TLS, or of no certificate. */
+    if ((files->parsed && !loaded) || (has_certificate(files->parsed) && !has_certificate(loaded)))
+        return 0;
     tls_credentials_free(files->parsed);
-    return load(&files->parsed, files, failure);
+    files->parsed = TAKE(loaded);
+    memcpy(files->digest, digest, sizeof digest);
+    return 0;
 }
 
-/* Fails if the client's certificate has disappeared since an earlier connection. The client would
- * otherwise be anonymous, and the nodes would refuse its calls. */
-static int check_certificate_remains(struct secure_files *files, struct failure *failure) {
-    if (files->parsed && tls_credentials_have_certificate(files->parsed))
-        files->had_certificate = true;
-    else if (files->had_certificate)
-        return failure_set(
-            failure, ERROR_UNAVAILABLE,
-            "The client's certificate, tls.crt, has disappeared from its directory.");
-    return 0;
+void secure_files_share(struct secure_files *files, const struct secure_files *model) {
+    check(!files->parsed);
+    files->parsed = tls_credentials_share(model->parsed);
+    memcpy(files->digest, model->digest, sizeof files->digest);
 }
 
 int secure_begin(struct tls **ret, struct secure_files *files, const char *address, bool can_wait,
@@ -139,7 +138,7 @@ int secure_begin(struct tls **ret, struct secure_files *files, const char *addre
     const struct tls_options options = {.role = TLS_DIALS_HOST, .host = host, .can_wait = can_wait};
     struct tls *tls;
     unsigned port;
-    int r = load_if_changed(files, failure) ?: check_certificate_remains(files, failure);
+    int r = load_if_changed(files, failure);
 
     *ret = NULL;
     if (r != 0 || !files->parsed)

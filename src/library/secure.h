@@ -21,19 +21,20 @@ struct secure_files {
     /* The parsed TLS files. They are cached, because parsing takes longer than a TLS handshake. */
     struct tls_credentials *parsed;       /* may be NULL */
     uint8_t digest[TLS_FINGERPRINT_SIZE]; /* the files' digest when they were parsed */
-    /* An earlier connection has presented a client certificate. */
-    bool had_certificate;
 };
 
 void secure_files_set(struct secure_files *files, const char *authority, const char *certificate,
                       const char *key);
 void secure_files_deinit(struct secure_files *files);
+/* Gives new `files`, which name the same paths as `model`, the credentials that it has parsed. */
+void secure_files_share(struct secure_files *files, const struct secure_files *model);
 /* Returns the directory that contains the CA file (malloc'd), or NULL. */
 char *secure_files_directory(const struct secure_files *files);
 
 /* Starts a TLS session with the node at `address`. The files are read each time, so that changes
- * apply to the next connection. *ret is NULL if TLS is not configured. `can_wait` lets the node
- * serve other handshakes first. Returns 0, or an error code if the files are unusable. */
+ * apply to the next connection. While they cannot be read, the last ones apply. *ret is NULL if TLS
+ * is not configured. `can_wait` lets the node serve other handshakes first. Returns 0, or an error
+ * code if the files are unusable. */
 [[nodiscard]] int secure_begin(struct tls **ret, struct secure_files *files, const char *address,
                                bool can_wait, struct failure *failure);
 

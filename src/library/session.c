@@ -32,6 +32,7 @@ struct raftkv_session {
      * thread, and keeper.c renews the lease in one. */
     _Atomic enum raftkv_session_state state;
     enum raftkv_session_state told;
+    uint64_t changed_at;               /* when the state was last set */
     _Atomic uint64_t confirmed_at;     /* when the last successful grant or renewal was sent */
     struct raftkv_pending *spare_call; /* the renewal in flight through the spare client */
     uint64_t renew_at, spare_at;       /* when each of the two clients renews next */
@@ -169,6 +170,7 @@ static void set_state(struct raftkv_session *session, enum raftkv_session_state 
     if (session->state == state)
         return;
     session->state = state;
+    session->changed_at = loop_now();
     session->client->all_locks_due = true;
     check_at(session, 0);
 }
@@ -523,15 +525,20 @@ bool sessions_any_late(const struct raftkv_client *client, uint64_t now) {
     return false;
 }
 
-bool sessions_await_renewal(const struct raftkv_client *client, uint64_t now) {
-    bool is_any_due = false;
+bool sessions_await_renewal(const struct raftkv_client *client, uint64_t since, uint64_t now) {
+    bool is_any_unsure = false, is_any_due = false, is_used_one_due = false;
 
     LIST_EACH (const struct raftkv_session, session, &client->sessions, entry) {
-        if (session->state == RAFTKV_SESSION_UNSURE)
-            return false;
-        is_any_due |= has_lease(session) && now >= due_at(session);
+        if (session->state == RAFTKV_SESSION_UNSURE) {
+            if (session->changed_at >= since)
+                return false;
+            is_any_unsure = true;
+        } else if (has_lease(session) && now >= due_at(session)) {
+            is_any_due = true;
+            is_used_one_due |= session->users > 0;
+        }
     }
-    return is_any_due;
+    return is_any_unsure ? is_used_one_due : is_any_due;
 }
 
 void sessions_leave_spare(struct raftkv_client *client) {

@@ -1,5 +1,7 @@
+#include <fcntl.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "tls/certificates/crl.h"
@@ -172,6 +174,7 @@ int tls_credentials_new(struct tls_credentials **ret, const struct tls_contents 
         credentials->chain = X509_chain_up_ref(contents->chain);
         check(credentials->chain);
         credentials->certificate_path = xstrdup(certificate_source(files));
+        credentials->key_path = files->key ? xstrdup(files->key) : NULL;
     }
     *ret = TAKE(credentials);
     return 0;
@@ -202,8 +205,24 @@ int tls_credentials_load_for_etcd(struct tls_credentials **ret, const struct tls
     return r;
 }
 
+struct tls_credentials *tls_credentials_share(struct tls_credentials *credentials) {
+    if (credentials)
+        credentials->shares++;
+    return credentials;
+}
+
+static bool is_readable(const char *path) {
+    return faccessat(AT_FDCWD, path, R_OK, AT_EACCESS) == 0;
+}
+
+bool tls_credentials_are_readable(const struct tls_credentials *credentials) {
+    return (credentials->has_system_authorities || is_readable(credentials->authority_path)) &&
+           (!credentials->key_path ||
+            (is_readable(credentials->certificate_path) && is_readable(credentials->key_path)));
+}
+
 struct tls_credentials *tls_credentials_free(struct tls_credentials *credentials) {
-    if (!credentials)
+    if (!credentials || credentials->shares-- > 0)
         return NULL;
     SSL_CTX_free(credentials->context);
     certificates_free(&credentials->chain);
@@ -212,6 +231,7 @@ struct tls_credentials *tls_credentials_free(struct tls_credentials *credentials
     buffer_deinit(&credentials->revocations);
     tls_checks_deinit(&credentials->checks);
     free(credentials->certificate_path);
+    free(credentials->key_path);
     free(credentials->authority_path);
     free(credentials);
     return NULL;

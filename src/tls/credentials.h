@@ -64,6 +64,10 @@ struct tls_files {
 [[nodiscard]] int tls_credentials_load_for_etcd(struct tls_credentials **ret,
                                                 const struct tls_files *files,
                                                 struct failure *failure);
+/* Adds an owner, which may be in another thread, and must free them too. Accepts NULL. */
+struct tls_credentials *tls_credentials_share(struct tls_credentials *credentials);
+/* Whether this process could read the files of the CAs, the certificate and the key again. */
+bool tls_credentials_are_readable(const struct tls_credentials *credentials);
 /* Frees the credentials, without affecting sessions that use them. Accepts NULL, and returns
  * NULL. */
 struct tls_credentials *tls_credentials_free(struct tls_credentials *credentials);

@@ -43,6 +43,8 @@ struct tls_credentials {
     bool has_system_authorities;
     struct tls_checks checks;
     char *certificate_path, *authority_path; /* for messages */
+    char *key_path;                          /* NULL: no key was read from a file */
+    _Atomic unsigned shares;                 /* the owners besides the first */
 };
 
 /* Copies the certificate's common name. `ret` is empty if there is not exactly one common name, or

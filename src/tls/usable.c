@@ -14,9 +14,16 @@ int openssl_fail(const char *action, struct failure *failure) {
                        action, reason ?: "unknown reason");
 }
 
+void openssl_keep_until_exit(void) {
+#ifdef OPENSSL_INIT_NO_ATEXIT
+    OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+#endif
+}
+
 int openssl_check_usable(struct failure *failure) {
     unsigned char bytes[EVP_MAX_MD_SIZE];
 
+    openssl_keep_until_exit();
     /* Most other functions of OpenSSL crash after OPENSSL_cleanup(). */
     if (OPENSSL_init_crypto(0, NULL) != 1)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,

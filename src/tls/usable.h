@@ -4,6 +4,11 @@
 
 #include "base/error.h"
 
+/* At its first use, OpenSSL registers an exit handler that frees its state for good. That handler
+ * would run before the program's older exit handlers and C++ destructors, which may use a client.
+ * This prevents it, unless OpenSSL has been used already. */
+void openssl_keep_until_exit(void);
+
 /*
  * Tries a hash and a random number. Returns 0 or ERROR_INVALID_ARGUMENT. After a success, these
  * operations fail only for lack of memory, so their callers may use check().

@@ -5,14 +5,17 @@ import signal
 
 import pytest
 
-from lib.cluster import RAFTKVCTL, run
+from lib.cluster import RAFTKVCTL, WITHOUT_LEAKS, run
 from lib.ctl import ctl
 from lib.locks import Program
+from lib.rights import refusal_of
 from lib.tokens import fast_password
 from lib.waiting import BUILD, LIMIT, PATIENT, wait_until
 
 HOLDER = BUILD / "tests/lib/programs/blocking-holder"
 TTL = 6
+_REFUSAL = refusal_of("chroot", "--userspec=65534", "/")
+needs_root = pytest.mark.skipif(bool(_REFUSAL), reason=f"needs to change its root and account: {_REFUSAL}")
 
 
 @pytest.fixture
@@ -34,6 +37,33 @@ def test_blocking_work_keeps_the_lock(node, directory, habit):
         os.kill(worker, signal.SIGUSR1)
         assert program.lines(2)[1] == "held"
         assert ctl(node, "lock", "job", f"--timeout={LIMIT}", "--", "true").returncode == 0
+
+
+def assert_keeps_its_lock(node, program, **variables):
+    worker = int(program.lines(1)[0])
+    words = f"--endpoints={node.client_address}", "lock", "job", f"--timeout={TTL + 2}", "--", "true"
+    assert run(RAFTKVCTL, *words, variables=variables).returncode == 5
+    os.kill(worker, signal.SIGUSR1)
+    assert program.lines(2)[1] == "held"
+
+
+@needs_root
+@pytest.mark.parametrize("call", ["setuid", "chroot", "chdir"])
+def test_a_program_that_can_no_longer_read_its_tls_files_keeps_the_lock(secured, directory, call):
+    secured.start(1)
+    [node] = secured.cluster.nodes
+    (directory / "root").mkdir()
+    variables = {"RAFTKV_TLS": os.path.relpath(secured.user), "NEW_ROOT": str(directory / "root")}
+    with holder(node, directory, call, **variables, **WITHOUT_LEAKS) as program:
+        program.lines(1)
+        node.restart_as(node.program)
+        assert_keeps_its_lock(node, program, RAFTKV_TLS=str(secured.user))
+
+
+@needs_root
+def test_a_program_that_becomes_another_account_keeps_the_lock_without_tls(node, directory):
+    with holder(node, directory, "setuid", **WITHOUT_LEAKS) as program:
+        assert_keeps_its_lock(node, program)
 
 
 @pytest.mark.parametrize("habit", ["works", "loops", "flushes"])

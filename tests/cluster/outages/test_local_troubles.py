@@ -17,8 +17,8 @@ from lib.waiting import wait_until
 
 DAY = 24 * 3600
 TROUBLES = {
-    "no CA": (lambda files: (files / "ca.crt").unlink(), "Cannot read"),
-    "no certificate": (lambda files: (files / "tls.crt").unlink(), "has disappeared"),
+    "empty CA": (lambda files: (files / "ca.crt").write_text(""), "ca.crt"),
+    "empty certificate": (lambda files: (files / "tls.crt").write_text(""), "tls.crt"),
     "half a key": (lambda files: (files / "tls.key").write_text("-----BEGIN"), "tls.key"),
     "clock behind": (lambda files: (files / "clock").write_text(str(-DAY)), "not valid yet"),
     "clock ahead": (lambda files: (files / "clock").write_text(str(40 * DAY)), "has expired"),
@@ -54,6 +54,17 @@ def test_unusable_tls_files_and_a_wrong_clock_end_no_watch_or_registration(secur
             client.put(b"a/b", b"")
         for program in programs.values():
             assert program.next("event") == "a/b" and not program.unread["registration"]
+
+
+@pytest.mark.parametrize("name", ["ca.crt", "tls.crt", "tls.key"])
+def test_a_client_reconnects_with_the_files_that_it_has_read_last(secured, directory, name):
+    secured.start(1)
+    [node], files = secured.cluster.nodes, shutil.copytree(secured.user, directory / "files")
+    with Console(node.client_address, RAFTKV_TLS=files) as program:
+        assert program.put("k") == "ok"
+        (files / name).unlink()
+        node.restart_as(node.program)
+        wait_until("it writes again", lambda: program.put("k") == "ok")
 
 
 @contextmanager

@@ -42,6 +42,10 @@ def test_an_exit_handler_can_make_a_tls_connection(node, secured):
     assert (result.returncode, [line.split()[0] for line in result.stdout.splitlines()]) == (0, ["ok", "ok"])
 
 
+def test_loading_the_library_leaves_the_allocator_to_the_program():
+    assert run(BUILD / "tests/lib/programs/own-allocator").returncode == 0
+
+
 def test_whatever_needs_tls_names_an_unusable_configuration(node, secured, directory):
     for text in (WITHOUT_ALGORITHMS | WITHOUT_HANDSHAKE).values():
         variables = configured(directory, text) | {"RAFTKV_TLS": str(secured.user)}

@@ -3,7 +3,7 @@
  * SIGUSR2, and prints "doubts" and "resumes" when the lock's state changes, and then "works".
  *
  * Usage: blocking-holder TTL_SECONDS
- * works|forks|forks-and-waits|logs-in|flushes|polls|loops|attends */
+ * works|forks|forks-and-waits|logs-in|flushes|polls|loops|attends|setuid|chroot|chdir */
 #include <poll.h>
 #include <raftkv.h>
 #include <signal.h>
@@ -15,7 +15,7 @@
 
 #include "quiet_fork.h"
 
-enum { STEP_MS = 20 };
+enum { STEP_MS = 20, NOBODY = 65534 };
 
 static volatile sig_atomic_t is_done, may_work;
 
@@ -82,6 +82,10 @@ int main(int argc, char **argv) {
         return 1;
     if (strcmp(argv[2], "logs-in") == 0)
         raftkv_client_set_user(client, "alice", getenv("NEW_PASSWORD"));
+    if ((strcmp(argv[2], "setuid") == 0 && setuid(NOBODY) < 0) ||
+        (strcmp(argv[2], "chroot") == 0 && chroot(getenv("NEW_ROOT")) < 0) ||
+        (strcmp(argv[2], "chdir") == 0 && chdir(getenv("NEW_ROOT")) < 0))
+        return 1;
     signal(SIGUSR1, finish);
     signal(SIGUSR2, allow_work);
     dprintf(STDOUT_FILENO, "%d\n", (int)getpid());

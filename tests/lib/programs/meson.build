@@ -26,6 +26,15 @@ executable(
   include_directories: include_directories('../../../src/library'),
 )
 
+# For test_openssl.py.
+executable(
+  'own-allocator',
+  'own_allocator.c',
+  link_with: libraftkv,
+  dependencies: openssl,
+  include_directories: include_directories('../../../src/library'),
+)
+
 # For test_client_networks.py.
 executable(
   'library-resident',

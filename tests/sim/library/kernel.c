@@ -234,6 +234,11 @@ void kernel_run_until(uint64_t until) {
         continue;
 }
 
+void kernel_suspend_until(uint64_t until) {
+    while (world_step(until))
+        continue;
+}
+
 bool kernel_wait(int fd, uint64_t until) {
     static uint64_t last_time;
     static unsigned waits;

@@ -11,6 +11,8 @@
 bool kernel_wait(int fd, uint64_t until);
 /* Lets time pass while the program does something else. */
 void kernel_run_until(uint64_t until);
+/* Lets time pass while no thread of the program runs, as after SIGSTOP. */
+void kernel_suspend_until(uint64_t until);
 /* If the library ends the process, `check` runs, and the seed then ends as passed. */
 void kernel_on_failed_exit(void (*check)(void));
 unsigned kernel_count_descriptors(void);

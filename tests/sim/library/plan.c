@@ -259,6 +259,7 @@ static void choose_program(void) {
 /* Each round trip of a failover could take such a program one pause. */
 static void choose_polling(void) {
     plan.polls_every = between(plan.ttl / 20, plan.ttl / 8);
+    plan.has_short_session = world.seed / STORIES % 2;
     plan.only_locks = plan.pauses = false;
     for (unsigned i = 0; i < cluster.size; i++)
         members[i].round_trip = members[i].path.quality.round_trip = between(1, NEAR_MAX);

@@ -29,7 +29,7 @@ struct request {
 
 static struct program {
     struct raftkv_client *client;
-    struct raftkv_session *session;
+    struct raftkv_session *session, *short_session;
     struct raftkv_lock *lock;
     int told; /* the state that the lock's callback has last reported */
     bool has_held;
@@ -331,7 +331,19 @@ static void run_library(uint64_t until) {
     must(r == 0, "the client's loop fails");
 }
 
+/* It ends with the faults, because its late renewals keep a second connection open. */
+static void keep_short_session(void) {
+    const bool is_wanted = world.now < FAULTS_END;
+
+    if (program.short_session && (!is_wanted || raftkv_session_failure(program.short_session)))
+        raftkv_session_free(TAKE(program.short_session));
+    if (is_wanted && !program.short_session)
+        program.short_session = raftkv_session_new(program.client, plan.ttl * 2 / 5, NULL, NULL);
+}
+
 static void turn(void) {
+    if (plan.has_short_session)
+        keep_short_session();
     run_library(MIN(program.request_at, RUN_END));
     follow_home();
     if (program.told == RAFTKV_LOCK_LOST)

@@ -104,6 +104,24 @@ static void do_job(void) {
     worker.lock = raftkv_lock_free(worker.lock);
 }
 
+static void on_resumed_process_ended(void) {
+    trace("the library ends the resumed process");
+}
+
+/* The program is suspended until its lease has expired, so another may hold the lock by then. */
+static void suspend_during_a_job(void) {
+    struct raftkv_session *session = raftkv_session_new(worker.client, plan.ttl, NULL, NULL);
+    struct raftkv_lock *lock = raftkv_lock_new(session, LOCK_NAME, raftkv_text(""), NULL, NULL);
+
+    must(raftkv_lock_wait(lock, MINUTE) == 0, "the lock is not held long after the faults");
+    kernel_run_until(world.now + between(0, plan.ttl));
+    trace("FAULT: the program is suspended");
+    kernel_suspend_until(world.now + between(plan.ttl, 2 * plan.ttl));
+    kernel_on_failed_exit(on_resumed_process_ended);
+    kernel_run_until(world.now + 1);
+    must(false, "the holder works on after it was resumed");
+}
+
 void worker_run(struct raftkv_client *client) {
     worker.client = client;
     kernel_on_failed_exit(on_process_ended);
@@ -112,4 +130,6 @@ void worker_run(struct raftkv_client *client) {
         world_at(between(FAULTS_START, RECOVERED_AT), break_lock, NULL);
     while (world.now < RUN_END - MINUTE)
         do_job();
+    if (chance(30))
+        suspend_during_a_job();
 }
