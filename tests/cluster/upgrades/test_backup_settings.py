@@ -38,7 +38,7 @@ def test_the_latest_release_restores_users_with_revocations_and_later_changes(ne
     for source in "backup", "archive":
         old = network.add()
         old.use_programs(build_release(LATEST) / "src")
-        restore = [*INIT, f"--restore={directory / source}", authority]
+        restore = [*INIT, "--replace", f"--restore={directory / source}", authority]
         old.launch(old.ok(*restore)["name"])
         assert old.ok(*restore)["finished"]
         assert old.ok("get", "key")["value"] == "value"

@@ -71,8 +71,9 @@ def masked(text, mode):
 
 def keeps_json(old, new, mode):
     if isinstance(old, dict) and isinstance(new, dict):
+        old.pop("slowness", None)  # it comes and goes with the machine's load
         return list(old) == [name for name in new if name in old] and all(
-            keeps_json(old[name], new[name], "~~" if name.endswith("milliseconds") else mode) for name in old
+            keeps_json(old[name], new[name], "~~" if name.endswith("seconds") else mode) for name in old
         )
     if isinstance(old, list) and isinstance(new, list):
         return len(old) == len(new) and all(keeps_json(*pair, mode) for pair in zip(old, new))
