@@ -238,8 +238,10 @@ def fetch_clients() -> None:
     """Fetches the clients that Debian lacks, because the tests have no network."""
     sys.path.insert(0, str(REPOSITORY / "tests/clients"))
     import kubernetes_programs
+    import node_modules
 
     kubernetes_programs.fetch()
+    node_modules.fetch()
 
 
 def run_clients(run: Run, directory: Path, selected: Sequence[str] = ()) -> None:

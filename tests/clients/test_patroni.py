@@ -21,6 +21,7 @@ from lib.guide_reader import GuideReader
 from lib.machines import form_cluster, stop, write
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
+from proxied_site import ProxiedSite
 
 GUIDE = "docs/guide/patroni.md#set-up-patroni"
 [SETTINGS] = blocks(section(GUIDE, "## Configure Patroni"), "yaml")
@@ -109,6 +110,14 @@ def start_database(programs, store):
         yield start
 
 
+def add_postgres(host):
+    """Creates the account on a machine, and returns its /etc."""
+    etc = host.etc.parent
+    write(etc / "passwd", f"postgres:x:{USER.pw_uid}:{USER.pw_gid}::/:/bin/sh")
+    write(etc / "group", f"postgres:x:{USER.pw_gid}:")
+    return etc
+
+
 class GuideStore:
     """A cluster from init, and a host for the databases, set up by the guide's commands."""
 
@@ -117,12 +126,10 @@ class GuideStore:
     def __init__(self, network):
         self.members, host = form_cluster(network, 3), network.add(with_bus=False)
         self.enter = ["nsenter", f"--target={host.holder.pid}", "--net"]
-        etc = host.etc.parent
-        write(etc / "passwd", f"postgres:x:{USER.pw_uid}:{USER.pw_gid}::/:/bin/sh")
-        write(etc / "group", f"postgres:x:{USER.pw_gid}:")
+        etc = add_postgres(host)
         self.reader = GuideReader(self.members, pg1=host)
         self.reader.follow_on_each_member(
-            section("docs/guide/programs.md#over-the-network", "## Open the etcd port")
+            section("docs/guide/programs.md#connect-directly", "## Open the etcd port")
         )
         self.reader.follow(section(GUIDE, "## Give Patroni a certificate"))
         self.settings = yaml.safe_load(SETTINGS.replace("/etc/", f"{etc}/"))["etcd3"]
@@ -240,3 +247,26 @@ def test_a_database_takes_writes_again_after_a_bad_start(store, programs, start_
         insert = "insert into orders values (1) returning id"
         wait_until(f"{writer.name} takes writes", lambda: writer.query(insert), 2 * LIMIT)
         assert store.lock()[0] == writer.name and not other.query(insert)
+
+
+@needs_mounts
+@pytest.mark.long
+def test_patroni_stays_primary_behind_the_proxy(network, programs):
+    with ProxiedSite(network, "pg1") as site:
+        add_postgres(site.host)
+        site.follow(section(GUIDE, "## Give Patroni a certificate"))
+        site.follow(text := section(GUIDE, "## Use the proxy instead"))
+        shared = yaml.safe_load(SETTINGS) | yaml.safe_load(blocks(text, "yaml")[0])
+        shared["bootstrap"]["initdb"] = ["no-sync"]
+        shared["bootstrap"]["dcs"]["loop_wait"] = 1
+        primary = Database(programs, "db1", shared, ["nsenter", f"--target={site.host.holder.pid}", "--net"])
+        primary.start()
+        site.callback(primary.crash)
+        primary.patroni.wait_until("it has the lock", primary.renewals)
+        taken_at = site.ask("get", LOCK)["create_revision"]
+        for event in site.events():
+            with event():
+                renewals = primary.renewals()
+                primary.patroni.wait_until("the lock is renewed", lambda: primary.renewals() >= renewals + 3)
+        assert site.ask("get", LOCK)["create_revision"] == taken_at
+        assert "demot" not in primary.patroni.output().lower()

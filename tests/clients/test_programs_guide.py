@@ -1,4 +1,4 @@
-"""The guides "From your program" and "D-Bus", and their programs in examples/, on a cluster from init."""
+"""The parts "Connect directly" and "D-Bus" of programs.md, and their demos, on a cluster from init."""
 
 import itertools
 import os
@@ -20,7 +20,7 @@ from programs import Programs, build_go
 
 pytestmark = needs_mounts
 
-GUIDE, OPEN_PORT = "docs/guide/programs.md#over-the-network", "## Open the etcd port"
+GUIDE, OPEN_PORT = "docs/guide/programs.md#connect-directly", "## Open the etcd port"
 NOT_ACQUIRED = 5
 DEMOS = {
     "python": "python3 python/demo.py",
@@ -93,20 +93,14 @@ def developer():
         shutil.rmtree(network.directory)
 
 
-def test_the_go_program_creates_and_changes_its_key(developer, make_cluster, directory):
-    [source] = blocks(document(GUIDE), "go")
-    (directory / "colour.go").write_text(source)
-    program = build_go(Programs(directory), directory / "colour.go")
-    for change, output in (["delete", "app/colour"], "true"), (["put", "app/colour", "red"], "red\ntrue"):
-        developer.first.ok(*change)
-        assert developer.type("web", f"exec '{program}'") == output
-        assert developer.type("db-1", "raftkvctl get app/colour") == "green"
+def test_the_go_demo_reaches_a_node_like_that_of_the_quick_start(make_cluster, directory):
+    program = build_go(Programs(directory), REPOSITORY / "examples/go/demo.go")
     address = f"127.0.0.1:{free_port()}"
     [node] = make_cluster(1, [f"ListenEtcd={address}"]).nodes
     quick_start = document(GUIDE).partition("For the quick start")[2].partition("\n\n")[0]
     settings = re.findall(r"`(\w+)=(\S+)`", quick_start)
     variables = {name: value.replace("127.0.0.1:4779", address) for name, value in settings}
-    assert Programs(directory).run(program, **variables) == "true\n"
+    Programs(directory).run(program, "put", "app/colour", "green", **variables)
     assert node.contents()[b"app/colour"][0] == b"green"
 
 
