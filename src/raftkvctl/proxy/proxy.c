@@ -50,9 +50,8 @@ struct proxy {
 #define proxy_complain(proxy, ...) \
     complain(&(proxy)->complaints, loop_now(), &(struct journal_event){0}, __VA_ARGS__)
 
-static void note_trouble(struct proxy *proxy, const char *address, const struct failure *failure) {
-    failure_set(&proxy->trouble, ERROR_UNAVAILABLE, "%s%s%s", address ?: "", address ? ": " : "",
-                failure->message);
+static void note_trouble(struct proxy *proxy, const char *subject, const struct failure *failure) {
+    failure_set(&proxy->trouble, ERROR_UNAVAILABLE, "%s: %s", subject, failure->message);
     proxy->trouble.code = failure->code;
     proxy_complain(proxy, "%s", proxy->trouble.message);
 }
@@ -205,7 +204,7 @@ static void take_check(void *data, Response **, const struct failure *failure) {
     proxy->check_has_failed = failure != NULL;
     follow_library(proxy);
     if (failure)
-        note_trouble(proxy, NULL, failure);
+        note_trouble(proxy, "No member confirms a leader", failure);
     else
         proxy->confirmed_at = loop_now();
 }
