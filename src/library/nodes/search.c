@@ -11,7 +11,6 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "base/cleanup.h"
 #include "library/nodes/nodes.h"
 
 enum {
@@ -246,19 +245,20 @@ void search_woken(struct raftkv_client *client) {
 int client_dial_again(struct raftkv_client *client, int *ret_fd, struct tls **ret_tls,
                       struct failure *failure) {
     const struct connection *model = client->current;
-    _cleanup_close_ int fd = model ? dial_socket(&model->peer, model->segment_size) : -ENOTCONN;
+    const int fd = model ? dial_socket(&model->peer, model->segment_size) : -ENOTCONN;
     int r;
 
     if (fd < 0)
         return failure_set(failure, ERROR_UNAVAILABLE, "%s.", strerror(-fd));
     r = secure_begin(ret_tls, &client->files, model->address, false, failure);
-    if (r != 0)
+    if (r != 0) {
+        close(fd);
         return r;
+    }
     /* The client's own connection does not show that a firewall has forgotten this one. */
     setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){KEEPALIVE_IDLE_S}, sizeof(int));
     setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &(int){KEEPALIVE_INTERVAL_S}, sizeof(int));
     setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int));
     *ret_fd = fd;
-    fd = -1;
     return 0;
 }
