@@ -135,7 +135,8 @@ void secure_files_share(struct secure_files *files, const struct secure_files *m
 int secure_begin(struct tls **ret, struct secure_files *files, const char *address, bool can_wait,
                  struct failure *failure) {
     char host[ADDRESS_MAX + 1];
-    const struct tls_options options = {.role = TLS_DIALS_HOST, .host = host, .can_wait = can_wait};
+    const struct tls_options options = {
+        .role = TLS_DIALS_HOST, .host = host, .can_wait = can_wait, .rereads = true};
     struct tls *tls;
     unsigned port;
     int r = load_if_changed(files, failure);

@@ -78,7 +78,9 @@ struct client_certificate caller_certificate(const struct connection *connection
     return (struct client_certificate){
         .issuer = certificate_issuer_id(shown),
         .expires = expires,
-        .warn_from = certificate_warn_from(expires, expires - certificate_start(shown)),
+        .warn_from = tls_client_rereads(connection->secure.tls)
+                         ? 0
+                         : certificate_warn_from(expires, expires - certificate_start(shown)),
         .is_local = is_local(&connection->tcp),
     };
 }

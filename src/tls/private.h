@@ -62,7 +62,7 @@ SSL_CTX *tls_context_new(struct failure *failure);
 [[nodiscard]] int tls_select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_size,
                                       const unsigned char *offered, unsigned offered_size,
                                       void *unused);
-/* Registers raftkv's own extension of the ClientHello. */
+/* Registers raftkv's own extensions of the ClientHello. */
 void tls_add_extensions(SSL_CTX *context);
 
 struct tls_failure {

@@ -23,6 +23,7 @@ struct tls {
     SSL *ssl;
     enum tls_role role;
     bool can_wait;
+    bool client_rereads; /* this side, or for a server the other one */
     bool admits_guests;
     /* The client was admitted as a guest. No certificate is verified, even if a second ClientHello
      * lacks the guest protocol. */
@@ -199,10 +200,10 @@ int tls_select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_
     return SSL_TLSEXT_ERR_OK;
 }
 
-/* ---- handshakes that can wait ---- */
+/* ---- what a client says about itself ---- */
 
-/* An extension of the ClientHello, from the range for private use. Other servers ignore it. */
-enum { CAN_WAIT_EXTENSION = 0xff72 };
+/* Extensions of the ClientHello, from the range for private use. Other servers ignore them. */
+enum { CAN_WAIT_EXTENSION = 0xff72, REREADS_EXTENSION = 0xff73 };
 static const unsigned char can_wait_text[] = "raftkv-can-wait";
 
 static int add_can_wait(SSL *ssl, unsigned, unsigned, const unsigned char **ret, size_t *ret_size,
@@ -215,7 +216,30 @@ static int add_can_wait(SSL *ssl, unsigned, unsigned, const unsigned char **ret,
     return tls && tls->can_wait;
 }
 
+static int add_rereads(SSL *ssl, unsigned, unsigned, const unsigned char **, size_t *ret_size,
+                       X509 *, size_t, int *, void *) {
+    const struct tls *tls = SSL_get_app_data(ssl);
+
+    *ret_size = 0;
+    return tls && tls->client_rereads;
+}
+
+static int parse_rereads(SSL *ssl, unsigned, unsigned, const unsigned char *, size_t, X509 *,
+                         size_t, int *, void *) {
+    struct tls *tls = SSL_get_app_data(ssl);
+
+    if (tls)
+        tls->client_rereads = true;
+    return 1;
+}
+
+bool tls_client_rereads(const struct tls *tls) {
+    return tls->client_rereads;
+}
+
 void tls_add_extensions(SSL_CTX *context) {
+    check(SSL_CTX_add_custom_ext(context, REREADS_EXTENSION, SSL_EXT_CLIENT_HELLO, add_rereads,
+                                 NULL, NULL, parse_rereads, NULL) == 1);
     check(SSL_CTX_add_custom_ext(context, CAN_WAIT_EXTENSION, SSL_EXT_CLIENT_HELLO, add_can_wait,
                                  NULL, NULL, NULL, NULL) == 1);
 }
@@ -282,6 +306,7 @@ struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_
     if (options->role == TLS_DIALS_AS_GUEST)
         check(SSL_set_alpn_protos(tls->ssl, guest_protocol, sizeof guest_protocol - 1) == 0);
     tls->can_wait = options->can_wait;
+    tls->client_rereads = options->rereads;
     if (options->http && !tls->checks.like_etcd)
         check(SSL_set_min_proto_version(tls->ssl, TLS1_2_VERSION) == 1);
     if (options->role == TLS_DIALS_HOST) {

@@ -33,6 +33,7 @@ struct tls_options {
     bool http;          /* for TLS_ACCEPTS_CLIENT: also accepts TLS 1.2, as HTTP clients need */
     bool admits_guests; /* for TLS_ACCEPTS_CLIENT: see tls_is_guest() */
     bool can_wait;      /* for TLS_DIALS_HOST: see tls_hello_can_wait() */
+    bool rereads;       /* for TLS_DIALS_HOST: see tls_client_rereads() */
 };
 
 enum { TLS_FINGERPRINT_SIZE = 32 };
@@ -110,3 +111,5 @@ bool tls_begins_with(uint8_t first);
 /* Whether a client's first bytes (its ClientHello) say that its handshake can wait, so that other
  * handshakes may be served first. */
 bool tls_hello_can_wait(const uint8_t *data, size_t size);
+/* Whether the client has said that it reads its certificate anew for each connection. */
+bool tls_client_rereads(const struct tls *tls);
