@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <json-c/json_visit.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/base64.h"
 #include "base/json_piece.h"
@@ -18,6 +19,8 @@ constexpr size_t VALUE_TEXT_MAX = 6 * (size_t)(VALUE_SIZE_MAX + KEY_SIZE_MAX) + 
 enum { PIECE_SIZE = 256 };
 /* json-c needs up to 800 bytes for each part of a value, even for the two bytes "{}". */
 enum { PARTS_MAX = 65536 };
+/* json-c rescans an unfinished number at each piece, which takes quadratic time. */
+enum { NUMBER_LENGTH_MAX = 1000 };
 
 static void free_tokener(struct json_tokener **tokener) {
     json_tokener_free(*tokener);
@@ -31,9 +34,20 @@ static void put_object(struct json_object **object) {
  * text has more members, counted by their colons, than the parsed value. */
 struct member_count {
     size_t in_text, parsed;
-    size_t parts; /* members, elements and containers */
+    size_t parts;    /* members, elements and containers */
+    size_t word;     /* the length of the number or literal at the end of the text */
+    size_t word_max; /* that of the longest so far */
     bool in_string, escaped;
+    bool has_apostrophe; /* json-c accepts names in single quotes, which would mislead the counts */
 };
+
+static void count_outside_string(struct member_count *count, uint8_t byte) {
+    count->in_text += byte == ':';
+    count->parts += byte == ',' || byte == '[' || byte == '{';
+    count->has_apostrophe |= byte == '\'';
+    count->word = strchr(" \t\r\n:,[]{}", byte) ? 0 : count->word + 1;
+    count->word_max = MAX(count->word_max, count->word);
+}
 
 static void count_in_text(struct member_count *count, const uint8_t *text, size_t size) {
     for (size_t i = 0; i < size; i++) {
@@ -43,10 +57,8 @@ static void count_in_text(struct member_count *count, const uint8_t *text, size_
             count->escaped = true;
         else if (text[i] == '"')
             count->in_string = !count->in_string;
-        else if (text[i] == ':' && !count->in_string)
-            count->in_text++;
         else if (!count->in_string)
-            count->parts += text[i] == ',' || text[i] == '[' || text[i] == '{';
+            count_outside_string(count, text[i]);
     }
 }
 
@@ -61,6 +73,26 @@ static int count_parsed(struct json_object *, int flags, struct json_object *, c
 static bool has_duplicates(struct member_count *count, struct json_object *value) {
     json_c_visit(value, 0, count_parsed, count);
     return count->parsed < count->in_text;
+}
+
+/* Returns what to add to an error at the next byte, which is outside a string. A no-break space
+ * looks like a space, so the place alone would not explain that error. */
+static const char *explain_next(struct source *source) {
+    return source_peek(source) > 0x7f
+               ? " This character is not ASCII; it may be a no-break space or "
+                 "a typographic quotation mark."
+               : "";
+}
+
+/* Refuses the text so far, which starts at `start`, if json-c would parse it too slowly. */
+static int check_counts(const struct member_count *count, struct place start,
+                        struct failure *failure) {
+    if (count->has_apostrophe)
+        return fail_at(failure, start, "Invalid JSON: strings need double quotes.");
+    if (count->word_max > NUMBER_LENGTH_MAX)
+        return fail_at(failure, start, "This JSON value has a number of more than %d characters.",
+                       NUMBER_LENGTH_MAX);
+    return 0;
 }
 
 /* Reads one complete value. *ret is NULL for null. */
@@ -87,6 +119,10 @@ static int read_value(struct source *source, struct json_object **ret, struct fa
         count_in_text(&count, source->buffer.data + source->at, pieces.used);
         source_skip(source, pieces.used);
         read += pieces.used;
+        if (!pieces.error && check_counts(&count, place, failure) != 0) {
+            json_object_put(pieces.value);
+            return ERROR_INVALID_ARGUMENT;
+        }
         if (pieces.is_complete && has_duplicates(&count, pieces.value)) {
             json_object_put(pieces.value);
             return fail_at(failure, place, "An object has two members with the same name.");
@@ -99,7 +135,8 @@ static int read_value(struct source *source, struct json_object **ret, struct fa
             return fail_at(failure, source->place, "This JSON value is nested more than %d deep.",
                            JSON_TOKENER_DEFAULT_DEPTH);
         if (pieces.error)
-            return fail_at(failure, source->place, "Invalid JSON: %s.", pieces.error);
+            return fail_at(failure, source->place, "Invalid JSON: %s.%s", pieces.error,
+                           count.in_string ? "" : explain_next(source));
         if (count.parts > PARTS_MAX)
             return fail_at(
                 failure, place,
@@ -121,7 +158,7 @@ static int expect(struct source *source, char wanted, struct failure *failure) {
     if (byte == SOURCE_END)
         return fail_at(failure, source->place, "Expected \"%c\", but the input ends.", wanted);
     if (byte != wanted)
-        return fail_at(failure, source->place, "Expected \"%c\".", wanted);
+        return fail_at(failure, source->place, "Expected \"%c\".%s", wanted, explain_next(source));
     source_skip(source, 1);
     return 0;
 }
@@ -139,7 +176,8 @@ static int more(struct source *source, bool first, char end, bool *ret, struct f
     if (first)
         return 0;
     if (byte >= 0 && byte != ',')
-        return fail_at(failure, source->place, "Expected \",\" or \"%c\".", end);
+        return fail_at(failure, source->place, "Expected \",\" or \"%c\".%s", end,
+                       explain_next(source));
     return expect(source, byte < 0 ? end : ',', failure);
 }
 
@@ -176,7 +214,8 @@ static int take_member(struct source *source, const char *wanted, bool *found, j
     int r;
 
     if (source_skip_blanks(source, true) != '"')
-        return fail_at(failure, source->place, "Expected a member name in double quotes.");
+        return fail_at(failure, source->place, "Expected a member name in double quotes.%s",
+                       explain_next(source));
     r = read_value(source, &name, failure);
     if (r == 0)
         r = expect(source, ':', failure);

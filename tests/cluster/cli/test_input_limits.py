@@ -50,6 +50,23 @@ def test_the_refusal_of_an_endless_pipe_names_the_limit(raftkvctl, source, comma
     assert said in refusal("sh", "-c", f'({source}) | "$@" {command}', "sh", *raftkvctl)
 
 
+@pytest.mark.parametrize("command, member", [("import -", "items"), ("txn", "operations")])
+@pytest.mark.parametrize(
+    "start, said",
+    [(start, "more than 1000 characters") for start in ("", "-0.", "1e", '{"key": ', '{"a": [1, ')]
+    + [("""{'"': """, "double quotes")],
+)
+def test_an_overlong_number_is_refused_at_once(raftkvctl, command, member, start, said):
+    assert said in refusal(*raftkvctl, *command.split(), input=f'{{"{member}": [{start}{"1" * 8000000}')
+
+
+def test_json_with_a_no_break_space_is_refused_with_the_cause(raftkvctl):
+    words = '{ "items" : [ { "key" : "a" , "value" : "b" } ] }'.split()
+    for place in range(1, len(words)):
+        text = " ".join([*words[:place], "\xa0", *words[place:]])
+        assert "no-break space" in refusal(*raftkvctl, "import", "-", input=text), text
+
+
 @needs_mounts
 def test_an_endless_tail_after_a_backup_does_not_fill_the_disk(raftkvctl, directory):
     run(*raftkvctl, "backup", directory / "backup", check=True)

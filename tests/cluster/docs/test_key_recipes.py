@@ -21,10 +21,10 @@ SETTINGS = {
     "settings.yaml": (
         "base: &base\n  mode: 0644  # a comment\n  country: NO\nown:\n  <<: *base\n  country: SE\t# a tab\n"
         "version: 1.10\npassword:\nday: 2024-01-02\ntime: 12:30\non: ~\n404: [=, $HOME]\n"
-        "text: |\n  two\n  lines\n",
+        "text: |\n  two\n  lines\nfar: 10\xa0km\nquoted: '\xa0'\n",
         {"base/mode": "0644", "base/country": "NO", "own/mode": "0644", "own/country": "SE",
          "version": "1.10", "password": "", "day": "2024-01-02", "time": "12:30", "on": "~", "404/0": "=",
-         "404/1": "$HOME", "text": "two\nlines\n"},
+         "404/1": "$HOME", "text": "two\nlines\n", "far": "10\xa0km", "quoted": "\xa0"},
     ),
     ".env": (
         "PLAIN=a=b # a comment\n# OFF=1\n\nexport  DOUBLE=\"two # words\" # a comment\nSINGLE='$HOME'\n"
@@ -71,6 +71,15 @@ MISTAKES = [
     ("a.yml", b"[" * 100000, "nested"),
     ("a.json", b'{"big": "%s"}' % (b"x" * 5 * 2**20), "big' is larger than 4 MiB"),
     (".env", b"#" * 9 * 2**20, "larger than 8 MiB"),
+    ("a.yml", "db:\n\xa0\xa0host: secret\n".encode(), "line 2: U+00A0 (NO-BREAK SPACE)"),
+    ("a.yml", "db:\n  \u2003host: secret\n".encode(), "line 2: U+2003"),
+    ("a.yml", "db:\n  host:\xa0secret\n".encode(), "line 2: U+00A0"),
+    ("a.yml", "hosts:\n  -\xa0secret\n".encode(), "line 2: U+00A0"),
+    ("a.yml", "host: secret\u200b\n".encode(), "line 1: U+200B"),
+    ("a.yml", "host: secret\xa0# a comment\n".encode(), "line 1: U+00A0"),
+    ("a.yml", 'a: "1"\n\xa0\xa0secret\n'.encode(), "U+00A0"),
+    ("a.json", '{\n\xa0\xa0"a": "secret"}'.encode(), "line 2 has U+00A0"),
+    (".env", "A=1\n\u200bB=secret\n".encode(), "line 2 has U+200B"),
 ]
 
 
