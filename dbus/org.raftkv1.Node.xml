@@ -288,7 +288,8 @@
         ListClients:
         @options: limit (u): the maximum number of connections, up to 5000; the default is 1000
         @results: total (t): the number of connections; clients (aa{sv}): each with interface (s), address (s), user (s),
-            connected_ms (t), requests (t), requests_per_minute (t), received_bytes (t), sent_bytes (t), watches (t), leases (t);
+            connected_ms (t), requests (t), requests_per_minute (t), received_bytes (t), sent_bytes (t), watches (t), leases (t),
+            needs_login (b): it has no TLS and belongs to another account;
             users (aa{sv}): each with user (s), cost_microseconds (t), requests (t), received_bytes (t), read_bytes (t),
             refused_writes (t), connections (t), address (s): the user's machine with the highest cost, address_cost_microseconds (t):
             that machine's cost; missing_members (as): those whose load is not included; counts_users (b): true

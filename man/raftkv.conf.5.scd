@@ -96,7 +96,9 @@ drop-in with an empty value.
 
 *ListenEtcd*=
 	A further _HOST:PORT_ on which to serve the etcd v3 API, as gRPC and as JSON, also to clients without a certificate or with
-	TLS 1.2. etcd's usual port is 2379. The host is resolved as for _ListenClients_=, and the settings of the [TLS] section apply. Default: none.
+	TLS 1.2. etcd's usual port is 2379. The host is resolved as for _ListenClients_=, and the settings of the [TLS] section apply.
+	An address with _http://_ needs no _AllowPlain_=: it is open to every machine and account that can reach it, and only access
+	control protects the keys. The other ports stay as they are. Default: none.
 
 *ClientsOnEtcdPort*=
 	If _yes_, *raftkvctl* and libraftkv connect to the addresses of _ListenEtcd_=, with the certificates and access rules of
@@ -405,8 +407,8 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 
 *AllowPlain*=
 	Without TLS, a node serves only its own machine, and there only root, its own account, and users who log in. It refuses to
-	start if its client, peer or etcd port would listen beyond loopback. To learn who owns a connection, it needs AF\_NETLINK and
-	the kernel module tcp\_diag. Default: no.
+	start if its client, peer or etcd port would listen beyond loopback. An _http://_ address of _ListenEtcd_= is exempt. To learn
+	who owns a connection, the node needs AF\_NETLINK and the kernel module tcp\_diag. Default: no.
 
 	If _yes_, those rules do not apply: anyone who can reach the peer port can pose as a member, and gain full access. A node with
 	a certificate then also accepts and makes unencrypted connections, so that a running cluster can move to TLS. The node logs a

@@ -58,8 +58,9 @@ int setup_options_load(struct setup_options *ret, const char *name, const char *
     find_endpoint(options, ret->endpoint);
     ret->lifetime_ms = options->certificate_lifetime;
     ret->renews_certificate = options->signing_directory[0];
-    ret->admits_strangers =
-        options->allow_plain || options->client_certificates != TLS_REQUIRES_CERTIFICATE;
+    ret->admits_strangers = options->allow_plain ||
+                            options->client_certificates != TLS_REQUIRES_CERTIFICATE ||
+                            strstr(options->listen_etcd, "http://");
     return 0;
 }
 

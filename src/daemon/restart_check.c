@@ -17,6 +17,7 @@
 #include "base/resolver.h"
 #include "daemon/ports/certificates.h"
 #include "daemon/ports/plain_ports.h"
+#include "daemon/running_clients.h"
 #include "daemon/source_record.h"
 #include "net/listen.h"
 #include "base/socket_address.h"
@@ -26,10 +27,14 @@
 #include "store/fs/owner.h"
 #include "store/state/current.h"
 
+enum claimed_port { FOR_PEERS, FOR_CLIENTS, FOR_ETCD, FOR_METRICS, CLAIMED_PORTS };
+
 /* An address at which the restarted node would listen. */
 struct claim {
     struct sockaddr_storage address;
     const char *key;
+    enum claimed_port port;
+    bool is_guarded; /* the restarted node would check who owns each connection */
 };
 
 struct tcp_socket {
@@ -40,15 +45,18 @@ struct tcp_socket {
 struct survey {
     pid_t node;
     bool is_hidden;       /* the node's descriptors cannot be inspected */
-    bool guards_peers;    /* the restarted node would check who owns each link */
     char descriptors[32]; /* /proc/PID/fd */
     struct buffer files;  /* a struct stat for each descriptor of the node */
     struct buffer claims; /* of struct claim */
+    /* These are the restarted node's, and zero if they cannot be checked. */
+    struct secure_rules rules[CLAIMED_PORTS];
+    struct certificates certificates;
 };
 
 static void survey_deinit(struct survey *survey) {
     buffer_deinit(&survey->files);
     buffer_deinit(&survey->claims);
+    certificates_release(&survey->certificates);
 }
 
 /* ---- what the running node holds ---- */
@@ -210,8 +218,9 @@ static int refuse_address(const char *key, const char *address, const char *reas
 
 /* Checks that the restarted node could listen at `address`. If a host name resolves to several IP
  * addresses, this machine needs to have only one of them, as at a real start. */
-static int check_address(struct survey *survey, const char *key, const char *address,
-                         struct failure *failure) {
+static int check_address(struct survey *survey, enum claimed_port claimed, const char *key,
+                         const char *url, struct failure *failure) {
+    const char *address = address_without_scheme(url, NULL);
     struct host_addresses found;
     char host[ADDRESS_MAX + 1];
     unsigned port;
@@ -223,7 +232,8 @@ static int check_address(struct survey *survey, const char *key, const char *add
     if (found.error)
         return refuse_address(key, address, gai_strerror(found.error), failure);
     for (size_t i = 0; i < found.count; i++) {
-        struct claim claim = {found.addresses[i], key};
+        struct claim claim = {found.addresses[i], key, claimed,
+                              plain_ports_guards(&survey->rules[claimed], url)};
         const char *rival;
         int r;
 
@@ -248,49 +258,84 @@ static int check_addresses(struct survey *survey, const struct options *options,
     const struct {
         const char *key, *list;
     } ports[] = {
-        {"ListenPeers", options->listen_peers},
-        {"ListenClients", options->clients_on_etcd_port ? "" : options->listen_clients},
-        {"ListenEtcd", options->listen_etcd},
-        {"ListenMetrics", options->listen_metrics},
+        [FOR_PEERS] = {"ListenPeers", options->listen_peers},
+        [FOR_CLIENTS] = {"ListenClients",
+                         options->clients_on_etcd_port ? "" : options->listen_clients},
+        [FOR_ETCD] = {"ListenEtcd", options->listen_etcd},
+        [FOR_METRICS] = {"ListenMetrics", options->listen_metrics},
     };
     char url[ADDRESS_MAX + 1];
     int r = 0;
 
-    for (size_t i = 0; i < countof(ports); i++)
+    for (enum claimed_port i = 0; i < countof(ports); i++)
         for (const char *rest = ports[i].list; r == 0 && address_list_next(&rest, url);)
-            r = check_address(survey, ports[i].key, address_without_scheme(url, NULL), failure);
+            r = check_address(survey, i, ports[i].key, url, failure);
     return r;
 }
 
-/* ---- links ---- */
+/* ---- connections ---- */
+
+/* The clients that the running node serves without a login. It is asked only if that matters. */
+struct anonymous {
+    enum claimed_port port; /* where raftkv's own protocol is served */
+    bool is_known;
+    struct buffer ports; /* of in_port_t */
+};
+
+static void anonymous_deinit(struct anonymous *anonymous) {
+    buffer_deinit(&anonymous->ports);
+}
+
+static bool is_anonymous(const struct survey *survey, struct anonymous *anonymous, in_port_t port) {
+    const struct claim *claims = (const void *)survey->claims.data;
+
+    for (size_t i = 0; !anonymous->is_known && i < survey->claims.size / sizeof *claims; i++)
+        if (claims[i].port == anonymous->port && anonymous->ports.size == 0)
+            running_clients_find_anonymous(&claims[i].address, &anonymous->ports);
+    anonymous->is_known = true;
+    for (size_t i = 0; i < anonymous->ports.size; i += sizeof port)
+        if (memcmp(anonymous->ports.data + i, &port, sizeof port) == 0)
+            return true;
+    return false;
+}
 
 /* Each member dials this node, so the connections to the peer port show which members the restarted
- * node would refuse. Members that are down are not noticed. */
-static int check_links_at(struct sockaddr_storage *address, struct failure *failure) {
-    _cleanup_free_ struct tcp_socket *links = NULL;
-    const size_t count = find_sockets(address, TCP_ESTABLISHED, &links);
+ * node would refuse. Members that are down, and programs that are not connected, are not noticed.
+ */
+static int check_connections_at(const struct survey *survey, struct claim *claim,
+                                struct anonymous *anonymous, struct failure *failure) {
+    _cleanup_free_ struct tcp_socket *sockets = NULL;
+    const size_t count = find_sockets(&claim->address, TCP_ESTABLISHED, &sockets);
+    const bool is_link = claim->port == FOR_PEERS;
 
     for (size_t i = 0; i < count; i++) {
-        enum socket_owner owner = socket_owner_between(&links[i].local, &links[i].remote);
+        enum socket_owner owner = socket_owner_between(&sockets[i].local, &sockets[i].remote);
+        const in_port_t port = *port_of(&sockets[i].remote);
 
-        if (owner != SOCKET_OWNER_TRUSTED && owner != SOCKET_OWNER_GONE)
-            return failure_set(failure, ERROR_UNAVAILABLE,
-                               "The restarted node would refuse the link from port %u, because "
-                               "ListenPeers= has no TLS, and %s. Either set up TLS, or add the "
-                               "line AllowPlain=yes to the section [TLS], which lets every account "
-                               "read and write everything.",
-                               ntohs(*port_of(&links[i].remote)), socket_owner_objection(owner));
+        if (owner == SOCKET_OWNER_TRUSTED || owner == SOCKET_OWNER_GONE ||
+            (!is_link && !is_anonymous(survey, anonymous, port)))
+            continue;
+        return failure_set(
+            failure, ERROR_UNAVAILABLE,
+            "The restarted node would refuse the %s from port %u, because %s= has no "
+            "TLS, and %s. Either %sset up TLS, or add the line AllowPlain=yes to the "
+            "section [TLS], which lets every account read and write everything.",
+            is_link ? "link" : "program that is connected", ntohs(port), claim->key,
+            socket_owner_objection(owner), is_link ? "" : "let it log in, or ");
     }
     return 0;
 }
 
-static int check_links(const struct survey *survey, struct failure *failure) {
+static int check_connections(const struct survey *survey, const struct options *options,
+                             struct failure *failure) {
+    _cleanup_(anonymous_deinit) struct anonymous anonymous = {
+        .port = options->clients_on_etcd_port ? FOR_ETCD : FOR_CLIENTS};
     struct claim *claims = (void *)survey->claims.data;
     int r = 0;
 
     for (size_t i = 0; r == 0 && i < survey->claims.size / sizeof *claims; i++)
-        if (strcmp(claims[i].key, "ListenPeers") == 0)
-            r = check_links_at(&claims[i].address, failure);
+        if (claims[i].is_guarded)
+            r = check_connections_at(survey, &claims[i], &anonymous, failure);
     return r;
 }
 
@@ -334,7 +379,7 @@ static void inherit_credentials_directory(pid_t node) {
 
 static int check_files(struct survey *survey, const struct options *options, const char *file,
                        struct failure *failure) {
-    _cleanup_(certificates_release) struct certificates certificates = {0};
+    struct certificates *certificates = &survey->certificates;
     bool in_doubt;
     int r = options->etcd_lifecycle ? owner_try_to_become(options->data_directory, failure)
                                     : owner_become(options->data_directory, failure);
@@ -343,9 +388,11 @@ static int check_files(struct survey *survey, const struct options *options, con
         r = source_record_check(options, file, &in_doubt, failure);
     if (r != 0 || !certificates_can_be_checked())
         return r;
-    r = certificates_open(&certificates, options, file, failure)
-            ?: plain_ports_check_kernel(&certificates, options, failure);
-    survey->guards_peers = r == 0 && plain_ports_guards_peers(&certificates, options);
+    r = certificates_open(certificates, options, file, failure)
+            ?: plain_ports_check_kernel(certificates, options, failure);
+    survey->rules[FOR_PEERS] = certificates_peer_rules(certificates, options);
+    survey->rules[FOR_CLIENTS] = certificates_client_rules(certificates, options);
+    survey->rules[FOR_ETCD] = certificates_etcd_rules(certificates, options);
     return r;
 }
 
@@ -382,7 +429,7 @@ int restart_check(const struct options *options, const char *file, pid_t node,
         r = check_releases(options->data_directory, failure);
     if (r == 0)
         r = check_addresses(&survey, options, failure);
-    if (r == 0 && survey.guards_peers)
-        r = check_links(&survey, failure);
+    if (r == 0)
+        r = check_connections(&survey, options, failure);
     return r;
 }

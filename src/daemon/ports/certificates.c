@@ -428,9 +428,12 @@ struct secure_rules certificates_client_rules(const struct certificates *certifi
 struct secure_rules certificates_etcd_rules(const struct certificates *certificates,
                                             const struct options *options) {
     bool has_own = certificates->sides[SIDE_ETCD] || options->etcd_rules;
+    struct secure_rules rules =
+        rules_with(certificates->sides[has_own ? SIDE_ETCD : SIDE_NODE], options);
 
-    return rules_with(has_own ? certificates->sides[SIDE_ETCD] : certificates->sides[SIDE_NODE],
-                      options);
+    /* AllowPlain=yes would open the peer port too. */
+    rules.exempts_http = true;
+    return rules;
 }
 
 void certificates_release(struct certificates *certificates) {

@@ -33,7 +33,7 @@ static bool is_beyond_loopback(const char *url) {
     return false;
 }
 
-static bool is_guarded(const struct secure_rules *rules, const char *url) {
+bool plain_ports_guards(const struct secure_rules *rules, const char *url) {
     enum url_scheme scheme;
 
     address_without_scheme(url, &scheme);
@@ -57,7 +57,7 @@ static bool find_guarded(const struct certificates *certificates, const struct o
         struct guarded address = {.key = ports[i].key};
 
         for (const char *rest = ports[i].list; address_list_next(&rest, address.url);) {
-            if (is_guarded(&ports[i].rules, address.url) && matches(address.url)) {
+            if (plain_ports_guards(&ports[i].rules, address.url) && matches(address.url)) {
                 *ret = address;
                 return true;
             }
@@ -69,17 +69,21 @@ static bool find_guarded(const struct certificates *certificates, const struct o
 int plain_ports_check(const struct certificates *certificates, const struct options *options,
                       struct failure *failure) {
     struct guarded address;
+    bool is_etcd;
 
     if (!find_guarded(certificates, options, is_beyond_loopback, &address))
         return 0;
+    is_etcd = strcmp(address.key, option_keys[KEY_LISTEN_ETCD].name) == 0;
     return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                       "%s=%.100s is not loopback, and has no TLS. Either %s, or add the line "
+                       "%s=%.100s is not loopback, and has no TLS. Either %s, %sor add the line "
                        "AllowPlain=yes to the section [TLS], which lets anyone who can reach the "
                        "node read and write everything.",
                        address.key, address.url,
                        strstr(address.url, "http://")
                            ? "use https:// with a certificate"
-                           : "give the node a certificate (\"raftkvctl certificate node\")");
+                           : "give the node a certificate (\"raftkvctl certificate node\")",
+                       is_etcd ? "or write http:// before the address, which opens only this port, "
+                               : "");
 }
 
 int plain_ports_check_kernel(const struct certificates *certificates, const struct options *options,
@@ -95,15 +99,4 @@ int plain_ports_check_kernel(const struct certificates *certificates, const stru
                        "tcp_diag, or add the line AllowPlain=yes to the section [TLS], which lets "
                        "every account read and write everything.",
                        address.key, address.url, strerror(-r));
-}
-
-bool plain_ports_guards_peers(const struct certificates *certificates,
-                              const struct options *options) {
-    const struct secure_rules rules = certificates_peer_rules(certificates, options);
-    char url[ADDRESS_MAX + 1];
-
-    for (const char *rest = options->listen_peers; address_list_next(&rest, url);)
-        if (!is_guarded(&rules, url))
-            return false;
-    return true;
 }

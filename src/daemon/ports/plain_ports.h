@@ -1,6 +1,7 @@
 /*
  * plain_ports: checks the settings against the rule for ports without TLS. Unless AllowPlain=yes is
- * set, such a port listens only on loopback. net/secure.h has the rule for its connections.
+ * set, such a port listens only on loopback. An http:// address of the etcd port is exempt.
+ * net/secure.h has the rule for the connections.
  */
 #pragma once
 
@@ -14,6 +15,5 @@
  * does not tell them. The node would start, but serve neither root nor its peers. */
 [[nodiscard]] int plain_ports_check_kernel(const struct certificates *certificates,
                                            const struct options *options, struct failure *failure);
-/* Whether the rule applies at every address of the peer port. */
-bool plain_ports_guards_peers(const struct certificates *certificates,
-                              const struct options *options);
+/* Whether the rule applies at this listen address of a port. */
+bool plain_ports_guards(const struct secure_rules *rules, const char *url);

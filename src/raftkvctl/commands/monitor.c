@@ -31,7 +31,7 @@ int run_metrics(struct invocation *invocation, const struct arguments *arguments
 static struct json_object *json_client(const Raftkv__V1__ClientConnection *client) {
     return json_from_fields(client, "interface", "address", "user", "connected_ms", "requests",
                             "requests_per_minute", "received_bytes", "sent_bytes", "watches",
-                            "leases");
+                            "leases", "needs_login");
 }
 
 static struct json_object *json_users(const Raftkv__V1__ClientsResponse *response) {

@@ -143,7 +143,8 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         NEEDS_FORCE(INIT, CHOOSE_DIRECTORY), NEEDS_FORCE(RESTORE, CHOOSE_DIRECTORY),
         OF_FORCE(JOIN)),
     ROW(OPEN_PORT, "open-port", INVALID_ARGUMENT,
-        "AllowPlain= or ClientCertificates= would let anyone use the cluster before access control "
+        "AllowPlain=, ClientCertificates= or an http:// address would let anyone use the cluster "
+        "before access control "
         "is on.",
         REFUSES(INIT, "Set them after init has finished."),
         REFUSES(RESTORE, "The backup enforces no roles. Set them after init has finished.")),

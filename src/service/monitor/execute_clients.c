@@ -86,6 +86,7 @@ static Raftkv__V1__ClientConnection *describe(const struct service *service,
     row->sent_bytes = description.sent;
     row->watches = client->watches;
     row->leases = client->lease_count;
+    row->needs_login = description.asker.objection != NULL;
     return row;
 }
 

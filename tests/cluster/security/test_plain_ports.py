@@ -1,11 +1,14 @@
 """Without TLS, a node serves only its own machine, and there only root, itself and users who log in."""
 
 import os
+import subprocess
+from contextlib import contextmanager
 
 import pytest
 
-from lib.cluster import RAFTKVCTL, RAFTKVD, free_port, run
-from lib.ctl import over_tcp
+from lib.cluster import RAFTKVCTL, RAFTKVD, environment, free_port, run
+from lib.ctl import Ctl, over_tcp
+from lib.processes import start_child
 from lib.tokens import fast_password
 from lib.waiting import wait_until
 
@@ -87,6 +90,76 @@ def test_another_account_needs_a_login_or_consent(make_cluster, consent):
     ctl("role", "set", "admin", "administer")
     login = "--user=alice", "--password-file=-"
     assert as_other(RAFTKVCTL, *ctl.where, *login, "get", "key", input=TOKEN).stdout == "value\n"
+
+
+def test_an_http_address_opens_only_the_etcd_port(make_node):
+    port = free_port()
+    etcd = f"ListenEtcd=http://0.0.0.0:{port}", f"AdvertiseEtcd=192.0.2.1:{port}"
+    node = make_node(bootstrap=True, settings=etcd)
+    node.start()
+    ctl = over_tcp(node)
+    ctl("put", "key", "value")
+    assert "dmFsdWU=" in range_as_other(f"127.0.0.1:{port}")
+    assert as_other(RAFTKVCTL, *ctl.where, "get", "key").returncode == DENIED
+    peers = f"ListenPeers=http://0.0.0.0:{node.peer_port}", f"AdvertisePeers={node.peer_address}"
+    assert "is not loopback" in check_restart(node, (*etcd, *peers)).stderr
+
+
+@contextmanager
+def connected(node, *command, **options):
+    """Runs a program until it has sent a request to the node, and keeps it running."""
+    over_bus = Ctl(f"--bus={node.bus.address}", f"--node={node.name}")
+
+    def count():
+        clients = over_bus.json("clients")["clients"]
+        return sum(client["requests"] > 0 for client in clients if client["interface"] != "D-Bus")
+
+    wait_until("no client is left", lambda: count() == 0)
+    with start_child(command, stdout=subprocess.DEVNULL, env=environment(), **options) as program:
+        try:
+            wait_until("it is connected", count)
+            yield
+        finally:
+            program.kill()
+
+
+def watch_over_etcd_port(address):
+    body = '{"create_request": {"key": "a2V5"}}'
+    return "curl", "-sN", "--noproxy", "*", f"http://{address}/v3/watch", "-d", body
+
+
+def test_the_check_before_a_restart_notices_a_program_that_would_be_refused(make_cluster, directory):
+    address = f"127.0.0.1:{free_port()}"
+    etcd = f"ListenEtcd={address}"
+    [node] = make_cluster(1, (etcd, *ALLOW_PLAIN)).nodes
+    over_tcp(node)("user", "set", "alice")
+    over_tcp(node)("user", "password", "alice", "--file=-", input=TOKEN)
+    (directory / "token").write_text(TOKEN)
+
+    with RAFTKVCTL.open("rb") as file, (directory / "token").open() as token:
+        watch = f"/proc/self/fd/{file.fileno()}", *over_tcp(node).where, "watch", "key"
+        for program, is_refused in [
+            (watch, False),
+            ((*OTHER, *watch), True),
+            ((*OTHER, *watch, "--user=alice", "--password-file=-"), False),
+            ((*OTHER, *watch_over_etcd_port(address)), True),
+        ]:
+            with connected(node, *program, pass_fds=[file.fileno()], stdin=token):
+                if is_refused:
+                    assert_only_consent_passes_the_check(node, (etcd,), "another account")
+                else:
+                    assert check_restart(node, (etcd,)).returncode == 0
+    with connected(node, *OTHER, *watch_over_etcd_port(address)):
+        assert check_restart(node, (f"ListenEtcd=http://{address}",)).returncode == 0
+
+
+def test_a_program_that_is_refused_already_holds_up_no_restart(make_cluster):
+    address = f"127.0.0.1:{free_port()}"
+    [node] = make_cluster(1, (f"ListenEtcd={address}",)).nodes
+    request = "POST /v3/maintenance/status HTTP/1.1\\r\\nHost: a\\r\\nContent-Length: 2\\r\\n\\r\\n{}"
+    script = f"exec 3<> /dev/tcp/{address.replace(':', '/')}; printf '{request}' >&3; exec cat <&3"
+    with connected(node, *OTHER, "bash", "-c", script):
+        assert check_restart(node, node.settings).returncode == 0
 
 
 def join_as_other(member, make_node, directory):
