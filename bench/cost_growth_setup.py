@@ -48,7 +48,7 @@ STEPS = [
     remote("put single 1", "put single 1"),
     remote("role set other read:other/", "role add other"),
     remote("role remove other", "role delete other"),
-    remote("user set shop app", "user add shop --no-password"),
+    remote("user set shop", "user add shop --no-password"),
     remote("user password shop --file={files}/password", "user passwd shop --interactive=false"),
     remote("user token shop"),
     remote("auth disable", "auth disable"),

@@ -6,6 +6,7 @@
 #include "base/address.h"
 #include "base/crc32c.h"
 #include "base/memory.h"
+#include "base/token.h"
 #include "base/user_name.h"
 #include "base/varint.h"
 
@@ -83,7 +84,7 @@ char *invitation_token_format(const struct invitation_token *token) {
 static char next_character(const char **text) {
     char character;
 
-    *text += strspn(*text, " \t\r\n");
+    *text += strspn(*text, TOKEN_PADDING);
     character = **text;
     *text += character != '\0';
     return character >= 'A' && character <= 'Z' ? (char)(character - 'A' + 'a') : character;

@@ -120,10 +120,10 @@ static void take_login(void *data, Raftkv__V1__Response **response, const struct
     connection->client->failed_logins = 0;
 }
 
-/* If the password without its byte order mark is refused, tries it with the mark. Earlier releases
- * of raftkvctl made a file's byte order mark part of a new password. */
-static void take_login_without_bom(void *data, Raftkv__V1__Response **response,
-                                   const struct failure *failure) {
+/* If the password without its byte order mark, or the token without its padding, is refused, tries
+ * it as it was given. Earlier releases of raftkvctl made those part of a new password. */
+static void take_cleaned_login(void *data, Raftkv__V1__Response **response,
+                               const struct failure *failure) {
     struct connection *connection = data;
     const struct raftkv_client *client = connection->client;
 
@@ -136,9 +136,13 @@ static void take_login_without_bom(void *data, Raftkv__V1__Response **response,
 static void send_login(struct connection *connection) {
     const struct raftkv_client *client = connection->client;
     const char *password = utf8_skip_bom(client->password);
+    char token[TOKEN_LENGTH + 1];
 
+    if (token_unpad(password, token))
+        password = token;
     authenticate(connection, client->user, password,
-                 password == client->password ? take_login : take_login_without_bom);
+                 strcmp(password, client->password) == 0 ? take_login : take_cleaned_login);
+    explicit_bzero(token, sizeof token);
 }
 
 static void take_probe(void *data, Raftkv__V1__Response **response, const struct failure *failure) {

@@ -31,19 +31,6 @@ static int look(struct invocation *invocation, Response **ret) {
     return invocation_call(invocation, REQUEST_OF(ACCESS, access, &body), ret);
 }
 
-/* Reads a user and its roles for a warning. Returns NULL after an error, which must not make the
- * command fail. */
-static Response *look_quietly(struct invocation *invocation, const char *user) {
-    Raftkv__V1__AccessRequest body = access_request_for(user, "");
-    struct failure failure = {0};
-    Response *response = NULL;
-
-    if (transport_call_checked(invocation->transport, REQUEST_OF(ACCESS, access, &body), &response,
-                               &failure) != 0)
-        return NULL;
-    return response;
-}
-
 /* ---- roles ---- */
 
 /* Parses a word such as "read:PREFIX". */
@@ -69,14 +56,19 @@ static bool read_permission(const char *word, Raftkv__V1__Permission *permission
     return false;
 }
 
-static void warn_of_wildcard(const char *permission) {
+/* Returns an exit status. A prefix with "*" would replace the role's permissions with one that
+ * covers none of the keys that were meant. */
+static int refuse_wildcard(struct invocation *invocation, const char *permission) {
     _cleanup_free_ char *shown = text_escape((const uint8_t *)permission, strlen(permission));
     const char *star = strchr(shown, '*');
 
-    if (star)
-        warning("\"*\" in \"%s\" is not a wildcard. A permission covers all "
-                "keys that start with its prefix; did you mean \"%.*s\"?",
-                shown, (int)(star - shown), shown);
+    if (!star || invocation->arguments->force)
+        return 0;
+    return fail_usage(invocation,
+                      "\"*\" in \"%s\" is not a wildcard. A permission covers all keys that start "
+                      "with its prefix; did you mean \"%.*s\"? If the keys contain \"*\", add "
+                      "--force.",
+                      shown, (int)(star - shown), shown);
 }
 
 int run_role_set(struct invocation *invocation, const struct arguments *arguments) {
@@ -108,10 +100,10 @@ int run_role_set(struct invocation *invocation, const struct arguments *argument
                                 words[i]);
         }
     }
+    for (int i = 1; i < count && status == 0; i++)
+        status = refuse_wildcard(invocation, words[i]);
     if (status == 0)
         status = change(invocation, REQUEST_OF(SET_ROLE, set_role, &body));
-    for (int i = 1; i < count && status == 0; i++)
-        warn_of_wildcard(words[i]);
     for (size_t i = 0; i < role.n_permissions; i++)
         free(permissions[i].range);
     return status;
@@ -144,22 +136,31 @@ static int check_user_name(struct invocation *invocation, const char *name) {
     return 0;
 }
 
-/* An unknown role is only a warning, because the first administrator has to be created before its
- * role. */
-static void warn_of_unknown_roles(struct invocation *invocation, const Raftkv__V1__User *user) {
-    _cleanup_(response_free) Response *response = look_quietly(invocation, user->name);
+/* Returns an exit status. While access control is off, an unknown role is only a warning, because
+ * the first administrator has to be created before its role. */
+static int check_role(struct invocation *invocation, const char *role) {
+    Raftkv__V1__AccessRequest body = access_request_for("", role);
+    _cleanup_(response_free) Response *response = NULL;
+    int status = invocation_call(invocation, REQUEST_OF(ACCESS, access, &body), &response);
+    _cleanup_free_ char *shown = text_escape((const uint8_t *)role, strlen(role)), *list = NULL;
+    struct failure failure;
 
-    for (size_t i = 0; response && i < user->n_roles; i++)
-        if (!role_find(response->access, user->roles[i]))
-            warning("role %s does not exist, and grants nothing until it is "
-                    "created.",
-                    user->roles[i]);
+    if (status != 0 || role_find(response->access, role))
+        return status;
+    if (!roles_are_enforced(response->access)) {
+        warning("role %s does not exist, and grants nothing until it is created.", shown);
+        return 0;
+    }
+    list = suggestion("role list", "");
+    failure_set(&failure, ERROR_NOT_FOUND,
+                "The role %s does not exist, so nothing was changed. \"%s\" shows the roles.",
+                shown, list);
+    return fail_with(invocation, &failure);
 }
 
 int run_user_set(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__SetUserRequest body;
     Raftkv__V1__User user;
-    int status;
 
     if (check_user_name(invocation, arguments->positional[0]) != 0)
         return EXIT_STATUS_USAGE;
@@ -170,10 +171,13 @@ int run_user_set(struct invocation *invocation, const struct arguments *argument
     user.n_roles = (size_t)arguments->positional_count - 1;
     user.account = arguments->account;
     body.user = &user;
-    status = change(invocation, REQUEST_OF(SET_USER, set_user, &body));
-    if (status == 0 && user.n_roles > 0)
-        warn_of_unknown_roles(invocation, &user);
-    return status;
+    for (size_t i = 0; i < user.n_roles; i++) {
+        int status = check_role(invocation, user.roles[i]);
+
+        if (status != 0)
+            return status;
+    }
+    return change(invocation, REQUEST_OF(SET_USER, set_user, &body));
 }
 
 /* Sets the user's password, and frees `password`. With `is_generated`, also prints it. */

@@ -368,7 +368,7 @@ const struct command commands[] = {
      .group = GROUP_ACCESS},
     {"role set", "NAME PERMISSION...", "Create or change a role",
      "Creates the role, or replaces its permissions. " PERMISSIONS,
-     NULL, 2, 65, run_role_set, GROUP_ACCESS,
+     OPTIONS(OPTION_FORCE), 2, 65, run_role_set, GROUP_ACCESS,
      .examples = "raftkvctl role set app read:config/ read-write:app/\n"
                  "raftkvctl role set admin administer"},
     {"role remove", "NAME", "Remove a role",

@@ -105,8 +105,6 @@ static char *parse_line(struct line *line, const char *source, bool is_new,
     line->text[end] = 0;
     if (!is_valid(password, source, failure))
         return NULL;
-    if (is_new && (strchr(" \t", password[0]) || strchr(" \t", line->text[end - 1])))
-        warning("%s: the password starts or ends with white space.", source);
     return xstrdup(is_new ? password : line->text);
 }
 
@@ -214,12 +212,27 @@ char *password_read_again(const char *path) {
     return read_from_file(path, false, NULL);
 }
 
+/* Removes the padding of a new password that is a token. `path` is NULL for the terminal. */
+static char *unpad(char *password, const char *path) {
+    char token[TOKEN_LENGTH + 1];
+
+    if (!password)
+        return NULL;
+    if (token_unpad(password, token))
+        memcpy(password, token, sizeof token);
+    else if (path && (strchr(" \t", password[0]) || strchr(" \t", password[strlen(password) - 1])))
+        warning("%s: the password starts or ends with white space.",
+                strcmp(path, "-") == 0 ? "standard input" : path);
+    explicit_bzero(token, sizeof token);
+    return password;
+}
+
 char *password_read_new(const char *path, const char *user, const char *option,
                         struct failure *failure) {
     char *password = read_once(path, user, option, true, failure), *again;
 
     if (!password || path)
-        return password;
+        return unpad(password, path);
     again = read_from_terminal("The same again: ", option, failure);
     if (again && strcmp(password, again) != 0) {
         failure_set(failure, ERROR_INVALID_ARGUMENT,
@@ -227,7 +240,7 @@ char *password_read_new(const char *path, const char *user, const char *option,
         again = password_free(again);
     }
     password_free(password);
-    return again;
+    return unpad(again, NULL);
 }
 
 char *password_generate(void) {

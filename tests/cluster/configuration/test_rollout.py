@@ -254,11 +254,14 @@ def test_what_each_role_allows(own_fleet):
     files, reports = fleet.prefix, f".rollouts/{fleet.prefix}"
 
     def user(name, *permissions):
+        if name != "admin":  # the first role needs its user first
+            fleet.ctl("role", "set", name, *permissions)
         fleet.ctl("user", "set", name, name)
         token = fleet.directory / f"{name}.token"
         token.touch(0o600)
         token.write_text(fleet.ctl("user", "token", name).stdout)
-        fleet.ctl("role", "set", name, *permissions)
+        if name == "admin":
+            fleet.ctl("role", "set", name, *permissions)
         return Ctl(*route, f"--user={name}", f"--password-file={token}")
 
     fleet.ctl = user("admin", "administer")

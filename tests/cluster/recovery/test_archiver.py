@@ -414,7 +414,7 @@ def test_the_recipe_for_a_compaction_leaves_no_gap(make_cluster, directory):
 def test_invalid_positions_and_callers_are_refused(secured, directory):
     secured.start(1)
     node = secured.cluster.nodes[0]
-    for command in "user set alice all", "user token alice", "role set all administer", "user set bob none":
+    for command in "user set alice all", "user token alice", "role set all administer", "user set bob":
         assert ask(node, secured.user, *command.split()).returncode == 0
     bob = secured.authority.sign(directory / "bob", "bob", "clientAuth")
     assert "PermissionDenied" in ask(node, bob, "archive", directory / "archive").stderr

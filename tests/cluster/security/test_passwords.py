@@ -8,11 +8,13 @@ from pathlib import Path
 import pytest
 
 from lib.cluster import RAFTKVCTL, run
+from lib.ctl import over_tcp
 from lib.terminal import Terminal
 from lib.tokens import fast_password
 from lib.waiting import wait_until
 
 TOKEN = fast_password()
+USAGE, NOT_FOUND = 2, 12
 
 
 @pytest.fixture
@@ -36,6 +38,22 @@ def test_a_byte_order_mark_and_crlf_are_not_part_of_a_password(ctl):
     assert set_password(ctl, from_notepad).returncode == 0
     assert log_in(ctl, TOKEN.encode()).returncode == 0
     assert log_in(ctl, from_notepad).returncode == 0
+
+
+@pytest.mark.parametrize("form", ["{} \n", "\t{}", "\ufeff  {}\xa0\r\n"], ids=["space", "tab", "pasted"])
+def test_spaces_around_a_token_do_not_count(ctl, form):
+    padded = form.format(TOKEN).encode()
+    for stored, given in (TOKEN.encode(), padded), (padded, TOKEN.encode()):
+        assert set_password(ctl, stored).stderr == b""
+        assert log_in(ctl, given).returncode == 0
+
+
+def test_a_password_that_was_stored_with_its_spaces_keeps_them(cluster, ctl):
+    for password in f"{TOKEN} ", "no token ":
+        with cluster.nodes[0].client() as client:
+            client.call("set_user", user={"name": "alice"}, password=password)
+        assert log_in(ctl, password.encode()).returncode == 0
+        assert log_in(ctl, password.strip().encode()).returncode != 0
 
 
 def test_a_file_with_a_nul_byte_still_logs_in_with_a_warning(ctl):
@@ -86,21 +104,29 @@ def test_ctrl_c_ends_the_prompt_and_restores_echo(ctl):
         assert terminal.process.returncode == -signal.SIGINT and echoes()
 
 
-def test_unknown_roles_and_wildcards_get_a_warning(make_node):
-    node = make_node(bootstrap=True)
-    node.start()
-    command = [RAFTKVCTL, f"--endpoints={node.client_address}"]
-    run(*command, "user", "set", "alice", "admin", check=True)
-    assert set_password(command, TOKEN.encode()).returncode == 0
+def test_an_unknown_role_or_a_wildcard_is_refused_and_changes_nothing(make_cluster):
+    anyone = over_tcp(make_cluster(1).leader())
+    assert "role admin does not exist" in anyone("user", "set", "alice", "admin").stderr
+    anyone("user", "password", "alice", "--file=-", input=TOKEN)
 
-    def warnings(line):
-        login = ["--user=alice", "--password-file=-"]
-        return run(*command, *login, *line.split(), input=TOKEN, check=True).stderr
+    def ask(line, status=0):
+        return anyone("--user=alice", "--password-file=-", *line.split(), input=TOKEN, status=status)
 
-    assert warnings("role set admin administer") == ""
-    assert 'did you mean "read:app/"' in warnings("role set app read:app/*")
-    assert warnings("user set bob app") == ""
-    assert "role ap does not exist" in warnings("user set bob app ap")
+    for line in "role set admin administer", "role set app read:app/", "user set bob app":
+        assert ask(line).stderr == ""
+    before = ask("user list").stdout, ask("role list").stdout
+    for line, status, said in [
+        ("user set bob ap", NOT_FOUND, "role ap does not exist"),
+        ("user set bob app ap", NOT_FOUND, "role ap does not exist"),
+        ("user set new App", NOT_FOUND, "role App does not exist"),
+        ("role set app read:app/*", USAGE, 'did you mean "read:app/"'),
+        ("role set app read:logs/ write:*", USAGE, 'did you mean "write:"'),
+        ("role set new read-write:app/*/port", USAGE, "--force"),
+    ]:
+        assert said in ask(line, status).stderr
+    assert (ask("user list").stdout, ask("role list").stdout) == before
+    assert ask("role set app read:certificates/*.example.org --force").stderr == ""
+    assert "certificates/*.example.org" in ask("role list").stdout
 
 
 def test_a_home_directory_that_cannot_be_searched_is_skipped(ctl, directory):
