@@ -132,6 +132,7 @@ refusals, and what *--force* overrides.
 		Start with the keys, leases, users and roles of this backup or archive, which is verified first. Without *--authority*=,
 		*init* uses the CA of this machine. If the machine has no CA, *init* creates one and lists the users who must be invited
 		again. One of *--replace*, *--copy* and *--rehearse* is required, unless the data is a snapshot of etcd.
+		Access control is turned on, and _admin_ is an administrator, whatever the data has; see *--access-control* in *raftkvd*(8).
 
 		If an unfinished run has already restored the data, repeat it with the same data: *init* refuses a different backup, or an
 		*--until*= that selects a different revision. Even with *--force*, *init* refuses to restore while a running cluster lists
@@ -901,7 +902,8 @@ Access control is off until the first role is created. After that, a request mus
 	Manages users. The actions are:
 
 	*set* _NAME_ [_ROLE_...]
-		Create a user, or replace the user's roles and account. A role that does not exist causes a warning.
+		Create a user, or replace the user's roles and account. If a role does not exist, the command fails with NotFound;
+		while access control is off, it only warns.
 
 	*password* _NAME_
 		Set the password. Connections that logged in with the old password are no longer authenticated.
@@ -937,6 +939,9 @@ Access control is off until the first role is created. After that, a request mus
 
 	*list*
 		List all roles.
+
+	*--force*
+		For *set*: accept a _PREFIX_ that contains an asterisk, which then stands for itself.
 
 *auth* _ACTION_
 	Access control is on from the first *role set*, unless it has been disabled. The actions are:

@@ -12,7 +12,7 @@ raftkvd - a node of a replicated key-value store
 
 *raftkvd* *--verify* _NAME_|_DATA-DIR_
 
-*raftkvd* *--restore*=_PATH_ [*--until*=_POINT_] [*--min-revision*=_N_] [*--continue-revisions*] [*--replaces*=_IDS_] _NAME_
+*raftkvd* *--restore*=_PATH_ [*--until*=_POINT_] [*--min-revision*=_N_] [*--continue-revisions*] [*--access-control*] [*--replaces*=_IDS_] _NAME_
 
 *raftkvd* *--recover* [*--yes*] [*--min-revision*=_N_] [*--replaces*=_IDS_] _NAME_
 
@@ -94,8 +94,8 @@ terminal and as a service.
 	Unlike *--check-config*, this depends on the machine. Each listen address must resolve, belong to this machine, be allowed for
 	the user, and be free or held only by that node. The data directory must be the one that the node uses, and no other
 	member may run a release before 0.13.0. Without TLS and _AllowPlain=yes_, the kernel must tell who owns a connection, and
-	each member that is linked to the node must run as root or as the node's account. The unit runs this check at each reload, and
-	upgrades use its result; see _guide/upgrades.md#what-the-packages-do_.
+	each member that is linked to the node must run as root or as the node's account. So must each program that the node now
+	serves without a login. The unit runs this check at each reload, and upgrades use its result; see _guide/upgrades.md#what-the-packages-do_.
 
 *--verify*
 	Read the entire data directory of a stopped node, print a summary or all problems found, and exit. The exit status is 0
@@ -153,6 +153,11 @@ terminal and as a service.
 	With *--restore*=, start new revisions just above that of the restored data, or above *--min-revision*. Without this
 	option, the first revision has 14 digits, too many for clients that store revisions in 32 bits. Use the option only if
 	no client has seen a higher revision, as when the data is the last state of a stopped etcd.
+
+*--access-control*
+	With *--restore*=, turn access control on, and make sure that the user _admin_ is an administrator. *raftkvctl init* uses
+	this option. If the user is missing or is no administrator, it is created anew, with a password that no login matches, so it
+	needs a certificate. No other user gains a permission.
 
 *--yes*
 	Do not ask for confirmation. Valid only with *--recover*.

@@ -31,6 +31,7 @@ enum {
     SALVAGE,
     MINIMUM,
     CONTINUE,
+    ACCESS_CONTROL,
     REPLACES,
     YES,
     VERSION,
@@ -75,6 +76,9 @@ static const struct command_option options[OPTIONS_COUNT] = {
     [CONTINUE] = {"continue-revisions",
                   .help = "With --restore: start just above the revision of the data, if that was "
                           "the last one"},
+    [ACCESS_CONTROL] = {"access-control",
+                        .help = "With --restore: turn access control on, and make the user admin "
+                                "an administrator"},
     [REPLACES] = {"replaces", "IDS",
                   .help = "With --restore or --recover: the clusters that clients are to refuse "
                           "afterwards, or none for a test. The default is that of the data"},
@@ -231,6 +235,8 @@ static int check(const struct arguments *arguments) {
         return wrong("--until= requires --restore=", NULL);
     if (arguments->continues_revisions && arguments->work != WORK_RESTORE)
         return wrong("--continue-revisions requires --restore=", NULL);
+    if (arguments->secures && arguments->work != WORK_RESTORE)
+        return wrong("--access-control requires --restore=", NULL);
     if (arguments->yes && arguments->work != WORK_RECOVER)
         return wrong("--yes requires --recover", NULL);
     if (arguments->bus_required && arguments->bus && arguments->work != WORK_RUN &&
@@ -298,6 +304,9 @@ int arguments_parse(struct arguments *ret, int argc, char **argv) {
             break;
         case CONTINUE:
             ret->continues_revisions = true;
+            break;
+        case ACCESS_CONTROL:
+            ret->secures = true;
             break;
         case REPLACES:
             status = replaces_parse(ret, value);

@@ -35,6 +35,7 @@ struct arguments {
     bool yes;              /* WORK_RECOVER: don't ask */
     uint64_t min_revision; /* WORK_RESTORE, WORK_RECOVER; 0: not given */
     bool continues_revisions; /* WORK_RESTORE */
+    bool secures;             /* WORK_RESTORE */
     bool has_replaces;        /* WORK_RESTORE, WORK_RECOVER */
     struct cluster_ids replaces;
 };

@@ -118,6 +118,7 @@ static int run_tool(const struct options *options, const struct arguments *argum
         .initial_cluster = options->initial_cluster[0] != '\0',
         .min_revision = arguments->min_revision,
         .continues_revisions = arguments->continues_revisions,
+        .secures = arguments->secures,
         .replaces = arguments->has_replaces ? &arguments->replaces : NULL,
     });
 

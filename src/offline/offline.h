@@ -15,6 +15,7 @@
 
 #include "base/error.h"
 #include "cluster/host.h"
+#include "kv/backup.h"
 #include "offline/revision.h"
 #include "raft/member.h"
 #include "store/state/backup.h"
@@ -105,11 +106,13 @@ struct restored {
  * is checked before anything is written; a failure leaves nothing behind. When the process ends in
  * the middle, a start refuses the directory, and the next restore takes its place. Errors as
  * backup_check() and directory_begin_restore(). progress may be NULL;
- * its total is twice the size of the backup, which is read twice.
+ * its total is twice the size of the backup, which is read twice. `securing` is as for
+ * kv_begin_cluster().
  */
 int offline_restore(int backup, const char *path, const struct identity *identity,
-                    const struct revision_options *options, offline_progress progress, void *data,
-                    struct restored *ret, struct failure *failure);
+                    const struct revision_options *options, struct kv_securing *securing,
+                    offline_progress progress, void *data, struct restored *ret,
+                    struct failure *failure);
 
 /* A new cluster whose members are each restored from the same backup. */
 struct initial_members {

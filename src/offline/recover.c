@@ -109,7 +109,7 @@ int offline_recover(struct offline *offline, const struct identity *identity,
     if (r != 0)
         return r;
     start = revision_choose(options, index, 0);
-    r = offline_make_sole_voter(directory, identity, start.revision, term + 1, failure);
+    r = offline_make_sole_voter(directory, identity, start.revision, term + 1, NULL, failure);
     if (r != 0)
         return r;
     r = directory_finish(directory);

@@ -55,7 +55,7 @@ static int check_backup(int backup, struct reading *reading, struct revision_opt
 
 static int fill(int backup, struct reading *reading, struct directory *directory,
                 const struct identity *identity, const struct revision_options *options,
-                struct restored *ret, struct failure *failure) {
+                struct kv_securing *securing, struct restored *ret, struct failure *failure) {
     struct revision_choice start;
     struct backup_summary summary;
     int r = offline_rewind_backup(backup, failure);
@@ -66,7 +66,7 @@ static int fill(int backup, struct reading *reading, struct directory *directory
         return r;
     start = revision_choose(options, summary.header.snapshot.index, summary.header.taken);
     r = offline_make_sole_voter(directory, identity, start.revision,
-                                summary.header.snapshot.term + 1, failure);
+                                summary.header.snapshot.term + 1, securing, failure);
     if (r == 0)
         r = directory_finish(directory);
     if (r < 0)
@@ -79,8 +79,9 @@ static int fill(int backup, struct reading *reading, struct directory *directory
 }
 
 int offline_restore(int backup, const char *path, const struct identity *identity,
-                    const struct revision_options *options, offline_progress progress, void *data,
-                    struct restored *ret, struct failure *failure) {
+                    const struct revision_options *options, struct kv_securing *securing,
+                    offline_progress progress, void *data, struct restored *ret,
+                    struct failure *failure) {
     struct reading reading = reading_begin(backup, progress, data);
     struct revision_options start = *options;
     struct directory directory;
@@ -94,7 +95,7 @@ int offline_restore(int backup, const char *path, const struct identity *identit
     if (r != 0)
         return r;
     directory.replaces = identity->replaces;
-    r = fill(backup, &reading, &directory, identity, &start, ret, failure);
+    r = fill(backup, &reading, &directory, identity, &start, securing, ret, failure);
     if (r != 0)
         (void)directory_undo_restore(&directory);
     directory_deinit(&directory);

@@ -58,13 +58,14 @@ static void encode_sole_voter(const struct directory *directory, const struct id
 }
 
 static int write_state(struct state *state, const struct directory *directory,
-                       const struct identity *identity, uint64_t index, uint64_t term) {
+                       const struct identity *identity, uint64_t index, uint64_t term,
+                       struct kv_securing *securing) {
     uint8_t *data;
     size_t size;
     int r;
 
     encode_sole_voter(directory, identity, &data, &size);
-    r = kv_begin_cluster(state, (struct bytes){data, size}, index, term);
+    r = kv_begin_cluster(state, (struct bytes){data, size}, index, term, securing);
     raft_free(data);
     return r;
 }
@@ -90,14 +91,15 @@ static int begin_log(struct directory *directory, struct state *state, uint64_t 
 }
 
 int offline_make_sole_voter(struct directory *directory, const struct identity *identity,
-                            uint64_t index, uint64_t term, struct failure *failure) {
+                            uint64_t index, uint64_t term, struct kv_securing *securing,
+                            struct failure *failure) {
     _cleanup_(close_state) struct state *state = NULL;
     struct state_options options = {.directory = directory->state_path};
     int r = state_open(&state, &options, failure);
 
     if (r != 0)
         return r;
-    r = write_state(state, directory, identity, index, term);
+    r = write_state(state, directory, identity, index, term, securing);
     if (r != 0)
         return offline_unwritten(directory->state_path, r, failure);
     return begin_log(directory, state, term, failure);

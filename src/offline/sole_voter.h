@@ -27,7 +27,8 @@ void offline_note_user_ids(struct revision_options *options, const struct snapsh
 /*
  * Makes the node the only member of its cluster, as if by an entry with this index and term. The
  * index is above the applied one. The log and the history of watches start after it, so the whole
- * log must have been applied.
+ * log must have been applied. `securing` is as for kv_begin_cluster().
  */
 int offline_make_sole_voter(struct directory *directory, const struct identity *identity,
-                            uint64_t index, uint64_t term, struct failure *failure);
+                            uint64_t index, uint64_t term, struct kv_securing *securing,
+                            struct failure *failure);

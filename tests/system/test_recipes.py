@@ -85,7 +85,8 @@ def test_a_reboot_that_is_cancelled_or_fails_gives_the_turn_back(site):
     wait_until("it has the turn", lambda: turn(host))
     host.run("systemctl", "stop", "raftkv-reboot")
     assert turn(host) == ""
-    host.write("/usr/local/sbin/systemctl", '#!/bin/sh\n[ "$1" != reboot ] && exec /bin/systemctl "$@"\n')
+    script = '#!/bin/sh\n[ "$1" != reboot ] && exec /bin/systemctl "$@"\nenv > /run/variables\nexit 1\n'
+    host.write("/usr/local/sbin/systemctl", script)
     try:
         host.run("chmod", "755", "/usr/local/sbin/systemctl")
         host.run("systemctl", "start", "raftkv-reboot")
@@ -93,6 +94,7 @@ def test_a_reboot_that_is_cancelled_or_fails_gives_the_turn_back(site):
     finally:
         host.run("sh", "-ec", "rm /usr/local/sbin/systemctl; /bin/systemctl reset-failed raftkv-reboot")
     assert turn(host) == ""
+    assert "SYSTEMCTL_SKIP_AUTO_SOFT_REBOOT=1" in host.run("cat", "/run/variables").split()
 
 
 def test_a_reboot_waits_for_a_stopped_node_and_stays_cancelled_after_an_upgrade(site, packages):

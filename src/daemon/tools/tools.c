@@ -19,6 +19,7 @@
 #include "base/temporary.h"
 #include "daemon/tools/original.h"
 #include "store/fs/owner.h"
+#include "base/user_name.h"
 #include "offline/offline.h"
 #include "store/fs/sync.h"
 
@@ -200,10 +201,25 @@ static void report_restored(const struct backup_source *source,
         printf("That is the state of %s.\n", moment_format_utc((int64_t)backup->header.taken).text);
 }
 
+/* This goes to standard error, which "raftkvctl init" passes on. */
+static void report_securing(const struct kv_securing *securing) {
+    if (securing->has_added)
+        fputs("raftkvd: Added the administrator " ADMINISTRATOR ".\n", stderr);
+    if (securing->has_replaced)
+        fputs("raftkvd: warning: The restored user " ADMINISTRATOR " was no administrator, and has "
+              "been replaced by one. Programs that logged in as that user need another.\n",
+              stderr);
+    if (securing->has_enabled)
+        fputs("raftkvd: Turned access control on, which was off in the restored data. Each "
+              "application now needs a user with a role.\n",
+              stderr);
+}
+
 static int restore(const struct tool_options *options, const struct backup_source *source) {
     struct revision_options revision = revision_options_now(options);
     struct identity identity = new_identity(options);
     struct restored restored;
+    struct kv_securing securing = {0};
     struct progress progress = progress_begin();
     struct failure failure = {0};
     int r;
@@ -213,11 +229,13 @@ static int restore(const struct tool_options *options, const struct backup_sourc
     revision.later_revision = source->point.newest.revision;
     revision.later_time = source->point.newest.time;
     r = offline_restore(source->keys.fd, options->data_directory, &identity, &revision,
-                        progress_show, &progress, &restored, &failure);
+                        options->secures ? &securing : NULL, progress_show, &progress, &restored,
+                        &failure);
     progress_end(&progress);
     if (r != 0)
         return refuse_restore(options, r, &failure);
     report_restored(source, &restored.backup);
+    report_securing(&securing);
     printf("Any later removals of users, revocations and password changes are undone.\n");
     backup_source_warn_if_stale(source, &restored.backup.header);
     backup_summary_deinit(&restored.backup);

@@ -18,6 +18,7 @@ struct tool_options {
     bool initial_cluster;  /* InitialCluster= is set */
     uint64_t min_revision; /* for a restore or a recovery; 0: not given */
     bool continues_revisions; /* for a restore */
+    bool secures;             /* for a restore: --access-control */
     const struct cluster_ids *replaces; /* for a restore or a recovery; NULL: not given */
 };
 

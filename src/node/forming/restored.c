@@ -130,7 +130,8 @@ int restored_begin_state(struct node *node, struct failure *failure) {
     if (index == 0 || index >= first)
         return fail(node, -EBADMSG, failure);
     entry = creation_first_entry(node, node->identity.cluster_id);
-    result = kv_begin_cluster(node->state, (struct bytes){entry.data, entry.size}, first, term + 1);
+    result = kv_begin_cluster(node->state, (struct bytes){entry.data, entry.size}, first, term + 1,
+                              NULL);
     free(without_const(entry.data));
     return result != 0 ? fail(node, result < 0 ? result : -EIO, failure) : 0;
 }

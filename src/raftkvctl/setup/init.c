@@ -231,25 +231,6 @@ static int set_up_cluster(struct new_node *node, const char *own_directory) {
     return r;
 }
 
-/* Turns access control on if the restored data has no roles. If it has roles that are not enforced,
- * someone has asked for that with "auth disable". */
-static int close_restored_cluster(struct new_node *node, const char *own_directory) {
-    Raftkv__V1__AccessRequest body = access_request_for_all();
-    _cleanup_(response_free) Response *response = NULL;
-    struct transport *transport;
-    int r;
-
-    if (node->survey.has_roles)
-        return 0;
-    transport = new_node_connect(node, own_directory);
-    r = transport_call_checked(transport, REQUEST_OF(ACCESS, access, &body), &response,
-                               &node->task->failure);
-    if (r == 0 && response->access->n_roles == 0)
-        r = create_administrator(node->task, transport);
-    transport_free(transport);
-    return r;
-}
-
 /* ---- warning if init ends before access control is on ---- */
 
 static volatile sig_atomic_t may_be_open;
@@ -338,10 +319,10 @@ static int set_up(struct new_node *node, const char *own_directory) {
     r = new_node_start(node);
     if (r != 0 || task->awaits)
         return r;
+    if (restores) /* raftkvd has turned access control on in the data */
+        return restore_report(node, own_directory) ?: finish(node, own_directory);
     expect_open_cluster();
-    r = restores
-            ? close_restored_cluster(node, own_directory) ?: restore_report(node, own_directory)
-            : set_up_cluster(node, own_directory);
+    r = set_up_cluster(node, own_directory);
     may_be_open = r != 0;
     return r != 0 ? r : finish(node, own_directory);
 }

@@ -546,7 +546,8 @@ int restore_data(const struct restore *restore) {
     _cleanup_free_ char *daemon = NULL, *until = NULL;
     _cleanup_free_ char *minimum =
         xasprintf("--min-revision=%" PRIu64, task->arguments->restore_minimum);
-    const char *words[8] = {NULL, source, replaces, task->name}, **next = words + 4;
+    const char *words[9] = {NULL, source, replaces, "--access-control", task->name},
+               **next = words + 5;
     int r;
 
     if (point.revision != 0)
@@ -584,32 +585,18 @@ static void report_users_to_invite(struct new_node *node, const char *reason, co
         notice(WHERE_TO_JOIN);
 }
 
-/* This only reports, and leaves the restored users and roles unchanged, because applications depend
- * on them. */
 int restore_report(struct new_node *node, const char *own_directory) {
     Raftkv__V1__AccessRequest body = access_request_for_all();
     _cleanup_(response_free) Response *response = NULL;
     _cleanup_free_ char *names = NULL;
     struct task *task = node->task;
-    bool has_administrator = false;
     int r = new_node_call(node, own_directory, REQUEST_OF(ACCESS, access, &body), &response);
 
-    if (r != 0 && r != ERROR_UNAUTHENTICATED && r != ERROR_PERMISSION_DENIED)
+    if (r != 0)
         return r;
-    for (size_t i = 0; response && i < response->access->n_users; i++)
-        if (strcmp(response->access->users[i]->name, ADMINISTRATOR) == 0)
-            has_administrator = true;
-        else
+    for (size_t i = 0; i < response->access->n_users; i++)
+        if (strcmp(response->access->users[i]->name, ADMINISTRATOR) != 0)
             text_join(&names, ", ", response->access->users[i]->name);
-    if (!has_administrator)
-        warning("The restored data has no administrator named " ADMINISTRATOR ". Add one with "
-                "\"raftkvctl --bus=system --node=%s user set " ADMINISTRATOR " ROLE\", or log in "
-                "with --user=.",
-                task->name);
-    if (response && !roles_are_enforced(response->access))
-        warning("Access control was disabled in the restored data. To turn it on%s, run "
-                "\"raftkvctl auth enable\".",
-                has_administrator ? "" : " once you have an administrator");
     if (certificate_file_refuse(authority_directory(task->arguments), FILE_ROTATION, NULL) != 0)
         task_report(task, "The CA was being replaced. Finish that with \"raftkvctl certificate "
                           "rotate\", so that all users can connect.");

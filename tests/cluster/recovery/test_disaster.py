@@ -331,6 +331,30 @@ def test_restoring_gives_back_what_was_saved_to_the_byte(make_cluster):
     assert items_of(node) == before
 
 
+@pytest.mark.parametrize("way", ["restore", "recover"])
+@pytest.mark.parametrize("has_lease", [False, True], ids=["reboot", "restart"])
+def test_nobody_has_the_turn_in_a_new_cluster(make_cluster, way, has_lease):
+    cluster = make_cluster(1)
+    node, backup = cluster.nodes[0], cluster.directory / "backup"
+    with node.client() as client:
+        lease = client.call("grant_lease", ttl_ms=3600000).lease if has_lease else 0
+        for key in b"reboot/turn", b"reboot/turned":
+            client.put(key, b"db-3 machine boot reboot", lease=lease)
+    take_backup(node, backup)
+    node.stop()
+    if way == "restore":
+        node.wipe()
+    raftkvd(node, *([f"--restore={backup}"] if way == "restore" else ["--recover", "--yes"]))
+    assert "is sound" in raftkvd(node, "--verify")
+    node.start()
+    with node.client() as client:
+        client.put(b"other", b"")
+        assert list(node.contents(b"reboot/")) == [b"reboot/turned"]
+        if has_lease:
+            client.call("revoke_lease", lease=lease)
+            assert not node.contents(b"reboot/")
+
+
 def test_a_damaged_backup_is_refused_and_leaves_nothing(make_node, directory):
     node = make_node(bootstrap=True)
     node.start()

@@ -291,18 +291,37 @@ def test_a_removed_node_that_reaches_nobody_keeps_a_copy_of_the_key(network):
     assert not list(first.etc.rglob("ca.key"))
 
 
-def test_root_adds_the_administrator_that_a_backup_lacks(network, directory):
-    [first] = form_cluster(network, 1)
-    first.ok("user", "set", "alice", "admin", "--account=1000")
-    for words in ["user", "remove", "admin"], ["backup", directory / "backup"]:
-        first.ok("--bus=system", "--node=db-1", *words)
+# For each kind of data: the commands that make it, for a cluster whose only administrator is alice.
+RESTORED_ACCESS = {
+    "disabled": ["user set admin root", "auth disable"],
+    "no admin": ["user remove admin", "role remove admin"],
+    "no admin, open": ["user remove admin", "auth disable", "role remove admin", "user set shop app admin"],
+    "limited admin": ["role set admin read:app/", "user set shop app admin"],
+    "no roles": ["auth disable", "role remove admin", "role remove root", "role remove app"],
+}
+
+
+@pytest.mark.parametrize("kind", RESTORED_ACCESS)
+def test_a_restore_ends_with_access_control_and_an_administrator(network, directory, kind):
+    [first], new = form_cluster(network, 1), network.add(with_bus=False)
+    tokens = {}
+    for command in "role set root administer", "user set alice root --account=1000", "user set shop app":
+        first.ok(*command.split())
+    for name in "admin", "shop":
+        tokens[name] = first.ok("user", "token", name)["token"]
+    for command in *RESTORED_ACCESS[kind], "put secret value", f"backup {directory}/backup":
+        first.ok("--bus=system", "--node=db-1", *command.split())
     stop(first)
-    restore = ["init", "--replace", f"--restore={directory}/backup", "--force"]
-    first.ok(*restore)
-    first.launch(first.name)
-    hint = re.search('Add one with "raftkvctl (.*?) ROLE"', first.ctl(*restore).stderr)
-    first.ok(*hint[1].split(), "admin")
-    assert first.ok("whoami")["user"] == "admin" and first.ok("whoami")["administers"]
+    set_up(new, "init", "--copy", f"--restore={directory}/backup")
+    assert new.ok("auth", "status")["enabled"] and new.ok("whoami")["administers"]
+
+    def reads_secret(name):
+        login = f"--user={name}", "--password-file=-"
+        return new.ctl(*login, "get", "secret", input=tokens[name]).returncode == 0
+
+    assert not reads_secret("shop")
+    assert reads_secret("admin") == (kind == "disabled")  # only there was it an administrator's password
+    new.ok("role", "set", "later", "read:")
 
 
 def test_a_restore_says_if_the_node_does_not_use_the_ca(network, directory):

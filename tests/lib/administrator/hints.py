@@ -92,9 +92,6 @@ TESTED = {
     "test_what_is_salvaged_can_be_restored": [
         'run "raftkvd --salvage=FILE *" on its machine, *"raftkvctl init --replace --restore=FILE --force"',
     ],
-    "test_root_adds_the_administrator_that_a_backup_lacks": [
-        '"raftkvctl --bus=system --node=* user set admin ROLE", or log in with --user=',
-    ],
     "test_a_node_that_has_lost_its_configuration_file_is_found": ['se "raftkvctl member remove *", *disable'],
     "test_only_what_init_or_join_has_created_for_this_cluster_is_deleted": [
         "use --directory=", "the administrator's with --directory=",

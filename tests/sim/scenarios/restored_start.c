@@ -4,6 +4,7 @@
  */
 #include <stdio.h>
 
+#include "cluster/turn_key.h"
 #include "node/parts.h"
 #include "oracle.h"
 #include "scenario.h"
@@ -23,6 +24,8 @@ static void write_state(const char *path, bool is_odd) {
     check(state_open(&state, &(struct state_options){.directory = path}, &failure) == 0);
     check(state_begin(state) == 0);
     check(!is_odd || state_put(state, "odd", 3, &record) == 0);
+    /* The oracle fails if this key is in the new cluster. */
+    check(state_put(state, TURN_KEY, strlen(TURN_KEY), &record) == 0);
     check(state_commit(state, 1, 1) == 0 && state_flush(state) == 0);
     state_close(state);
 }

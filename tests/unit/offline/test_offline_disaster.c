@@ -24,7 +24,7 @@ static int restore(struct world *world, int backup, struct failure *failure) {
     int r;
 
     *failure = (struct failure){0};
-    r = offline_restore(backup, world->path, &identity, &world_clock, NULL, NULL, &restored,
+    r = offline_restore(backup, world->path, &identity, &world_clock, NULL, NULL, NULL, &restored,
                         failure);
     if (r == 0)
         backup_summary_deinit(&restored.backup);

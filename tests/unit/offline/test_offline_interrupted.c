@@ -105,7 +105,7 @@ static int restore(struct world *world, int backup) {
     struct identity identity = world_identity(NEW_MEMBER, NEW_CLUSTER);
     struct restored restored;
     struct failure failure = {0};
-    int r = offline_restore(backup, world->path, &identity, &world_clock, NULL, NULL, &restored,
+    int r = offline_restore(backup, world->path, &identity, &world_clock, NULL, NULL, NULL, &restored,
                             &failure);
 
     if (r == 0)
