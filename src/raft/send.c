@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/memory.h"
 #include "base/without_const.h"
 #include "raft/codec.h"
 #include "raft/member_internal.h"
@@ -257,7 +258,7 @@ static void note_commit_index(struct sender *sender, uint64_t commit_index, uint
 /* Encodes and sends one AppendEntries of `count` entries. */
 static void send_append(struct member *member, struct sender *sender, bool urgent,
                         uint64_t first_index, const struct log_entry *entries, size_t count) {
-    struct raft_entry raft_entries[APPEND_ENTRIES_MAX];
+    _uninitialized_ struct raft_entry raft_entries[APPEND_ENTRIES_MAX];
     struct raft_message message = {
         .type = RAFT_APPEND_ENTRIES,
         .server_id = sender->id,
@@ -326,7 +327,7 @@ static void send_entries(struct member *member, struct sender *sender,
 }
 
 static bool send_from_memory(struct member *member, struct sender *sender, uint64_t end) {
-    struct log_entry entries[APPEND_ENTRIES_MAX];
+    _uninitialized_ struct log_entry entries[APPEND_ENTRIES_MAX];
     uint64_t next = sender->pipeline.next;
     size_t count = 0;
 

@@ -3,6 +3,7 @@
 
 #include "api/rpc/limits.h"
 #include "api/rpc/private.h"
+#include "base/memory.h"
 
 enum {
     UNREAD_MAX = 2 * 1024 * 1024, /* hold back requests above this many unread response bytes */
@@ -139,7 +140,7 @@ static void deliver_stream(struct rpc_call *call, struct rpc_error *error) {
 }
 
 static void deliver(struct rpc_call *call) {
-    struct rpc_error error;
+    _uninitialized_ struct rpc_error error;
 
     if (!call->stream || call->input_done)
         return;

@@ -1,6 +1,7 @@
 /* Where requests enter: validates them, applies the limits, and passes them on to routing. */
 #include "base/check.h"
 #include "base/journal.h"
+#include "base/memory.h"
 #include "service/core/clients.h"
 #include "service/core/core.h"
 #include "service/core/counts.h"
@@ -34,7 +35,7 @@ static bool within_limits(struct service *service) {
  * slot. If this node's roles are out of date, such a call may be allowed later, and then proceeds
  * without a slot. */
 static bool begin_operation(struct call *call) {
-    struct failure failure;
+    _uninitialized_ struct failure failure;
 
     return !(call->kind->flags & REQUEST_OPERATION) || call->handler->own_operation ||
            call_authorize(call, &failure) != 0 || operation_begin(call);
@@ -77,7 +78,7 @@ static bool has_current_roles(struct call *call) {
 static bool has_required_login(struct call *call) {
     struct service *service = call->service;
     const struct asker *asker = &call->caller.asker;
-    struct failure failure;
+    _uninitialized_ struct failure failure;
 
     if (!asker->objection || service->authorizer->find_user(service->access, asker) ||
         call_authorize(call, &failure) == 0)
@@ -135,7 +136,7 @@ static void resume_at_roles(struct call *call) {
 
 static void begin(struct call *call) {
     struct service *service = call->service;
-    struct failure failure;
+    _uninitialized_ struct failure failure;
 
     call->phase = &phase_routing;
     if (validate_request(call->handler, call->request, &failure) != 0) {

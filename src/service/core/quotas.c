@@ -2,6 +2,7 @@
 
 #include <search.h>
 
+#include "base/memory.h"
 #include "metrics/statistics.h"
 #include "service/core/core.h"
 
@@ -170,7 +171,7 @@ static int check_may_wait(const struct call *call, struct failure *failure) {
 
 bool quota_admits(struct call *call) {
     struct tenant *tenant = call->tenant = tenant_of_user(call->service, &call->caller.asker);
-    struct failure failure;
+    _uninitialized_ struct failure failure;
 
     if (!tenant)
         return true;

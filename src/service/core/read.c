@@ -467,7 +467,7 @@ void call_read(struct call *call) {
 void read_start(struct call *call, bool stale, uint64_t min_revision) {
     struct service *service = call->service;
     struct node_condition condition;
-    struct failure failure;
+    _uninitialized_ struct failure failure;
 
     call->read.min_revision = min_revision;
     if (!stale || call->needs_leader) {

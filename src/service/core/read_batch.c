@@ -28,7 +28,7 @@ static const struct batch_limits {
 static bool is_refused(const struct read_batch *batch, struct read *read) {
     const struct call *call = read->call;
     const struct reader *reader = call->handler->reader;
-    struct failure failure;
+    _uninitialized_ struct failure failure;
     int r = reader->authorize ? reader->authorize(read, &failure)
                               : batch->authorizer->allows(read->access, &call->caller.asker,
                                                           call->handler, call->request, &failure);

@@ -100,7 +100,7 @@ static bool try_execute(struct call *call, struct failure *failure) {
  * call, it waits for the read index and checks again. */
 void call_execute(struct call *call) {
     bool is_final = call->rechecks_roles || !call->needs_leader;
-    struct failure failure;
+    _uninitialized_ struct failure failure;
 
     call->rechecks_roles = false;
     if (try_execute(call, &failure))
