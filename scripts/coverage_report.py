@@ -20,7 +20,7 @@ def llvm_cov(build: Path, *words: str) -> str:
     targets = unrun.introspect(build, "targets")
     kinds = ("executable", "shared library")
     first, *others = (each["filename"][0] for each in targets if each["installed"] and each["type"] in kinds)
-    command = ["llvm-cov", *words, f"-instr-profile={build}/merged.profdata", first]
+    command = ["llvm-cov-22", *words, f"-instr-profile={build}/merged.profdata", first]
     command += [*(f"-object={other}" for other in others), r"-ignore-filename-regex=\.pb-c\."]
     return subprocess.check_output(command, text=True)
 
@@ -43,7 +43,7 @@ def share(reached: list[bool]) -> str:
 
 
 def print_report(build: Path) -> None:
-    subprocess.run(["llvm-profdata", "merge", "-o", build / "merged.profdata", PROFILES], check=True)
+    subprocess.run(["llvm-profdata-22", "merge", "-o", build / "merged.profdata", PROFILES], check=True)
     reached: dict[str, dict[str, list[bool]]] = defaultdict(lambda: {LINE: [], BRANCH: []})
     for section in llvm_cov(build, "export", "-format=lcov").split("SF:")[1:]:
         source = Path(section.partition("\n")[0])

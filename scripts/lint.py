@@ -15,7 +15,7 @@ import sets
 from builds import REPOSITORY, cores
 
 # Other versions format the same code differently, and have other checks.
-FORMAT, TIDY = "clang-format-14", "clang-tidy-14"
+FORMAT, TIDY = "clang-format-22", "clang-tidy-22"
 ONLY_IN_GCC = "-fzero-init-padding-bits=all"
 MYPY = ["--disallow-untyped-defs", "--ignore-missing-imports", "--follow-imports=silent"]
 MYPY += ["--scripts-are-modules"]  # otherwise all programs without a suffix have the same module name

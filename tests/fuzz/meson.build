@@ -7,7 +7,7 @@ if cc.get_id() != 'clang' or not cc.links(
   args: '-fsanitize=fuzzer',
   name: 'libFuzzer',
 )
-  error('-Dfuzz=true needs clang and its runtime (CC=clang; packages clang and libclang-rt-VERSION-dev). scripts/deps installs them.')
+  error('-Dfuzz=true needs clang and its runtime (CC=clang-22; packages clang-22 and libclang-rt-22-dev). scripts/deps installs them.')
 endif
 
 lib_fuzz = static_library('fuzz', 'fuzz.c', include_directories: includes)
