@@ -38,13 +38,14 @@ OPTIONS = {
     "build-coverage": ["--buildtype=plain", f"-Dc_args=-O1 {COUNTING}", f"-Dc_link_args={PROFILING}"],
     "build-threads": ["-Ddebug=false", "-Doptimization=0", "-Db_sanitize=thread", "-Dc_args=-g1"],
 }
+CLANG = "clang-22"
 WITH_FUZZER = ("build-sanitize", "build-fuzz")
 WITH_CLANG = (*WITH_FUZZER, "build-coverage")
 
 # Variants of libraft, and the settings with which scripts/libraft-asserts builds them.
 LIBRAFTS: dict[str, dict[str, str]] = {
     "libraft-asserts": {},
-    "libraft-fuzz": {"LIBRAFT_SANITIZE": "address,fuzzer-no-link", "CC": "clang"},
+    "libraft-fuzz": {"LIBRAFT_SANITIZE": "address,fuzzer-no-link", "CC": CLANG},
 }
 EXIT_STATUS_NO_SOURCE = 77
 
@@ -131,7 +132,9 @@ def settings_of(name: str) -> dict[str, str]:
     """The environment in which meson sets a build directory up."""
     settings = {"CC_LD": os.environ.get("CC_LD", "mold")} if shutil.which("mold") else {}
     if name in WITH_CLANG:
-        settings["CC"] = "ccache clang" if shutil.which("ccache") else "clang"
+        settings["CC"] = f"ccache {CLANG}" if shutil.which("ccache") else CLANG
+    else:
+        settings["CC"] = subprocess.check_output([REPOSITORY / "scripts/compiler"], text=True).strip()
     libraries = [build_libraft("libraft-fuzz"), fetch_llhttp()] if name in WITH_FUZZER else []
     if any(libraries):
         settings["PKG_CONFIG_PATH"] = ":".join(str(path / "pkgconfig") for path in libraries if path)

@@ -14,6 +14,7 @@ from lib.other_systems import bootstrap
 
 # Debian's release, and who runs the commands there.
 SYSTEMS = {
+    "container": ("bookworm", "root"),
     "bookworm": ("bookworm", "root"),
     "trixie": ("trixie", "newcomer"),
     "testing": ("testing", "root"),
@@ -28,12 +29,38 @@ DOWNLOAD = "/srv/my downloads"
 PACKAGES_MAX = 230
 
 
+def copy_compiler(root):
+    """Makes this machine's GCC 16 the root's cc. One from the distribution is left to the root's own apt."""
+    command = subprocess.check_output([REPOSITORY / "scripts/compiler", "gcc"], text=True).split()
+    said = subprocess.check_output([*command, "-v"], stderr=subprocess.STDOUT, text=True)
+    driver = Path(shutil.which(re.search("^COLLECT_GCC=(.*)", said, re.MULTILINE)[1])).resolve()
+    if driver.parent == Path("/usr/bin"):
+        return
+    subprocess.run(["cp", "--archive", "--parents", driver.parents[1], root], check=True)
+    wrapper = root / "usr/local/bin/gcc-16"
+    wrapper.write_text(f'#!/bin/sh\nexec {driver} --sysroot=/ "$@"\n')
+    wrapper.chmod(0o755)
+    wrapper.with_name("cc").symlink_to(wrapper.name)
+
+
+def add_security_updates(root):
+    """Debian's image for containers has this source, from which Debian 12 gets clang 22."""
+    sources = root / "etc/apt/sources.list"
+    _, mirror, suite, *_ = sources.read_text().split()
+    mirror = os.environ.get("DEBIAN_SECURITY_MIRROR", f"{mirror}-security")
+    sources.write_text(f"{sources.read_text()}deb {mirror} {suite}-security main\n")
+
+
 class System:
     def __init__(self, root, name):
         self.root, self.name, (suite, self.user) = root, name, SYSTEMS[name]
         self.umask, self.allowed_calls, self.python = "022", [], "python3"
         bootstrap(suite, root, [] if self.user == "root" else ["passwd", "sudo"], "--variant=minbase")
         shutil.copy("/etc/hosts", root / "etc")
+        if name == "container":  # as in the installation guide: scripts/deps has to install a compiler
+            add_security_updates(root)
+        else:
+            copy_compiler(root)
         subprocess.run([REPOSITORY / "scripts/copy-sources", f"{root}{DOWNLOAD}"], check=True)
         if self.user != "root":
             (root / "etc/sudoers.d/newcomer").write_text(f"{self.user} ALL=(ALL) NOPASSWD: ALL\n")
@@ -43,7 +70,7 @@ class System:
 
     def run(self, script, user):
         """Shows the output as it comes, and returns it."""
-        path = "/usr/sbin:/usr/bin:/sbin:/bin" if user == "root" else "/usr/local/bin:/usr/bin:/bin"
+        path = "/usr/local/bin:/usr/bin:/bin" + (":/usr/sbin:/sbin" if user == "root" else "")
         script = f"umask {self.umask}; {script}"
         container = Path(__file__).with_name("container.py")
         command = [sys.executable, container, self.root, ",".join(self.allowed_calls)]

@@ -37,7 +37,7 @@ def system():
 
 def test_the_wheel_passes_the_tests_of_the_package_in_a_virtual_environment(system):
     download = f"{system.root}{DOWNLOAD}"
-    subprocess.run([REPOSITORY / "scripts/tarball", "--no-sources", download, "amd64"], check=True)
+    subprocess.run([REPOSITORY / "scripts/tarball", "--no-sources", download], check=True)
     shutil.rmtree(f"{download}/python")
     system.run(f"{INSTALL} python3-venv > /dev/null", "root")
     assert not [*system.root.glob("usr/lib/*/libraftkv*"), *system.root.glob("usr/lib/*/libprotobuf-c*")]
@@ -57,7 +57,7 @@ def test_the_library_builds_and_installs_by_itself(system):
     system.run(recipe, system.user)
     assert not any((system.root / "usr/include" / name).exists() for name in ("db.h", "uv.h", "systemd"))
     program = "#include <raftkv.h>\n#include <stdio.h>\nint main(void) { puts(raftkv_error_name(2)); }"
-    build = f"gcc -xc - $(pkg-config --cflags --libs libraftkv) <<< '{program}'"
+    build = f"cc -xc - $(pkg-config --cflags --libs libraftkv) <<< '{program}'"
     assert system.run(f"{build}; ./a.out; PYTHONPATH=python python3 -c 'import raftkv'", system.user) == [
         "NotFound"
     ]

@@ -39,6 +39,7 @@ def test_the_quick_start_serves_and_the_demo_reuses_its_build(system):
     assert_demo_is_complete("\n".join(demo))
 
 
+@pytest.mark.parametrize("system", [name for name in SYSTEMS if name != "container"], indirect=True)
 def test_the_short_run_and_the_tests_of_the_python_package_pass(system):
     *_, left_out, totals = lines = system.measure("the short run", first_command(2))
     assert left_out.endswith("scripts/test all")

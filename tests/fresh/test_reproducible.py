@@ -55,7 +55,7 @@ def run_elsewhere(directory, script):
 
 def test_a_second_build_is_identical_and_a_changed_file_is_reported(directory):
     given = build_first(directory)
-    assert [len(list(given.glob(pattern))) for pattern in ("raftkv_*.deb", "*.tar.gz", "*.whl")] == [1, 2, 2]
+    assert [len(list(given.glob(pattern))) for pattern in ("raftkv_*.deb", "*.tar.gz", "*.whl")] == [1, 1, 1]
     result = run_elsewhere(directory, RECIPE)
     assert result.returncode == 0, result.stdout
     assert result.stdout.count(": OK\n") == len(list(given.iterdir()))

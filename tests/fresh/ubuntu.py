@@ -14,7 +14,7 @@ from lib.other_systems import from_conda_forge
 COMPILER = """#!/bin/sh
 fortify=
 for word; do case $word in -O0) fortify= ;; -O*) fortify=-D_FORTIFY_SOURCE=3 ;; esac; done
-exec /usr/bin/gcc -Wformat -Wformat-security -fstack-clash-protection $fortify "$@"
+exec gcc-16 -Wformat -Wformat-security -fstack-clash-protection $fortify "$@"
 """
 ARCHIVE = "srv/archive"
 LIBRARIES = {"libraft0": "0.22.0", "libraft-dev": "0.22.0", "libuv1t64": "1.48.0", "libuv1-dev": "1.48.0"}
@@ -47,9 +47,10 @@ def add_common_traits(system, version, codename):
         "etc/dpkg/origins/ubuntu": "Vendor: Ubuntu\nParent: Debian\n",  # Debian's dpkg knows Ubuntu's flags
         "usr/local/bin/cc": COMPILER,
     }
+    (system.root / "usr/local/bin/cc").unlink(missing_ok=True)
     for name, text in files.items():
         (system.root / name).write_text(text)
-    system.run("ln -sf ubuntu /etc/dpkg/origins/default; cd /usr/local/bin; chmod +x cc; ln cc gcc", "root")
+    system.run("ln -sf ubuntu /etc/dpkg/origins/default; chmod +x /usr/local/bin/cc", "root")
     system.umask = "002"
 
 

@@ -47,14 +47,12 @@ def from_conda_forge(prefix, packages):
     subprocess.run([*command, "--override-channels", "-c", "conda-forge", *packages], check=True)
 
 
-def build_archives(directory):
-    for archive in _script("tarball", directory):
-        subprocess.run(["tar", "--extract", "--file", archive], cwd=directory, check=True)
+def build_archive(directory):
+    [archive] = _script("tarball", directory)
+    subprocess.run(["tar", "--extract", "--file", archive], cwd=directory, check=True)
 
 
 def fetch_libraries(directory):
-    options = ["--variant=extract", "--architectures=arm64"]
-    bootstrap("bookworm", directory / "arm64", ["libssl3", "libsystemd0", "python3"], *options)
     headers = ["libc6-dev", "libgcc-12-dev", "libssl-dev", "libcmocka-dev"]
     bootstrap("bookworm", directory / "i386", headers, "--variant=extract", "--architectures=i386")
     if not shutil.which("micromamba"):
@@ -67,5 +65,5 @@ def prepare(build):
     if why_not():
         return
     shutil.rmtree(place(build), ignore_errors=True)
-    for step in build_archives, fetch_libraries:
+    for step in build_archive, fetch_libraries:
         step(place(build))

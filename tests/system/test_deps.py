@@ -26,8 +26,13 @@ def host(request, work, bare_hosts):
 
 
 def deps(host, *jobs, servers=(), **options):
-    """Runs the script with one more job, "servers", and without libraft, for which a host has no source."""
+    """Runs the script with one more job, "servers", and without libraft, for which a host has no source.
+    The host passes for one that has a compiler."""
     script = (REPOSITORY / "scripts/deps").read_text()
+    if "bookworm" in host.run("cat", "/etc/os-release"):
+        # Debian 12 has LLVM 22 in its security archive, which a host lacks too. Debian 13 checks those names.
+        script = script.replace("-22", "-19")
+    host.run("ln", "-sf", "/bin/true", "/root/compiler")
     script = script.replace("declare -A jobs=(\n", f"declare -A jobs=(\n[servers]='{' '.join(servers)}'\n")
     host.write("/root/deps", script.replace("\nhas_raft() {", "\nhas_raft() { return 0;"))
     host.run("setsid", "--wait", "bash", "/root/deps", *jobs, limit=600, **options)

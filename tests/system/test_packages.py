@@ -1,15 +1,17 @@
 """What the packages do to hosts on which nodes run."""
 
 import json
+import re
 import shutil
 import subprocess
 
 import pytest
+import shipped
 
 from cluster import Cluster, Load, Node
 from hosts import Host, after_upgrade, wait_until
 from lib.releases import LATEST, build_release
-from packages import Packages, in_directory
+from packages import REPOSITORY, Packages, in_directory
 from roots import libraft_package, pristine_root, suites
 
 HTTPS = "ETCD_LISTEN_CLIENT_URLS=https://127.0.0.1:2379\nETCD_ADVERTISE_CLIENT_URLS=https://127.0.0.1:2379\n"
@@ -50,6 +52,18 @@ def test_lintian_finds_no_error_in_the_packages(packages):
         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=300,
     )  # fmt: skip
     assert result.returncode == 0, result.stdout
+
+
+def test_the_packaged_programs_have_the_overrides_and_flags_of_the_build(packages, tmp_path):
+    compiler = subprocess.check_output([REPOSITORY / "scripts/compiler", "gcc"], text=True).split()
+    version = shipped.output(*compiler, "-dumpfullversion").strip()
+    for file in [*packages.files, packages.etcd, *packages.for_python().files]:
+        subprocess.run(["dpkg-deb", "--extract", file, tmp_path], check=True)
+        assert version in shipped.output("dpkg-deb", "--field", file, "Built-With")
+    assert shipped.check_all(tmp_path) >= {"libraftkv", "raftkv-etcd", "raftkvctl", "raftkvd"}
+    for program in tmp_path / "usr/sbin/raftkvd", tmp_path / "usr/bin/raftkv-etcd":
+        bindings = shipped.output("LD_BIND_NOW=1", "LD_DEBUG=bindings", program, "--version")
+        assert set(re.findall(r"/libdb-.* to (\S+) .*`__ham_func4'", bindings)) == {str(program)}
 
 
 def installed_version(node):

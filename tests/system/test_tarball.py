@@ -10,6 +10,7 @@ import zipfile
 from urllib.parse import unquote
 
 import pytest
+import shipped
 from documents import blocks, section
 
 from hosts import Host, wait_until
@@ -28,8 +29,7 @@ OWN = "/usr/local/lib/raftkv"
 
 @pytest.fixture(scope="module")
 def archive(work):
-    architecture = subprocess.check_output(["dpkg", "--print-architecture"], text=True).strip()
-    quick_build("scripts/tarball", "--no-sources", work / "tarball", architecture)
+    quick_build("scripts/tarball", "--no-sources", work / "tarball")
     return next((work / "tarball").glob("*.tar.gz"))
 
 
@@ -157,6 +157,19 @@ def test_the_wheel_has_a_true_tag_and_names_what_it_contains(archive):
     assert {path.name for path in (information / "licenses").iterdir()} == {"raftkv", "protobuf-c"}
     version = subprocess.check_output(["dpkg-query", "-Wf${source:Version}", "libprotobuf-c-dev"], text=True)
     assert libraries_in((information / "sboms/raftkv.cdx.json").read_text()) == [f"protobuf-c={version}"]
+
+
+def test_the_archive_and_the_wheel_have_the_flags_of_the_build_and_name_their_compiler(archive, tmp_path):
+    """scripts/tarball itself checks the override of the checksum, before it strips the programs."""
+    subprocess.run(["tar", "--extract", "--file", archive, "--directory", tmp_path], check=True)
+    [wheel] = archive.parent.glob("*.whl")
+    zipfile.ZipFile(wheel).extractall(tmp_path / "wheel")
+    assert shipped.check_all(tmp_path) >= {"libraftkv", "raftkv-etcd", "raftkvctl", "raftkvd"}
+    [daemon] = tmp_path.rglob("sbin/raftkvd")
+    record = shipped.output("readelf", "--string-dump=.GCC.command.line", daemon)
+    for pattern in "raftkv-*/raftkv.cdx.json", "wheel/*/sboms/raftkv.cdx.json":
+        [tool] = json.loads(next(tmp_path.glob(pattern)).read_text())["metadata"]["tools"]["components"]
+        assert tool["name"] == "gcc" and f"GNU C23 {tool['version']} " in record
 
 
 def test_the_archive_has_the_licenses_and_its_own_source(archive):

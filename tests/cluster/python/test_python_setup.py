@@ -129,7 +129,10 @@ def test_the_library_alone_compiles_with_musl(directory):
                 assert run("cp", "-rLT", top / name, directory / "include" / name).returncode == 0
     build, flags = directory / "build", f"-Dc_args=-isystem{directory}/include -Werror"
     options = ["-Dlibrary_only=true", "-Dbuildtype=plain", flags]
-    assert run("meson", "setup", build, REPOSITORY, *options, variables={"CC": "musl-gcc"}).returncode == 0
+    compiler = run(REPOSITORY / "scripts/compiler", "gcc", check=True).stdout.strip()
+    [specs] = Path("/usr/lib").glob("*-linux-musl/musl-gcc.specs")  # all that musl-gcc adds to Debian's GCC
+    variables = {"CC": f"{compiler} -specs={specs}"}
+    assert run("meson", "setup", build, REPOSITORY, *options, variables=variables).returncode == 0
     objects = [entry["output"] for entry in json.loads((build / "compile_commands.json").read_text())]
     assert any(name.endswith("/session.c.o") for name in objects)
     compiled = subprocess.run(["ninja", "-C", build, "-j2", "-k0", *objects], capture_output=True, text=True)

@@ -1,4 +1,4 @@
-"""The archives and wheels on arm64 and on their oldest libraries, and the source with newer libraries."""
+"""The archive and the wheel on their oldest libraries, and the source with newer libraries."""
 
 import json
 import re
@@ -32,22 +32,19 @@ def succeed(*command, **options):
     return result.stdout
 
 
-def launcher(system):
-    """The archive's architecture, and the words that precede one of its programs."""
-    if system == "arm64":
-        return "arm64", ["qemu-aarch64", "-L", PLACE / "arm64"]
+def launcher():
+    """The words that make a program run with the oldest libraries."""
     if not shutil.which("micromamba"):
         pytest.skip("needs micromamba, for glibc 2.34")
     glibc = PLACE / "oldest/x86_64-conda-linux-gnu/sysroot/lib64"
-    return "amd64", [glibc / "ld-linux-x86-64.so.2", "--library-path", f"{glibc}:{PLACE}/oldest/lib"]
+    return [glibc / "ld-linux-x86-64.so.2", "--library-path", f"{glibc}:{PLACE}/oldest/lib"]
 
 
-@pytest.fixture(params=["arm64", "oldest"])
-def foreign(request, directory):
-    """A directory with scripts that run the archive's programs on that system."""
-    architecture, words = launcher(request.param)
-    for program in PLACE.glob(f"raftkv-*-{architecture}/files/usr/local/*bin/*"):
-        command = shlex.join(map(str, [*words, program]))
+@pytest.fixture
+def foreign(directory):
+    """A directory with scripts that run the archive's programs with the oldest libraries."""
+    for program in PLACE.glob("raftkv-*/files/usr/local/*bin/*"):
+        command = shlex.join(map(str, [*launcher(), program]))
         (directory / program.name).write_text(f'#!/bin/sh\nLD_BIND_NOW=1 exec {command} "$@"\n')
         (directory / program.name).chmod(0o755)
     return directory
@@ -92,26 +89,21 @@ def test_a_node_of_the_archive_is_a_full_member(make_cluster, foreign):
         assert len(node.contents()) == 513 and "damage" not in node.said()
 
 
-def install_wheel(directory, platform="linux_x86_64"):
-    options = ["--no-index", "--only-binary=:all:", f"--platform={platform}", f"--target={directory}"]
+def install_wheel(directory):
+    options = ["--no-index", "--only-binary=:all:", "--platform=linux_x86_64", f"--target={directory}"]
     succeed(sys.executable, "-m", "pip", "install", *options, f"--find-links={PLACE}", "raftkv")
 
 
-@pytest.mark.parametrize(
-    "system, platform, python",
-    [("arm64", "linux_aarch64", "arm64/usr/bin/python3"), ("oldest", "linux_x86_64", "oldest/bin/python3")],
-)
-def test_the_wheel_runs_the_examples_of_the_guide(make_cluster, directory, system, platform, python):
-    _, words = launcher(system)
-    install_wheel(directory, platform)
+def test_the_wheel_runs_the_examples_of_the_guide(make_cluster, directory):
+    install_wheel(directory)
     text = python_package.examples_of(document(python_package.GUIDE))
     text += "print(open('/proc/self/maps').read())"
     address = python_package.endpoints(make_cluster(1, PATIENT))
     variables = {"PYTHONPATH": str(directory), "LD_BIND_NOW": "1", "RAFTKV_ENDPOINTS": address}
-    output = succeed(*words, PLACE / python, "-c", text, variables=variables)
+    output = succeed(*launcher(), PLACE / "oldest/bin/python3", "-c", text, variables=variables)
     assert output.startswith("blue ") and "\nwhite\n" in output
     assert f"{directory}/raftkv/libraftkv.so.0" in output
-    assert re.search(rf"{re.escape(str(PLACE / system))}/.*/libc\.so", output)
+    assert re.search(rf"{re.escape(str(PLACE))}/oldest/.*/libc\.so", output)
 
 
 @pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba, for PyInstaller")
@@ -176,9 +168,8 @@ def test_threads_share_a_client_without_the_gil(make_cluster, directory):
     assert succeed(PLACE / "free-threaded/bin/python", "-c", THREADS, variables=variables) == "False 200\n"
 
 
-@pytest.mark.parametrize("architecture", ["amd64", "arm64"])
-def test_the_source_of_each_library_is_offered_or_reported_as_missing(architecture):
-    [notice] = PLACE.glob(f"raftkv-*-{architecture}/NOTICE")
+def test_the_source_of_each_library_is_offered_or_reported_as_missing():
+    [notice] = PLACE.glob("raftkv-*/NOTICE")
     file, *libraries = [line.strip() for line in notice.read_text().splitlines() if line.startswith("    ")]
     with tarfile.open(PLACE / file) as sources:
         files = {member.name.split("/")[-1]: member for member in sources}

@@ -23,9 +23,8 @@ def test_the_unit_tests_of_certificates_pass_with_32_bits(directory):
     size = directory / "size.c"
     size.write_text('#include <time.h>\n_Static_assert(sizeof(time_t) == 4, "time_t has 32 bits");\n')
     build = [
-        "gcc", "-m32", "-D_GNU_SOURCE", "-D_FILE_OFFSET_BITS=64", "-Wall", "-Werror", f"--sysroot={root}",
-        f"-B{root}/usr/lib/gcc/i686-linux-gnu/12", *(f"-B{place}" for place in libraries),
-        f"-isystem{root}/usr/include/i386-linux-gnu", f"-I{REPOSITORY}/src", "-ffunction-sections",
+        "clang-22", "--target=i686-linux-gnu", f"--sysroot={root}", "-std=gnu23", "-Wall", "-Werror",
+        "-D_GNU_SOURCE", "-D_FILE_OFFSET_BITS=64", f"-I{REPOSITORY}/src", "-ffunction-sections",
         size, *(REPOSITORY / name for name in SOURCES),
         "-Wl,--gc-sections", "-lcrypto", "-lcmocka", "-o", program,
     ]  # fmt: skip

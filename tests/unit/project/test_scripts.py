@@ -14,6 +14,7 @@ import unittest
 from pathlib import Path
 
 REPOSITORY = Path(sys.argv.pop())
+SCRIPTS = REPOSITORY / "scripts"
 TOOLS = "awk bash cat chmod dirname flock grep rm sed sort xargs".split()
 LIBRARIES = "case $2 in raft) echo 0.22.1 ;; *) echo 999 ;; esac"
 OLD_LIBRARIES = "case $2 in raft) echo 0.11.3 ;; libsystemd) echo 249 ;; libuv) exit 1 ;; *) echo 99 ;; esac"
@@ -27,6 +28,10 @@ BUSY_APT = """case $* in
     *install*) [ -e $PATH/status ] && echo installed meson >> $PATH/status ;;
     *) exit 100 ;;
 esac"""
+# Stands for a compiler that defines these macros.
+COMPILER = 'case $1 in --version) echo {0} ;; *) exec %s -undef {1} "$@" ;; esac' % shutil.which("cc")
+GCC_16, GCC_15 = (COMPILER.format(f"gcc {n}", f"-D__GNUC__={n}") for n in (16, 15))
+CLANG_22, CLANG_21 = (COMPILER.format(f"clang {n}", f"-D__GNUC__=4 -D__clang_major__={n}") for n in (22, 21))
 INSTALLED = 'if [ $1 = -L ]; then echo looked for the services of $2 >&2; else grep -s . $PATH/status; fi'
 
 
@@ -35,32 +40,32 @@ class Scripts(unittest.TestCase):
         self.place = Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, self.place)
 
-    def deps(self, programs, user=0, release="VERSION_CODENAME=jammy", **variables):
-        """Runs scripts/deps on a system that has only these shell scripts, and a few tools."""
+    def deps(self, programs, user=0, release="VERSION_CODENAME=jammy", job="build", **variables):
+        """Runs scripts/deps on a system that has only these shell scripts, a compiler and a few tools."""
         self.setUp()
         for name in TOOLS:
             (self.place / name).symlink_to(shutil.which(name))
-        for name, script in programs.items():
+        for name, script in {"cc": GCC_16, **programs}.items():
             (self.place / name).write_text(f"#!/bin/sh\n{script}\n")
             (self.place / name).chmod(0o755)
         (self.place / "apt").mkdir()
         (self.place / "os-release").write_text(f"{release}\n")
         script = (REPOSITORY / "scripts/deps").read_text().replace("$EUID", str(user))
         script = re.sub("/etc|/usr/sbin", str(self.place), script)
-        command, variables = ["bash", "-c", script, "deps", "build"], {"PATH": str(self.place), **variables}
-        return subprocess.run(command, env=variables, capture_output=True, text=True)
+        command, variables = ["bash", "-c", script, "deps", job], {"PATH": str(self.place), **variables}
+        return subprocess.run(command, cwd=SCRIPTS, env=variables, capture_output=True, text=True)
 
     def assert_names(self, result, packages):
         self.assertEqual(result.returncode, 1, result.stderr)
         self.assertCountEqual(re.findall(r"^  (\S+):", result.stderr, re.MULTILINE), packages.split())
 
     def test_without_apt_it_goes_on_if_all_is_there(self):
-        programs = {"cc": "", "ninja": "", "protoc-c": "", "meson": "echo 1.10.0", "pkg-config": LIBRARIES}
+        programs = {"ninja": "", "protoc-c": "", "meson": "echo 1.10.0", "pkg-config": LIBRARIES}
         result = self.deps(programs)
         self.assertEqual((result.returncode, result.stderr), (0, ""))
 
     def test_without_apt_it_names_all_that_is_missing_or_too_old(self):
-        result = self.deps({"cc": "", "protoc-c": "", "meson": "echo 0.61.2", "pkg-config": OLD_LIBRARIES})
+        result = self.deps({"protoc-c": "", "meson": "echo 0.61.2", "pkg-config": OLD_LIBRARIES})
         self.assert_names(result, "libraft-dev libsystemd-dev libuv1-dev meson ninja-build")
 
     def test_apt_installs_nothing_unless_it_offers_all(self):
@@ -68,8 +73,32 @@ class Scripts(unittest.TestCase):
         self.assert_names(result, "libraft-dev libsystemd-dev libuv1-dev")
         self.assertEqual(re.findall("called .*", result.stderr), ["called -qq update"])
 
+    def test_an_old_compiler_gets_one_sentence_and_nothing_is_installed(self):
+        programs = {"apt-get": "echo called apt", "dpkg-query": "", "sudo": "echo called sudo"}
+        for compiler, release, options, words in [
+            (GCC_15, "noble", {}, "needs GCC 16 or clang 22, or later, but found gcc 15"),
+            (CLANG_21, "trixie", {"CC": "cc"}, "needs GCC 16 or clang 22, or later, but found clang 21"),
+            (CLANG_22, "bookworm", {"job": "package"}, "need GCC 16, or later, but found clang 22"),
+            (GCC_15, "trixie", {"job": "tarball", "user": 1000}, "need GCC 16, or later, but found gcc 15"),
+        ]:
+            result = self.deps({**programs, "cc": compiler}, release=f"VERSION_CODENAME={release}", **options)
+            self.assertEqual((result.returncode, result.stdout, result.stderr.count("\n")), (1, "", 1))
+            self.assertIn(words, result.stderr)
+
+    def test_it_wants_the_compiler_that_the_release_has_only_if_there_is_none(self):
+        for compilers, release, job, wanted in [
+            ({"cc": GCC_15}, "bookworm", "build", ["clang-22"]),
+            ({"cc": GCC_15}, "resolute", "package", ["gcc-16"]),
+            ({"cc": GCC_15, "clang-22": CLANG_22}, "trixie", "build", []),
+            ({"cc": GCC_15, "gcc-16": GCC_16}, "bookworm", "package", []),
+        ]:
+            programs = {"apt-get": "", "dpkg-query": "", "sudo": "", **compilers}
+            result = self.deps(programs, 1000, f"VERSION_CODENAME={release}", job)
+            found = re.findall(r"(?:gcc|clang)-\d+", result.stdout)
+            self.assertEqual((result.returncode, found), (0, wanted), release)
+
     def test_only_the_known_versions_of_libraft_are_accepted(self):
-        programs = {"cc": "", "ninja": "", "protoc-c": "", "meson": "echo 1.3.2"}
+        programs = {"ninja": "", "protoc-c": "", "meson": "echo 1.3.2"}
         for version, status in {"0.22.0": 0, "0.22.1": 0, "0.22.2": 1, "0.22.10": 1, "0.21.0": 1}.items():
             result = self.deps({**programs, "pkg-config": LIBRARIES.replace("0.22.1", version)})
             self.assertEqual(result.returncode, status, version)
@@ -131,6 +160,7 @@ class Scripts(unittest.TestCase):
         scripts.mkdir(parents=True)
         shutil.copy(REPOSITORY / "scripts/package", scripts)
         fakes = {"copy-sources": 'mkdir "$1"', "dpkg-buildpackage": "touch ../a.deb ../a.buildinfo"}
+        fakes["compiler"] = ""
         for name, script in fakes.items():
             (scripts / name).write_text(f"#!/bin/sh\n{script}\n")
             (scripts / name).chmod(0o755)
