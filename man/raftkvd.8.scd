@@ -235,7 +235,7 @@ _/usr/share/doc/raftkv/credentials.conf_
 
 SIGTERM, SIGINT
 	Shut down. The node transfers leadership if it is the leader, waits up to _StopTimeoutSec_= for requests in flight,
-	flushes its state, for which the unit allows another minute, and exits. A second signal makes it exit immediately. Neither this nor a crash loses acknowledged writes.
+	flushes its state, for which the unit allows another minute, and exits. Another signal, at least a second later, makes it exit immediately. Neither this nor a crash loses acknowledged writes.
 
 SIGHUP
 	Reload the configuration and the TLS files.

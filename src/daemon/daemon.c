@@ -70,6 +70,7 @@ struct daemon {
     struct ports ports;
     enum phase phase;
     bool told_to_stop; /* by a signal */
+    uint64_t told_at;  /* on the loop's clock */
     bool reopens;      /* it stops only to start again, in this process */
     int status;
     time_t started;
@@ -211,15 +212,20 @@ static void advance(struct daemon *daemon) {
         close_rest(daemon);
 }
 
+/* Signals in quick succession count as one: timeout(1) signals its command, and then its group. */
 static void told_to_stop(uv_signal_t *handle, int number) {
+    enum { SAME_SIGNAL_MS = 1000 };
     struct daemon *daemon = handle->data;
     const char *name = number == SIGTERM ? "SIGTERM" : "SIGINT";
 
+    if (daemon->told_to_stop && uv_now(&daemon->loop) - daemon->told_at < SAME_SIGNAL_MS)
+        return;
     if (daemon->told_to_stop) {
         journal(LOG_WARNING, "Received %s again, exiting immediately", name);
         _exit(EXIT_FAILURE);
     }
     daemon->told_to_stop = true;
+    daemon->told_at = uv_now(&daemon->loop);
     daemon->reopens = false;
     journal(LOG_INFO, "Received %s, stopping", name);
     if (daemon->phase == PHASE_RUNNING) /* else it stops of its own accord already */

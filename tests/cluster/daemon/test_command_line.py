@@ -6,8 +6,10 @@ import signal
 import pytest
 
 from documents import blocks, section
+from lib.client import Refused
 from lib.cluster import RAFTKVCTL, RAFTKVD, run
 from lib.ctl import Ctl
+from lib.faults import alarms, needs_preload, restart_with_fault
 from lib.locks import Program
 from lib.waiting import wait_until
 
@@ -36,6 +38,28 @@ def test_temporary_nodes_are_apart_and_leave_nothing(directory, place, number):
         assert '"value":"Ymx1ZQ=="' in found.stdout
         assert first.end(number) == second.end(number) == 0
     assert not any(place.iterdir())
+
+
+def test_two_signals_at_once_count_as_one(directory, place):
+    with Program(directory, "node", RAFTKVD, "--temporary", TMPDIR=place) as node:
+        address_of(node)
+        for number in signal.SIGSTOP, signal.SIGTERM, signal.SIGINT:
+            node.process.send_signal(number)
+        assert node.end(signal.SIGCONT) == 0
+    assert not any(place.iterdir())
+
+
+@needs_preload
+def test_a_later_signal_ends_a_stop_that_hangs(make_cluster):
+    cluster = make_cluster(1)
+    [node] = cluster.nodes
+    switch = restart_with_fault(cluster, node, "HANGING_DISK")
+    switch.touch()
+    with node.client() as client, pytest.raises(Refused):
+        client.call("put", key=b"key", timeout_ms=200)
+    wait_until("its disk hangs", lambda: "disk-slow" in alarms(node))
+    wait_until("it exits", lambda: node.send_signal(signal.SIGTERM) or not node.is_running())
+    assert node.process.returncode == 1 and "again, exiting immediately" in node.said()
 
 
 def test_the_recipe_for_a_test_works(place):
