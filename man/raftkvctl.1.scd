@@ -80,7 +80,8 @@ On a node that was set up by *init* or *join*, root needs no certificate of its 
 a certificate for the user admin, and keeps that certificate in memory. This happens for long-running commands, if you name members
 as endpoints or give *--user*=, or if the local node is down, hangs or has no leader. The other members' addresses are in
 _/etc/raftkv/NAME/members_, which *join* writes and root's commands keep current. No certificate is signed if you choose TLS files,
-or set _RAFTKV\_TLS=no_.
+or set _RAFTKV\_TLS=no_. That certificate, and root's own for admin in _~/.config/raftkv_, name the machine's node, and end when that
+member is removed.
 
 With *--config*= or _$RAFTKV\_CONFIG_, the default is always 127.0.0.1:4711.
 
@@ -1137,7 +1138,7 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 	*remove* _NAME_
 		Removes the member from the cluster. Fails with WouldLoseQuorum unless a majority of the remaining voters stores a test
 		entry within ten election timeouts. A voter with a full disk does not count, unless the cluster already refuses writes for
-		lack of space.
+		lack of space. In a cluster from *init*, the removal also revokes root's certificates on the member's machine.
 
 	*--stale*
 		For *list*: read the node's local state, which may be out of date.

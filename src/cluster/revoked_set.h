@@ -17,7 +17,7 @@ struct revoked_entry {
     uint32_t padding; /* 0, so that sets can be compared as bytes */
 };
 
-/* Stores the serial number that stands for all certificates of a user. */
+/* Stores the serial number that stands for all certificates of a user, or of root on a machine. */
 typedef void user_serial_function(const char *name, uint8_t ret[static CERTIFICATE_SERIAL_SIZE]);
 
 static inline size_t revoked_set_count(const struct buffer *set) {

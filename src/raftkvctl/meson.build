@@ -146,7 +146,6 @@ lib_client = static_library(
     'rotation/rotate.c',
     'rotation/rotate_members.c',
     'rotation/rotate_users.c',
-    'routing/former_member.c',
     'routing/local_admin.c',
     'routing/local_route.c',
     'routing/own_target.c',

@@ -37,7 +37,6 @@
 #include "raftkvctl/output/secrets.h"
 #include "raftkvctl/output/suggestion.h"
 #include "raftkvctl/pull/unit_settings.h"
-#include "raftkvctl/routing/former_member.h"
 #include "raftkvctl/routing/routing.h"
 #include "tls/usable.h"
 #include "tls/user.h"
@@ -93,11 +92,8 @@ static const char *probe_leader(void *transport) {
 static int run_connected(struct invocation *invocation, struct arguments *arguments) {
     const struct route *route = invocation->route;
     struct transport *probe = NULL;
-    transport_guard *guard;
-    int status = former_member_check(invocation, &guard);
+    int status;
 
-    if (status != 0)
-        return status;
     if ((arguments->flags & COMMAND_KEEPS_RUNNING) && route->login.certify)
         save_members_early(route);
     invocation->output.over_bus = route->bus != NULL;
@@ -105,7 +101,6 @@ static int run_connected(struct invocation *invocation, struct arguments *argume
         invocation->output.line_width = 0;
     invocation->transport = route_connect(route, arguments->timeout_ms);
     invocation->transport->is_strict = arguments->timeout_given;
-    invocation->transport->guard = guard;
     if (progress_is_enabled())
         invocation->transport->progress = progress_show_operation;
     if (progress_is_enabled() && !arguments->stale) {

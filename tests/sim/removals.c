@@ -7,7 +7,7 @@
 #include "clients.h"
 #include "service/auth/revocations.h"
 
-enum { USERS = 8, OF_FILE = 0xff };
+enum { USERS = 8, OF_FILE = 0xff, OF_MACHINE = 0xfe };
 
 static struct removal {
     char name[8];
@@ -23,6 +23,11 @@ static void serial_of_user(const char *name, uint8_t ret[static CERTIFICATE_SERI
     memcpy(ret, name, strnlen(name, CERTIFICATE_SERIAL_SIZE));
 }
 
+static void serial_of_machine(const char *name, uint8_t ret[static CERTIFICATE_SERIAL_SIZE]) {
+    serial_of_user(name, ret);
+    ret[CERTIFICATE_SERIAL_SIZE - 1] = OF_MACHINE;
+}
+
 static void take_change(void *data, const struct buffer *list, const struct buffer *all) {
     (void)all;
     buffer_set(data, buffer_bytes(list));
@@ -32,7 +37,7 @@ static void take_change(void *data, const struct buffer *list, const struct buff
 static void keep_revocations(struct machine *machine) {
     const uint8_t serial[CERTIFICATE_SERIAL_SIZE] = {OF_FILE, (uint8_t)(machine - machines)};
     const struct revocation_keeper keeper = {serial_of_user, take_change,
-                                             &listed[machine - machines]};
+                                             &listed[machine - machines], serial_of_machine};
     _cleanup_(buffer_deinit) struct buffer in_files = BUFFER_NULL;
 
     revoked_set_add(&in_files, serial, 1);
@@ -125,4 +130,41 @@ void removals_check(void) {
                  removals[i].name);
         }
     }
+}
+
+/* ---- a member ---- */
+
+static bool knows_revocation(unsigned number, const struct machine *of) {
+    uint8_t serial[CERTIFICATE_SERIAL_SIZE];
+
+    serial_of_machine(of->name, serial);
+    return revoked_set_date(&listed[number], serial) > 0;
+}
+
+static void note_answer(void *data, const Raftkv__V1__Response *) {
+    *(bool *)data = true;
+}
+
+/* The machine that removes the member is another one, so that the answer cannot be lost. */
+void removals_remove_member(void) {
+    unsigned gone = (unsigned)chance_between(1, machine_count), other = gone % machine_count + 1;
+    Raftkv__V1__RemoveServerRequest body;
+    bool is_answered = false;
+
+    raftkv__v1__remove_server_request__init(&body);
+    body.name = machines[gone].name;
+    clients_ask_on(&machines[other], NULL, &(struct asker){.machine = true},
+                   requests_copy(REQUEST_OF(REMOVE_SERVER, remove_server, &body)), 30 * SECOND,
+                   note_answer, &is_answered);
+    machine_turn(&machines[other]);
+    while (!is_answered)
+        must(world_step(), "nothing is left to happen");
+    must(admin_voters() == machine_count - 1, "the member is not removed");
+    for (uint64_t end = world_now() + 5 * SECOND; world_now() < end;)
+        must(world_step(), "nothing is left to happen");
+    must(!knows_revocation(gone, &machines[gone]), "the removed machine knows its revocation");
+    for (unsigned number = 1; number <= machine_count; number++)
+        for (unsigned of = 1; number != gone && of <= machine_count; of++)
+            must(knows_revocation(number, &machines[of]) == (of == gone),
+                 "machine %u %s root of machine %u", number, of == gone ? "admits" : "refuses", of);
 }

@@ -13,3 +13,5 @@ void removals_start(uint64_t duration);
 bool removals_are_done(void);
 /* Call it once all members have the same state. */
 void removals_check(void);
+/* Removes any member from a healthy cluster. The others must revoke its machine, and no other. */
+void removals_remove_member(void);

@@ -296,6 +296,7 @@ static void run_seed(uint64_t seed) {
         must(rounds[i].winner || rounds[i].will_be_revoked || rounds[i].short_lived,
              "no key has won the token of %s", rounds[i].name);
     must(admin_voters() == machine_count, "the invited node is no voter");
+    removals_remove_member();
 }
 
 /* Runs a seed in a process of its own. Returns whether it passed, and the end of its output. */
@@ -369,6 +370,10 @@ static void a_removal_that_revokes_nothing_is_found(void **fixture) {
     assert_found("removal-revokes-nothing", "admits the certificates of the removed user");
 }
 
+static void a_removed_machine_that_stays_admitted_is_found(void **) {
+    assert_found("removed-machine-admitted", "admits root of machine");
+}
+
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(exactly_one_key_wins_each_token),
@@ -376,6 +381,7 @@ int main(int argc, char **argv) {
         cmocka_unit_test(an_overwritten_revocation_is_found),
         cmocka_unit_test(a_revocation_by_a_clone_is_found),
         cmocka_unit_test(a_removal_that_revokes_nothing_is_found),
+        cmocka_unit_test(a_removed_machine_that_stays_admitted_is_found),
     };
 
     world_fix_addresses(argv);

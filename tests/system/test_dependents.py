@@ -111,8 +111,7 @@ def test_a_singleton_enters_neither_a_rehearsal_nor_a_cluster_after_a_purge(mach
     wait_for_status(host, "usual", f"standby; active on {other.name}.*")
 
     ctl(other, "member", "remove", host.name)
-    host.run("systemctl", "stop", f"raftkv@{host.name}")
-    wait_for_status(host, "usual", f"standby; active on {other.name}.*")
+    wait_until("the node has left", lambda: host.show(f"raftkv@{host.name}", "ActiveState") == "inactive")
     assert f"into another cluster: {USUAL}." in host.fails("raftkvctl", "init").output
     host.run("apt-get", "-y", "purge", "raftkv")
     host.run("systemctl", "restart", USUAL)  # it forgets its cluster, as in a reboot
@@ -170,3 +169,20 @@ def test_a_renewal_continues_as_the_new_owner_of_its_directory(machines):
         wait_until(f"it runs as {owner}", lambda: host.run("pgrep", "--euid", owner, "raftkvctl"))
     first = host.run("cat", "/etc/shop/tls.crt")
     wait_until("the certificate is renewed", lambda: host.run("cat", "/etc/shop/tls.crt") != first)
+
+
+@pytest.mark.long
+def test_a_leave_that_fails_starts_the_singleton_again(machines):
+    host, other = machines
+    ctl(host, "init")
+    ctl(other, "join", host.run("raftkvctl", "invite", other.name).strip())
+    host.run("rm", "/etc/raftkv/authority/ca.key")  # or leave would refuse at once, to keep that key
+    host.write(f"{UNITS}/usual.service", SLEEP)
+    host.run("systemctl", "enable", "--now", USUAL)
+    wait_for_lock(host, "usual.service")
+    before = host.show(USUAL, "MainPID")
+    other.run("systemctl", "stop", f"raftkv@{other.name}")
+    assert "member remove" in host.fails("raftkvctl", "leave", "--yes").output
+    other.run("systemctl", "start", f"raftkv@{other.name}")
+    wait_until("it is started again", lambda: host.show(USUAL, "MainPID") not in ("0", before))
+    wait_until("the unit runs", lambda: host.show("usual", "ActiveState") == "active")

@@ -111,7 +111,8 @@ static void take_change(void *data, const struct buffer *listed, const struct bu
 /* Only certificates from raftkv's own CA have the serial numbers that the cluster can revoke. */
 static void follow_credentials(void *data) {
     struct cluster_crl *crl = data;
-    const struct revocation_keeper keeper = {serial_bytes_of_user, take_change, crl};
+    const struct revocation_keeper keeper = {serial_bytes_of_user, take_change, crl,
+                                             serial_bytes_of_machine};
     const struct certificates *certificates = crl->certificates;
     const struct tls_credentials *own = certificates->sides[SIDE_NODE];
     bool applies = own && !crl->ports->options->etcd_rules &&

@@ -442,18 +442,24 @@ const struct kv_user *kv_find_user_id(const struct kv_access *access, uint64_t i
     return NULL;
 }
 
-/* Whether the certificate belongs to a user who was removed after it had been issued. */
-static bool is_of_removed_user(const struct kv_access *access, const struct certificate_id *id) {
-    const struct kv_user *list =
-        id->first_issued > 0 ? kv_find_user(access, REVOCATION_LIST) : NULL;
-    Raftkv__V1__UserCertificate name, *listed;
+/* Returns the date of the serial number in REVOCATION_LIST, or 0. */
+static uint64_t listed_date(const struct kv_access *access,
+                            const uint8_t serial[static CERTIFICATE_SERIAL_SIZE]) {
+    const struct kv_user *list = kv_find_user(access, REVOCATION_LIST);
+    Raftkv__V1__UserCertificate wanted, *listed;
 
     if (!list)
-        return false;
-    raftkv__v1__user_certificate__init(&name);
-    name.serial = bytes_field(id->name_serial, sizeof id->name_serial);
-    listed = user_certificate_find(list->stored->user, &name);
-    return listed && id->first_issued <= listed->revoked;
+        return 0;
+    raftkv__v1__user_certificate__init(&wanted);
+    wanted.serial = bytes_field(serial, CERTIFICATE_SERIAL_SIZE);
+    listed = user_certificate_find(list->stored->user, &wanted);
+    return listed ? listed->revoked : 0;
+}
+
+/* Whether the certificate's user or machine was removed after it had been issued. */
+static bool is_of_removed_holder(const struct kv_access *access, const struct certificate_id *id) {
+    return (id->first_issued > 0 && id->first_issued <= listed_date(access, id->name_serial)) ||
+           (id->machine_serial[0] && id->machine_since <= listed_date(access, id->machine_serial));
 }
 
 bool kv_certificate_is_revoked(const struct kv_access *access, const struct certificate_id *id) {
@@ -461,7 +467,7 @@ bool kv_certificate_is_revoked(const struct kv_access *access, const struct cert
         persistent_tree_find(tree_of(access, USERS_WITH_REVOCATIONS), id->holder, compare_user);
     Raftkv__V1__UserCertificate certificate;
 
-    if (is_of_removed_user(access, id))
+    if (is_of_removed_holder(access, id))
         return true;
     if (!holder)
         return false;

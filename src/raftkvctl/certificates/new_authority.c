@@ -11,6 +11,7 @@
 #include "config/setup_options.h"
 #include "proto/bytes.h"
 #include "raftkvctl/output/notice.h"
+#include "raftkvctl/routing/local_admin.h"
 #include "tls/certificates/crl.h"
 #include "tls/rotation/replaced.h"
 #include "tls/rotation/stages.h"
@@ -115,6 +116,7 @@ void new_authority_take_local(const char *directory) {
     struct failure failure;
     int r;
 
+    local_admin_name_machine(directory);
     new_authority_find_rotation(&rotation);
     if (rotation.message || access(history, R_OK) == 0)
         own = load_own(directory);

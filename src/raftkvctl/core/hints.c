@@ -174,8 +174,10 @@ bool hint_needs_new_certificate(enum connect_fault fault) {
 /* Prints a hint on getting a new certificate, unless the user is admin, and returns whether it did.
  * The hints in of_faults[] tell how to replace admin's certificate, which does not help another
  * user. */
-static bool print_hint_for_user(FILE *file, const struct tls_choice *tls) {
+static bool print_hint_for_user(FILE *file, enum connect_fault fault,
+                                const struct tls_choice *tls) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
+    struct machine_terms machine;
     _cleanup_free_ char *directory = tls_directory_of_user(tls), *name = NULL, *place = NULL;
     _cleanup_(certificate_free) X509 *certificate = NULL;
     struct failure ignored;
@@ -188,6 +190,12 @@ static bool print_hint_for_user(FILE *file, const struct tls_choice *tls) {
         return true;
     }
     certificate_summarize(certificate, &summary);
+    machine = certificate_terms(certificate, 0).machine;
+    if (fault == CONNECT_CLIENT_REVOKED && machine.node[0])
+        fprintf(file,
+                "raftkvctl: hint: Your certificate is that of root on %s. If that member was "
+                "removed, so was its access.\n",
+                machine.node);
     if (strcmp(summary.identity.name, ADMINISTRATOR) == 0)
         return false;
     name = shell_word(summary.identity.name);
@@ -222,15 +230,18 @@ void hint_for_unreachable(FILE *file, enum connect_fault fault, const char *mess
 
     if (fault == CONNECT_CLIENT_EXPIRED)
         print_hint_for_clock(file, tls);
-    if (hint_needs_new_certificate(fault) && print_hint_for_user(file, tls))
+    if (origin && strcmp(origin, ORIGIN_REMOVED) == 0) {
+        print_hint(file, origin);
+        return;
+    }
+    if (hint_needs_new_certificate(fault) && print_hint_for_user(file, fault, tls))
         return;
     if (hint) {
         print_hint(file, hint);
         return;
     }
     /* It depends on timing whether a wrong port fails the request, or already the search. */
-    if (fault < CONNECT_REFUSED || !origin || strcmp(origin, ORIGIN_REMOVED) != 0)
-        print_hint(file, of_faults[fault]);
+    print_hint(file, of_faults[fault]);
     print_hint(file, origin);
 }
 

@@ -24,7 +24,6 @@ int contender_open(struct contender *contender) {
 
     if (r < 0)
         return fail_call(invocation, r, NULL, &failure);
-    invocation->transport->guard = NULL; /* it would run only when the lock is released */
     return 0;
 }
 

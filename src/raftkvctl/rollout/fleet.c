@@ -53,8 +53,7 @@ static int read_reports(struct fleet *fleet) {
             return fail_call(fleet->invocation, r, NULL, &failure);
     }
     r = read_range(fleet, range, &failure);
-    /* If the guard is still set, the refusal is its own, and has nothing to do with roles. */
-    if (r == ERROR_PERMISSION_DENIED && !fleet->invocation->transport->guard)
+    if (r == ERROR_PERMISSION_DENIED)
         return fail_code(fleet->invocation, ERROR_PERMISSION_DENIED,
                          "Reading the machines' reports needs a role with read:%s.%s", range,
                          *fleet->prefix ? "" : " If your role covers one PREFIX, name it.");

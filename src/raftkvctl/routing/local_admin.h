@@ -3,16 +3,25 @@
  * Root may have no certificate there, or one that the cluster refuses. Most commands can use D-Bus
  * instead, but some need TCP or another member. Those commands use the CA's key, which root can
  * read, to sign a certificate for the user admin. That certificate's key never leaves the memory of
- * the process. */
+ * the process.
+ *
+ * Root administers the cluster because its machine is a member. So that certificate and the one in
+ * root's home directory name the machine's node, and the nodes revoke them when they remove it. The
+ * certificates claim to follow the last such revocation that the machine knows. A removed machine
+ * never learns of its own, whereas a later member of that name does when it joins. So no clock is
+ * involved, and root regains its access if a member's machine is revoked by mistake. */
 #pragma once
 
 #include "raftkvctl/transport/login.h"
 #include "tls/certificates/certificates.h"
 
 bool local_admin_is_available(void);
-/* Whether `directory`, which may be NULL, is root's own, and has the certificate that init or join
- * has made for root on this machine. */
-bool local_admin_is_from_set_up(const char *directory);
+/* If `directory` is root's own, and has a renewable certificate for admin from this machine's CA,
+ * makes that name the machine's node, with current terms. `directory` may be NULL. */
+void local_admin_name_machine(const char *directory);
+/* Returns the descriptor of an in-memory copy of root's certificate that names no node, or -1 if it
+ * names none. With that copy, a removed machine can revoke the certificate's key. */
+int local_admin_open_without_machine(X509 *own);
 /*
  * Checks whether root's admin certificate in `directory` is revoked or not valid yet. If so,
  * returns a phrase for a message, such as "has been revoked", and otherwise NULL.

@@ -8,6 +8,7 @@
 #include "base/without_const.h"
 #include "raftkvctl/certificates/renewal.h"
 #include "raftkvctl/certificates/signing.h"
+#include "raftkvctl/routing/local_admin.h"
 #include "raftkvctl/setup/old_certificate.h"
 #include "raftkvctl/setup/units.h"
 #include "raftkvctl/transport/invitation.h"
@@ -237,6 +238,7 @@ int credentials_keep_renewed(struct task *task, const char *directory) {
 
     if (!absolute)
         return task_fail_errno(task, directory);
+    local_admin_name_machine(directory);
     unit = renewal_unit_name(absolute);
     r = unit_enable_and_start(unit, true, &failure);
     if (r == 0) {

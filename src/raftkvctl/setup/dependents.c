@@ -96,6 +96,37 @@ void dependents_describe(const struct task *task) {
         fprintf(stderr, "It also disables and stops %s.\n", names);
 }
 
+void dependents_pause(struct task *task, struct string_list *paused) {
+    _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
+
+    if (task->dependents.count == 0 || units_open_manager(&bus) < 0)
+        return;
+    for (size_t i = 0; i < task->dependents.count; i++) {
+        const char *unit = task->dependents.of[i];
+
+        if (!unit_stop_if_active(bus, unit))
+            continue;
+        string_list_add(paused, unit);
+        /* dependents_disable() reports the others. */
+        if (!unit_has_state(bus, unit, "UnitFileState", "enabled"))
+            task_report(task, "Stopped %s.", unit);
+    }
+}
+
+void dependents_resume(const struct string_list *paused) {
+    _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
+
+    for (size_t i = 0; i < paused->count; i++) {
+        int r = bus ? 0 : units_open_manager(&bus);
+
+        if (r >= 0)
+            r = sd_bus_call_method(bus, MANAGER, "StartUnit", NULL, NULL, "ss", paused->of[i],
+                                   "replace");
+        if (r < 0)
+            warning("Cannot start %s again: %s.", paused->of[i], strerror(-r));
+    }
+}
+
 /* Adds the unit that a singleton runs, and any service that this unit triggers. Adds nothing if
  * `dependent` is a pull. */
 static void list_covered(sd_bus *bus, const char *dependent, struct string_list *units) {

@@ -31,6 +31,11 @@ bool dependents_had_cluster(const struct task *task);
 
 /* Tells the user what dependents_disable() will do. */
 void dependents_describe(const struct task *task);
+/* Stops the running units from dependents_find(), and adds them to `paused`. Call it before the
+ * machine's member is removed: a singleton could no longer release its lock afterwards. */
+void dependents_pause(struct task *task, struct string_list *paused);
+/* Starts those units again, without waiting for them. */
+void dependents_resume(const struct string_list *paused);
 /* Disables and stops the units that dependents_find() has found. For a singleton unit, it also
  * disables the service that the singleton guards, which could otherwise start without the lock. */
 [[nodiscard]] int dependents_disable(struct task *task);

@@ -197,6 +197,7 @@ static enum evidence find_key_copy(struct leaving *leaving) {
 }
 
 static int leave_cluster(struct leaving *leaving) {
+    _cleanup_(string_list_deinit) struct string_list paused = {0};
     Raftkv__V1__RemoveServerRequest body;
     struct task *task = leaving->node.task;
     uint64_t deadline;
@@ -204,6 +205,7 @@ static int leave_cluster(struct leaving *leaving) {
 
     raftkv__v1__remove_server_request__init(&body);
     body.name = task->name;
+    dependents_pause(task, &paused);
     r = new_node_call(&leaving->node, leaving->own_directory,
                       REQUEST_OF(REMOVE_SERVER, remove_server, &body), NULL);
     /* The node stops when it learns of its removal, which may be before it has responded. */
@@ -215,6 +217,7 @@ static int leave_cluster(struct leaving *leaving) {
         return 0;
     }
     if (!task->arguments->force) {
+        dependents_resume(&paused);
         notice("hint: If the cluster works without %s, run \"raftkvctl member remove %s\" on "
                "another node. Once it is removed, use --force here to delete its data." ONLY_FORCE,
                task->name, task->name);

@@ -6,6 +6,7 @@
 
 #include "base/address.h"
 #include "base/cleanup.h"
+#include "base/environment.h"
 #include "base/file.h"
 #include "base/store_text.h"
 #include "base/text_join.h"
@@ -13,6 +14,7 @@
 #include "config/parser.h"
 #include "raftkvctl/certificates/new_authority.h"
 #include "raftkvctl/dbus/bus.h"
+#include "raftkvctl/routing/local_admin.h"
 #include "raftkvctl/setup/origin.h"
 #include "raftkvctl/setup/program.h"
 #include "raftkvctl/setup/removal.h"
@@ -172,9 +174,12 @@ static int provide_data_directory(const struct new_node *node) {
 int new_node_start(struct new_node *node) {
     struct task *task = node->task;
     _cleanup_free_ char *unit = xasprintf("raftkv@%s.service", task->name);
-    /* Restart a node that is in no cluster yet, because it has not read the new files. */
-    int r = unit_enable_and_start(unit, node->survey.data == DATA_NONE, &task->failure);
+    _cleanup_free_ char *home = tls_directory_in_home(OWN_ENVIRONMENT);
+    int r;
 
+    local_admin_name_machine(home);
+    /* Restart a node that is in no cluster yet, because it has not read the new files. */
+    r = unit_enable_and_start(unit, node->survey.data == DATA_NONE, &task->failure);
     if (r == 0)
         task_report(task, "Enabled and started %s.", unit);
     if (r != ERROR_NOT_FOUND)

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <unistd.h>
 
 #include "base/environment.h"
 #include "cluster/saved_endpoints.h"
@@ -13,6 +14,7 @@
 #include "proto/user_certificates.h"
 #include "raftkvctl/core/hints.h"
 #include "raftkvctl/core/invocation.h"
+#include "raftkvctl/routing/local_admin.h"
 #include "raftkvctl/transport/machine.h"
 #include "tls/certificates/serial.h"
 
@@ -128,6 +130,23 @@ static char *find_endpoints(const char *directory, const char *members) {
     return list ?: xstrdup(ENDPOINT_DEFAULT);
 }
 
+/* The removal of a member has revoked root's certificate, `of_member`, but not its key. Copies from
+ * before the certificate named its node would stay valid. */
+static struct tls_choice choose_files(struct old_certificate *old, const char *directory,
+                                      X509 *of_member) {
+    int fd = of_member ? local_admin_open_without_machine(of_member) : -1;
+
+    if (fd < 0)
+        return (struct tls_choice){.directory = directory};
+    old->copy.fd = fd;
+    old->copy.certificate = xasprintf("/proc/self/fd/%d", fd);
+    old->copy.key = certificate_path(directory, FILE_KEY);
+    old->copy.authority = certificate_path(directory, FILE_AUTHORITIES);
+    return (struct tls_choice){.authority = old->copy.authority,
+                               .certificate = old->copy.certificate,
+                               .key = old->copy.key};
+}
+
 void old_certificate_open(struct old_certificate *old, const char *directory, const char *members) {
     Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
     _cleanup_(certificate_free) X509 *certificate = NULL;
@@ -141,8 +160,9 @@ void old_certificate_open(struct old_certificate *old, const char *directory, co
         return;
     old->id = certificate_identify(certificate);
     endpoints = find_endpoints(directory, members);
-    old->transport = transport_tcp_new_with(endpoints, (struct tls_choice){.directory = directory},
-                                            transport_now() + TIMEOUT_MS);
+    old->transport = transport_tcp_new_with(
+        endpoints, choose_files(old, directory, members ? certificate : NULL),
+        transport_now() + TIMEOUT_MS);
     /* Requesting the list of members also connects the transport to a member that has a leader. */
     old->result = transport_call_checked(old->transport, REQUEST_OF(MEMBERS, members, &body),
                                          &response, &old->failure);
@@ -202,4 +222,9 @@ void old_certificate_revoke(struct old_certificate *old, bool is_leaving) {
 
 void old_certificate_close(struct old_certificate *old) {
     transport_free(TAKE(old->transport));
+    if (old->copy.certificate)
+        close(old->copy.fd);
+    free(TAKE(old->copy.certificate));
+    free(TAKE(old->copy.key));
+    free(TAKE(old->copy.authority));
 }

@@ -23,6 +23,11 @@
 #define KEY_HOST_FILE "key-host"
 
 struct old_certificate {
+    /* The files of the connection, if it needs a copy of the certificate. */
+    struct {
+        int fd;
+        char *certificate, *key, *authority;
+    } copy;
     struct certificate_id id;
     struct transport *transport; /* the connection for the revocation; NULL: nothing to revoke */
     /* This machine still has the IP address that was saved in KEY_HOST_FILE when the key was

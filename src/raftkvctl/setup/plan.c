@@ -197,7 +197,8 @@ static struct plan with_dependents(struct plan plan, enum setup_command command,
                              HAZARD(MAJORITY) | HAZARD(UNRELATED_DATA) | HAZARD(UNRELATED_FILES) |
                              HAZARD(USER_KEY);
     bool had_cluster =
-        command == SETUP_INIT && (survey->own >= OWN_LEFTOVER || survey->units_had_cluster);
+        command == SETUP_INIT && (survey->own >= OWN_LEFTOVER || survey->units_had_cluster ||
+                                  survey->data == DATA_OF_REMOVED);
     bool lives_on = had_cluster || (plan.hazards & signs) || (plan.steps & STEP_REHEARSE) ||
                     survey->intent == INTENT_COPY;
 

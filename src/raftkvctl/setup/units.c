@@ -84,6 +84,11 @@ int unit_enable_and_start(const char *unit, bool restart, struct failure *failur
     return 0;
 }
 
+bool unit_stop_if_active(sd_bus *bus, const char *unit) {
+    return unit_has_state(bus, unit, "ActiveState", "active") &&
+           run_job(bus, "StopUnit", unit, NULL) >= 0;
+}
+
 int unit_disable_and_stop(const char *unit, struct failure *failure) {
     _cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
     _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;

@@ -21,5 +21,7 @@ bool units_are_available(void);
 
 /* Connects to the caller's service manager. Returns a negative errno on failure. */
 [[nodiscard]] int units_open_manager(sd_bus **ret);
+/* Stops a unit, and waits for that. Returns false if it was not active, or cannot be stopped. */
+bool unit_stop_if_active(sd_bus *bus, const char *unit);
 /* Whether a property such as ActiveState has this value. */
 bool unit_has_state(sd_bus *bus, const char *unit, const char *property, const char *wanted);

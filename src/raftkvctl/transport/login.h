@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/error.h"
+#include "base/limits.h"
 #include "library/raftkv.h"
 #include "raftkvctl/input/password.h"
 #include "tls/user.h"
@@ -21,6 +22,7 @@ struct login {
     /* The path (malloc'd) of the ca.crt that the client trusts when it uses the temporary
      * certificate from `certify`. */
     char *trusted;
+    char node[MEMBER_NAME_MAX + 1]; /* the local node that this certificate names */
 };
 
 /* Creates a libraftkv client for the endpoints, with the credentials in `login`. `login` may be

@@ -6,7 +6,7 @@
 
 #define CONFIG_NONE "none" /* the value of --config= that selects no file */
 /* The value of route.origin if this machine's node was removed from its cluster. That explains why
- * no node answers, so the usual hint about addresses is not printed. */
+ * no node answers or admits root, so the usual hints are not printed. */
 #define ORIGIN_REMOVED                                                                             \
     "The node of this machine was removed from its cluster. To delete its files, run \"raftkvctl " \
     "leave\"."

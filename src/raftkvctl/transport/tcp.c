@@ -137,25 +137,9 @@ static int tcp_call_many(struct transport *base, Request requests[], size_t coun
     return r;
 }
 
-static int run_guard(struct transport *base, Response **ret, struct failure *failure) {
-    transport_guard *guard = TAKE(base->guard);
-    struct raftkv_session *session = TAKE(base->session); /* it is for the guarded request */
-    int r = guard(base, ret, failure);
-
-    base->session = session;
-    if (r != 0 || *ret)
-        base->guard = guard;
-    return r;
-}
-
 static int tcp_call(struct transport *base, Request *request, Response **ret,
                     struct failure *failure) {
-    Response *refusal = NULL;
-    int r = base->guard && request_needs_leader(request) ? run_guard(base, &refusal, failure) : 0;
-
-    if (refusal)
-        *ret = refusal;
-    return r != 0 || refusal ? r : tcp_call_many(base, request, 1, ret, failure);
+    return tcp_call_many(base, request, 1, ret, failure);
 }
 
 static void tcp_set_deadline(struct transport *base, uint64_t deadline) {

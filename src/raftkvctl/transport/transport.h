@@ -17,10 +17,6 @@ typedef Raftkv__V1__Response Response;
 
 struct transport;
 
-/* Decides whether a request may be sent, and may use the transport for that. Returns 0 without a
- * response if so, and otherwise the request's result, as transport_call() does. */
-typedef int transport_guard(struct transport *transport, Response **ret, struct failure *failure);
-
 struct transport_operations {
     int (*call)(struct transport *transport, Request *request, Response **ret,
                 struct failure *failure);
@@ -41,8 +37,6 @@ struct transport {
     bool was_repeated; /* see transport_call_again() */
     /* Over TCP, a slow line extends the deadline (call_set_patient()), unless this is set. */
     bool is_strict;
-    /* Over TCP: runs before each request that needs a leader, until it lets one pass. */
-    transport_guard *guard;
 };
 
 /*

@@ -1,5 +1,7 @@
 #include "service/auth/auth.h"
 
+#include <sys/param.h>
+
 #include "base/memory.h"
 #include "service/auth/rights.h"
 #include "service/core/clients.h"
@@ -54,7 +56,15 @@ static void access_changed(struct service *service) {
 }
 
 static uint64_t deadline(const struct service *service) {
-    return service->auth->revocations.publish_at;
+    const struct revocations *revocations = &service->auth->revocations;
+
+    return MIN(revocations->publish_at,
+               revocations->removed_count > 0 ? revocations->revoke_at : UINT64_MAX);
+}
+
+static void tick(struct service *service) {
+    revocations_publish(service);
+    revocations_revoke_machines(service);
 }
 
 static const struct request_handler *const handlers[] = {
@@ -65,6 +75,8 @@ const struct feature auth_feature = {
     .init = init,
     .deinit = deinit,
     .deadline = deadline,
-    .tick = revocations_publish,
+    .tick = tick,
+    .flush = revocations_revoke_machines,
+    .view_changed = revocations_view_changed,
     .access_changed = access_changed,
 };

@@ -1,5 +1,7 @@
 #include "service/auth/revocations.h"
 
+#include <sys/param.h>
+
 #include "base/without_const.h"
 #include "cluster/signer.h"
 #include "proto/user_certificates.h"
@@ -100,30 +102,108 @@ static void find_unpublished(const struct service *service, struct buffer *set) 
     }
 }
 
+static struct call *submit(struct service *service, const struct buffer *set, service_reply reply) {
+    _cleanup_free_ Raftkv__V1__UserCertificate **list = certificates_of_revoked_set(set);
+    Raftkv__V1__UpdateCertificatesRequest body;
+
+    raftkv__v1__update_certificates_request__init(&body);
+    body.revocations = list;
+    body.n_revocations = revoked_set_count(set);
+    return service_submit_as_node(service, DOOR_NODE,
+                                  REQUEST_OF(UPDATE_CERTIFICATES, update_certificates, &body),
+                                  reply, service);
+}
+
 /* A cluster without users gets no list, because it would then no longer look unused. */
+static bool may_submit(const struct service *service) {
+    return !service->draining && kv_user_at(service->access, 0);
+}
+
 void revocations_publish(struct service *service) {
     struct revocations *revocations = &service->auth->revocations;
     _cleanup_(buffer_deinit) struct buffer missing = BUFFER_NULL;
-    _cleanup_free_ Raftkv__V1__UserCertificate **list = NULL;
     uint64_t now = service->host->now(service->host);
-    Raftkv__V1__UpdateCertificatesRequest body;
 
     if (now < revocations->publish_at)
         return;
     revocations->publish_at = UINT64_MAX;
     find_unpublished(service, &missing);
-    if (missing.size == 0 || service->draining || !kv_user_at(service->access, 0))
+    if (missing.size == 0 || !may_submit(service))
         return;
     revocations->publish_at = now + PUBLISH_RETRY_MS;
-    if (revocations->publishing || service->seen.leader == 0)
+    if (!revocations->publishing && service->seen.leader != 0)
+        revocations->publishing = submit(service, &missing, published);
+}
+
+/* ---- the machines of removed members ---- */
+
+static uint64_t machine_revoked_at(const struct revocations *revocations, const char *member) {
+    uint8_t serial[CERTIFICATE_SERIAL_SIZE];
+
+    revocations->keeper.serial_of_machine(member, serial);
+    return MAX(revoked_set_date(&revocations->listed, serial),
+               revoked_set_date(&revocations->in_files, serial));
+}
+
+void revocations_view_changed(struct service *service) {
+    struct revocations *revocations = &service->auth->revocations;
+
+    if (revocations->removed_count == 0 || !service->seen.serving)
         return;
-    raftkv__v1__update_certificates_request__init(&body);
-    list = certificates_of_revoked_set(&missing);
-    body.revocations = list;
-    body.n_revocations = revoked_set_count(&missing);
-    revocations->publishing = service_submit_as_node(
-        service, DOOR_NODE, REQUEST_OF(UPDATE_CERTIFICATES, update_certificates, &body), published,
-        service);
+    revocations->revoke_at = service->host->now(service->host);
+    service->features_need_flush = true;
+}
+
+void revocations_note_removal(struct service *service, const char *member) {
+    struct revocations *revocations = &service->auth->revocations;
+    struct removed_member *removed;
+
+    if (!revocations->keeper.changed || revocations->removed_count == MEMBERS_MAX)
+        return;
+    removed = &revocations->removed[revocations->removed_count++];
+    strcpy(removed->name, member);
+    removed->revoked_before = machine_revoked_at(revocations, member);
+    revocations->revoke_at = service->host->now(service->host) + PUBLISH_RETRY_MS;
+    revocations_view_changed(service);
+}
+
+/* If the name is in use again, a late revocation would hit the new member's root. That also covers
+ * the successor of a repaired member. */
+static bool needs_revocation(const struct service *service, const struct removed_member *removed) {
+    const struct configuration *members = member_configuration(service->member);
+    const struct revocations *revocations = &service->auth->revocations;
+
+    for (size_t i = 0; i < members->count; i++)
+        if (strcmp(members->servers[i].name, removed->name) == 0)
+            return false;
+    return revocations->keeper.changed && may_submit(service) &&
+           machine_revoked_at(revocations, removed->name) <= removed->revoked_before;
+}
+
+void revocations_revoke_machines(struct service *service) {
+    struct revocations *revocations = &service->auth->revocations;
+    _cleanup_(buffer_deinit) struct buffer set = BUFFER_NULL;
+    size_t kept = 0;
+
+    if (revocations->removed_count == 0 ||
+        service->host->now(service->host) < revocations->revoke_at)
+        return;
+    revocations->revoke_at = service->host->now(service->host) + PUBLISH_RETRY_MS;
+    for (size_t i = 0; i < revocations->removed_count; i++) {
+        const struct removed_member removed = revocations->removed[i];
+        uint64_t now = service->host->wall_clock(service->host) / 1000;
+        uint8_t serial[CERTIFICATE_SERIAL_SIZE];
+
+        if (!needs_revocation(service, &removed))
+            continue;
+        revocations->removed[kept++] = removed;
+        revocations->keeper.serial_of_machine(removed.name, serial);
+        revoked_set_add(&set, serial, MAX(now, removed.revoked_before + 1));
+    }
+    revocations->removed_count = kept;
+    /* A node that lags may only have yet to apply the revocation. */
+    if (kept > 0 && service->seen.leader != 0 && !service->seen.lagging)
+        submit(service, &set, service_ignore_reply);
 }
 
 /* ---- on the leader ---- */

@@ -4,6 +4,7 @@
  * because the leader may be the one that has left.
  */
 #include "base/address.h"
+#include "service/auth/revocations.h"
 #include "service/core/core.h"
 #include "service/invite/invite.h"
 
@@ -46,16 +47,19 @@ void former_members_flush(struct service *service) {
 }
 
 /* Records the members that have left the configuration. A node that was dropped before it had
- * caught up is skipped, so that it can try again with its token. */
+ * caught up keeps its invitation, so that it can try again with its token. */
 void former_members_follow(struct service *service) {
     const struct configuration *now = member_configuration(service->member);
     struct invite *invite = service->invite;
 
-    for (size_t i = 0; service->signer && i < invite->members.count; i++) {
+    for (size_t i = 0; i < invite->members.count; i++) {
         const struct server *server = &invite->members.servers[i];
         struct former_member *former = &invite->former[invite->former_count % MEMBERS_MAX];
 
-        if (server->promoting || server_is_vacant(server) || configuration_find(now, server->id))
+        if (server_is_vacant(server) || configuration_find(now, server->id))
+            continue;
+        revocations_note_removal(service, server->name);
+        if (server->promoting || !service->signer)
             continue;
         strcpy(former->name, server->name);
         former->index = now->index;

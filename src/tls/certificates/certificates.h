@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
+#include "base/limits.h"
 #include "base/memory.h"
 #include "base/wall_clock.h"
 #include "tls/certificates/authority.h"
@@ -119,6 +120,12 @@ struct certificate_text certificate_key_id(const X509 *certificate);
                                   const struct authority *authority, unsigned days, X509 **ret,
                                   struct failure *failure);
 
+/* What root's certificate on a member says about its machine; see serial.h. */
+struct machine_terms {
+    char node[MEMBER_NAME_MAX + 1]; /* stored as the subject's OU; empty in other certificates */
+    int64_t since;                  /* stored as its generationQualifier */
+};
+
 struct terms {
     int64_t lifetime;   /* seconds */
     bool renewable;     /* nodes renew the certificate at its holder's request */
@@ -128,6 +135,7 @@ struct terms {
     int64_t first_issued, last_revocation;
     /* The ID of a user's invitation, stored as the subject's serialNumber; 0: none. */
     uint64_t invitation;
+    struct machine_terms machine;
 };
 
 #define CERTIFICATE_KEY_REVOKED                                                                  \
@@ -142,6 +150,13 @@ struct terms {
 /* Returns the terms for renewing a certificate. If the certificate does not record its terms, only
  * the lifetime is set. */
 struct terms certificate_terms(const X509 *certificate, int64_t lifetime);
+
+/* Signs a copy of a user's certificate that differs only in the machine. It keeps its serial
+ * number and its dates, so it escapes no revocation of the user or the key, and needs no clock. */
+[[nodiscard]] int certificate_with_machine(const X509 *certificate,
+                                           const struct machine_terms *machine,
+                                           const struct authority *authority, X509 **ret,
+                                           struct failure *failure);
 
 /* What to add to a CRL; see serial.h. All of it is optional. */
 struct crl_change {

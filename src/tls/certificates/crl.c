@@ -31,6 +31,17 @@ int64_t crls_name_revoked_at(STACK_OF(X509_CRL) * crls, const struct subject *id
     return latest;
 }
 
+int64_t crls_machine_revoked_at(STACK_OF(X509_CRL) * crls, const char *node) {
+    int64_t latest = 0;
+
+    for (int i = 0; i < sk_X509_CRL_num(crls); i++) {
+        int64_t date = date_of_entry(sk_X509_CRL_value(crls, i), serial_of_machine(node));
+
+        latest = date > latest ? date : latest;
+    }
+    return latest;
+}
+
 void crl_collect(X509_CRL *crl, struct buffer *set) {
     STACK_OF(X509_REVOKED) *entries = X509_CRL_get_REVOKED(crl);
 
@@ -83,6 +94,9 @@ bool crl_lists(X509_CRL *crl, X509 *certificate) {
         X509_NAME_cmp(X509_CRL_get_issuer(crl), X509_get_issuer_name(certificate)) != 0)
         return false;
     if (terms.renewable && date_of_entry(crl, serial_of_key(certificate)) > 0)
+        return true;
+    if (terms.machine.since > 0 &&
+        terms.machine.since <= date_of_entry(crl, serial_of_machine(terms.machine.node)))
         return true;
     certificate_summarize(certificate, &summary);
     return terms.first_issued <= crl_name_revoked_at(crl, &summary.identity);

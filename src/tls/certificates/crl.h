@@ -13,6 +13,8 @@ bool crls_list(STACK_OF(X509_CRL) * crls, X509 *certificate);
 int64_t crl_name_revoked_at(X509_CRL *crl, const struct subject *identity);
 /* The latest crl_name_revoked_at() of the CRLs. The list may be NULL. */
 int64_t crls_name_revoked_at(STACK_OF(X509_CRL) * crls, const struct subject *identity);
+/* The same for root's certificates on the machine of this node. */
+int64_t crls_machine_revoked_at(STACK_OF(X509_CRL) * crls, const char *node);
 /* Whether the CRL claims to come from this CA, by name and key identifier. */
 bool crl_names_issuer(X509_CRL *crl, X509 *authority);
 bool crl_is_signed_by(X509_CRL *crl, X509 *authority);

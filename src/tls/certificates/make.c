@@ -95,6 +95,16 @@ static bool set_invitation(X509_NAME *name, uint64_t invitation) {
                                                          (const unsigned char *)text, -1, -1, 0);
 }
 
+static bool set_machine(X509_NAME *name, const struct machine_terms *machine) {
+    _cleanup_free_ char *since = xasprintf("%" PRId64, machine->since);
+
+    return !machine->node[0] ||
+           (X509_NAME_add_entry_by_NID(name, NID_organizationalUnitName, MBSTRING_UTF8,
+                                       (const unsigned char *)machine->node, -1, -1, 0) &&
+            X509_NAME_add_entry_by_NID(name, NID_generationQualifier, MBSTRING_ASC,
+                                       (const unsigned char *)since, -1, -1, 0));
+}
+
 static void extensions_free(STACK_OF(X509_EXTENSION) * *extensions) {
     sk_X509_EXTENSION_pop_free(*extensions, X509_EXTENSION_free);
 }
@@ -231,7 +241,7 @@ static int create(const struct subject *identity, EVP_PKEY *key, const struct au
 
     if (!certificate || !subject || !X509_set_version(certificate, X509_VERSION_3) ||
         !set_serial(certificate, terms) || !set_name(subject, identity->name) ||
-        !set_invitation(subject, terms->invitation) ||
+        !set_invitation(subject, terms->invitation) || !set_machine(subject, &terms->machine) ||
         !X509_set_subject_name(certificate, subject) ||
         !X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) ||
         !set_times(certificate, issuer, terms->lifetime) || !X509_set_pubkey(certificate, key) ||
@@ -296,6 +306,21 @@ int certificate_issue(const struct subject *identity, EVP_PKEY *key,
     if (crls_list(crls, certificate))
         return failure_set(failure, ERROR_INVALID_ARGUMENT, CERTIFICATE_KEY_REVOKED);
     *ret = TAKE(certificate);
+    return 0;
+}
+
+int certificate_with_machine(const X509 *certificate, const struct machine_terms *machine,
+                             const struct authority *authority, X509 **ret,
+                             struct failure *failure) {
+    _cleanup_(certificate_free) X509 *copy = X509_dup(certificate);
+    _cleanup_(name_free) X509_NAME *subject = X509_NAME_new();
+
+    if (!copy || !subject || !set_name(subject, certificate_identify(copy).holder) ||
+        !set_invitation(subject, certificate_terms(certificate, 0).invitation) ||
+        !set_machine(subject, machine) || !X509_set_subject_name(copy, subject) ||
+        !X509_sign(copy, authority->key, hash_for(authority->key)))
+        return could_not("certificate", failure);
+    *ret = TAKE(copy);
     return 0;
 }
 

@@ -20,6 +20,7 @@ enum serial_kind {
     /* Releases before 0.11.0 read no time from this kind. If they did, the early start date would
      * make them take the CA for an extended one. */
     KIND_DATED_BACK,
+    KIND_MACHINE,
 };
 
 ASN1_INTEGER *serial_from_bytes(const uint8_t bytes[static CERTIFICATE_SERIAL_SIZE]) {
@@ -76,7 +77,7 @@ struct terms certificate_terms(const X509 *certificate, int64_t lifetime) {
     const ASN1_INTEGER *serial = X509_get0_serialNumber(certificate);
     const uint8_t *bytes = ASN1_STRING_get0_data(serial);
     struct terms terms = {.lifetime = lifetime};
-    char invitation[24];
+    char number[24];
 
     if (!serial_is_ours(serial) ||
         (bytes[KIND_AT] > KIND_RENEWABLE && bytes[KIND_AT] != KIND_DATED_BACK))
@@ -85,9 +86,12 @@ struct terms certificate_terms(const X509 *certificate, int64_t lifetime) {
     terms.renewable = bytes[KIND_AT] == KIND_RENEWABLE;
     for (int i = 0; i < TIME_SIZE; i++)
         terms.first_issued = terms.first_issued << 8 | bytes[PAYLOAD_AT + i];
-    if (terms.renewable &&
-        read_subject(certificate, NID_serialNumber, invitation, sizeof invitation))
-        terms.invitation = strtoull(invitation, NULL, 10);
+    if (terms.renewable && read_subject(certificate, NID_serialNumber, number, sizeof number))
+        terms.invitation = strtoull(number, NULL, 10);
+    if (read_subject(certificate, NID_generationQualifier, number, sizeof number) &&
+        read_subject(certificate, NID_organizationalUnitName, terms.machine.node,
+                     sizeof terms.machine.node))
+        terms.machine.since = strtoll(number, NULL, 10);
     return terms;
 }
 
@@ -102,6 +106,13 @@ ASN1_INTEGER *serial_of_name(const struct subject *identity) {
         *at = '_';
     check(SHA256((const uint8_t *)name, strlen(name), hash));
     return make(is_node ? KIND_NODE_NAME : KIND_USER_NAME, hash);
+}
+
+ASN1_INTEGER *serial_of_machine(const char *node) {
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+
+    check(SHA256((const uint8_t *)node, strlen(node), hash));
+    return make(KIND_MACHINE, hash);
 }
 
 ASN1_INTEGER *serial_of_key(const X509 *certificate) {
@@ -126,6 +137,10 @@ struct certificate_id certificate_identify(X509 *certificate) {
            SERIAL_SIZE);
     ASN1_INTEGER_free(of_key);
     serial_bytes_of_user(id.holder, id.name_serial);
+    if (terms.machine.node[0]) {
+        serial_bytes_of_machine(terms.machine.node, id.machine_serial);
+        id.machine_since = (uint64_t)terms.machine.since;
+    }
     return id;
 }
 
@@ -146,6 +161,10 @@ void serial_bytes_of_user(const char *name, uint8_t ret[static CERTIFICATE_SERIA
     serial_bytes_of_name(&(struct subject){CERTIFICATE_USER, .name = without_const(name)}, ret);
 }
 
+void serial_bytes_of_machine(const char *node, uint8_t ret[static CERTIFICATE_SERIAL_SIZE]) {
+    take_bytes(serial_of_machine(node), ret);
+}
+
 void certificate_collect_serials(X509 *certificate, uint64_t date, struct buffer *set) {
     const struct terms terms = certificate_terms(certificate, 0);
     uint8_t of_key[SERIAL_SIZE];
@@ -159,11 +178,23 @@ void certificate_collect_serials(X509 *certificate, uint64_t date, struct buffer
     revoked_set_add(set, of_key, date);
 }
 
+static bool has_machine_in_set(const X509 *certificate, const struct buffer *set) {
+    const struct machine_terms machine = certificate_terms(certificate, 0).machine;
+    uint8_t serial[SERIAL_SIZE];
+
+    if (!machine.node[0])
+        return false;
+    serial_bytes_of_machine(machine.node, serial);
+    return (uint64_t)machine.since <= revoked_set_date(set, serial);
+}
+
 bool certificate_is_in_set(X509 *certificate, const struct buffer *set) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
     _cleanup_(buffer_deinit) struct buffer own = BUFFER_NULL;
     uint8_t of_name[SERIAL_SIZE];
 
+    if (has_machine_in_set(certificate, set))
+        return true;
     if (set->size > 0)
         certificate_collect_serials(certificate, 1, &own);
     if (own.size == 0)

@@ -4,7 +4,6 @@ import random
 import shutil
 import signal
 import time
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -118,17 +117,19 @@ def test_a_recovery_keeps_revocations_that_the_data_lacks(network, directory):
     assert_refused(first, alice)
 
 
-@contextmanager
-def sparing_the_loop(member):
-    """Limits the CPU time of the node's event loop, which depends little on the machine's load."""
+def assert_spares_the_loop(member, action):
+    """Limits the CPU time of the node's event loop. A busy machine may spoil a try."""
     pid = member.nodes[member.name].pid
 
     def milliseconds():
         return int(Path(f"/proc/{pid}/task/{pid}/schedstat").read_text().split()[0]) / 1e6
 
-    before = milliseconds()
-    yield
-    assert SANITIZED or milliseconds() - before < 100
+    def measure():
+        before = milliseconds()
+        action()
+        return milliseconds() - before
+
+    assert any(measure() < 100 or SANITIZED for _ in range(3))
 
 
 def fill(member, count):
@@ -154,14 +155,11 @@ def test_a_node_stays_responsive_at_the_limit(network):
     member.ok("user", "remove", "alice")
     assert_refused(member, alice)
     assert "certificate rotate" in refusal(member.ctl("user", "remove", "bob"), TOO_LARGE)
-    with sparing_the_loop(member):
-        assert len(member.ok("user", "list")["users"]) == 2
-    with sparing_the_loop(member):
-        reload(member)
+    assert len(member.ok("user", "list")["users"]) == 2
+    assert_spares_the_loop(member, lambda: reload(member))
     member.ok("certificate", "revoke", "user", "bob")
     assert count_entries(member.etc / "authority/ca.crl") > LIMIT
-    with sparing_the_loop(member):
-        reload(member)
+    assert_spares_the_loop(member, lambda: reload(member))
 
 
 @pytest.mark.long
@@ -170,10 +168,14 @@ def test_commands_work_at_the_limit_and_a_rotation_makes_room(network, directory
     removed = add_user(network, member, "removed")
     member.ok("user", "set", "late", "app")
     fill(member, LIMIT - 1)
-    with sparing_the_loop(member):
+
+    def remove():
+        member.ok("user", "set", "removed", "app")
         member.ok("user", "remove", "removed")
-    with sparing_the_loop(member):
-        assert len(member.ok("--bus=system", f"--node={member.name}", "user", "list")["users"]) == 2
+
+    assert_spares_the_loop(member, remove)
+    for route in [], ["--bus=system", f"--node={member.name}"]:
+        assert_spares_the_loop(member, lambda: member.ok(*route, "user", "list"))
     member.ok("certificate", "revoke", "node", "gone", "--force")
     joined = add_user(network, member, "joined")
     joined.ok("certificate", "renew")

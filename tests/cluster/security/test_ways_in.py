@@ -1,24 +1,28 @@
-"""Once a user's access is taken away, no way in is left, also after a restart, a rotation or a restore."""
+"""Once a user's or a machine's access ends, no way in is left, even after a rotation or a restore."""
 
 import json
 import shutil
+import sys
 from pathlib import Path
-from signal import SIGCONT, SIGSTOP
-from threading import Timer
+from signal import SIGSTOP
+from subprocess import PIPE
 
 import pytest
 
-from lib.cluster import environment, run
+from lib.certificates import client_context
+from lib.cluster import RAFTKVD, environment, run
 from lib.machines import add_user, form_cluster, refusal, set_up, stop, write
 from lib.processes import start_child
+from lib.python_package import VARIABLES
+from lib.releases import LATEST, build_release
 from lib.small_disks import needs_mounts
-from lib.waiting import wait_until
+from lib.waiting import SANITIZED, wait_until
 
 pytestmark = needs_mounts
 
 SECRET, ENCODED_KEY, ENCODED_SECRET = "hunter2", "YXBwL3NlY3JldA==", "aHVudGVyMg=="
 ACCOUNT = 4000
-USAGE, NOT_FOUND, COMPARE_FAILED, DENIED, INCOMPLETE = 2, 12, 14, 24, 7
+USAGE, NOT_FOUND, COMPARE_FAILED, INCOMPLETE = 2, 12, 14, 7
 OF_CERTIFICATES = {"certificate", "certificate on the etcd port", "certificate made by hand", "invitation"}
 
 
@@ -246,58 +250,137 @@ def test_a_revocation_without_a_leader_fails(network):
     )
 
 
-def test_root_of_a_removed_member_administers_nothing_until_it_joins_again(network):
+class Root:
+    """Root on a member's machine, with a stored certificate or with those that raftkvctl signs."""
+
+    def __init__(self, machine, *others):
+        self.machine, self.others = machine, others
+        self.files = machine.home / ".config/raftkv"
+
+    def reads_with_python(self, endpoint):
+        program = "import raftkv; print(raftkv.Client(timeout=5).get('app/secret'))"
+        variables = self.machine.variables | VARIABLES | {"RAFTKV_ENDPOINTS": endpoint}
+        return SECRET in run(*self.machine.enter, sys.executable, "-c", program, variables=variables).stdout
+
+    def ways_in(self):
+        found, empty = set(), str(self.machine.directory / "another-home")
+        for other in self.others:
+            endpoint = f"192.0.2.{10 + int(other.name.removeprefix('db-'))}:4711"
+            get = "get", "app/secret", "--timeout=5", f"--endpoints={endpoint}"
+            tried = {
+                "raftkvctl": SECRET in self.machine.ctl(*get).stdout,
+                "raftkvctl without files": SECRET in self.machine.ctl(*get, HOME=empty).stdout,
+                "Python": not SANITIZED and self.files.exists() and self.reads_with_python(endpoint),
+            }
+            found |= {way for way, works in tried.items() if works}
+        return found
+
+
+OF_ROOT = {"raftkvctl", "raftkvctl without files"} | (set() if SANITIZED else {"Python"})
+
+
+@pytest.mark.parametrize("learns_of_it", [True, False])
+def test_root_of_a_removed_member_has_no_way_in_until_it_joins_again(network, directory, learns_of_it):
     first, second, third = form_cluster(network, 3)
-    assert "certificate rotate" in refusal(first.ctl("member", "remove", third.name), 0)
-    third.wait_until_it_has_left()
-    for words in ["user", "list"], ["put", "key", "1"], ["invite", "--user=mallory"]:
-        result = third.ctl(*words)  # its node may have exited already
-        assert result.returncode in (1, DENIED) and "was removed" in result.stderr
-    stop(third)
-    set_up(third, "join", second.ok("invite", third.name)["token"])
-    third.ok("user", "list")
-
-
-def test_root_of_a_member_that_has_missed_its_removal_administers_nothing(network):
-    first, _, third = form_cluster(network, 3)
-    first.ok("transfer-leadership", first.name)
-    first.ok("certificate", "revoke", "node", third.name)
-    first.ok("member", "remove", third.name)
-    on_bus = "--bus=system", f"--node={third.name}"
-    wait_until("it has no leader", lambda: third.ctl(*on_bus, "verify-leader", "--timeout=1").returncode)
-    assert "was removed" in refusal(third.ctl("get", "key"), DENIED)  # it would fail over
-    for words in ["user", "list"], ["get", "key"], ["invite", "--user=mallory"]:
-        assert third.ctl(*words, "--timeout=2").returncode not in (0, NOT_FOUND)
-        assert "was removed" in refusal(third.ctl("--endpoints=192.0.2.11:4711", *words), DENIED)
-
-
-def test_late_answers_admit_root_of_a_member_that_is_down_only_until_its_removal(network, directory):
-    first, second, third = form_cluster(network, 3)
-    first.ok("transfer-leadership", first.name)
-    stop(third)
-    write(directory / "site/file", "1")
-
-    def tell_others(number):
-        for machine in first, second:
-            machine.nodes[machine.name].send_signal(number)
-
-    def answered_late(*words):
-        tell_others(SIGSTOP)
-        timer = Timer(1.5, tell_others, [SIGCONT])  # after raftkvctl's own brief question
-        timer.start()
+    root, copy = Root(first, second, third), directory / "pulled"
+    second.ok("put", "app/secret", SECRET)
+    assert root.ways_in() == OF_ROOT
+    pull = [*first.enter, first.raftkvctl, "pull", "app/", copy, "--follow", "--endpoints=192.0.2.12:4711"]
+    with (
+        second.client(client_context(root.files)) as connection,
+        start_child(pull, env=environment(**first.variables), stderr=PIPE, text=True) as puller,
+    ):
         try:
-            return third.ctl(*words, "--timeout=60")
+            connection.call("who_am_i")
+            wait_until("it has pulled", (copy / "secret").exists)
+            if not learns_of_it:
+                second.ok("transfer-leadership", second.name)
+                stop(first)
+            assert "certificate rotate" in refusal(second.ctl("member", "remove", first.name), 0)
+            second.ok("put", "app/later", SECRET)
+            assert connection.is_closed_by_the_node()
+            assert any("revoked" in line for line in puller.stderr)
+            assert not (copy / "later").exists()
         finally:
-            timer.join()
+            puller.kill()
+    third.ok("barrier")
+    if learns_of_it:
+        first.wait_until_it_has_left()
+        assert "was removed" in refusal(first.ctl("user", "list", "--timeout=2"), 1)
+        stop(first)
+    assert root.ways_in() == set()
+    assert Root(third, second).ways_in() == OF_ROOT - {"Python"}
 
-    commands = ["put", "key", "1"], ["get", "key"], ["push", directory / "site", "site/", "--yes"]
-    for words in commands:
-        refusal(answered_late(*words), 0)
-    first.ok("member", "remove", third.name)
-    first.ok("delete", "key")
-    for words in *commands, ["rollout"], ["invite", "--user=mallory", "--endpoints=192.0.2.11:4711"]:
-        assert "was removed" in refusal(answered_late(*words), DENIED)
-    assert first.ctl("get", "key").returncode == NOT_FOUND
+    set_up(first, "join", "--force", second.ok("invite", first.name)["token"])
+    assert root.ways_in() == OF_ROOT
+
+
+def test_a_replacement_with_the_same_name_gives_the_old_machine_nothing(network):
+    first, old = form_cluster(network, 2, with_bus=False)
+    first.ok("put", "app/secret", SECRET)
+    first.ok("member", "remove", old.name)
+    old.wait_until_it_has_left()
+    new = network.add(with_bus=False)
+    set_up(new, "join", first.ok("invite", old.name)["token"])
+    assert Root(new, first).ways_in() == OF_ROOT
+    shutil.rmtree(old.data / old.name)  # so that the machine no longer knows of its removal
+    assert Root(old, first, new).ways_in() == set()
+
+    first.ok("member", "remove", old.name)
+    first.ok("barrier")
+    assert Root(new, first).ways_in() == set()
+
+
+def test_a_repair_is_no_removal(network):
+    first, _, third = form_cluster(network, 3, with_bus=False)
+    first.ok("put", "app/secret", SECRET)
+
+    def find_third():
+        return first.ok("member", "list", third.name)["members"][0]
+
+    before = find_third()["id"]
+    stop(third)
+    shutil.rmtree(third.data / third.name)
+    third.launch(third.name)
+    wait_until("it is repaired", lambda: (now := find_third())["id"] != before and now["role"] == "voter")
+    assert Root(third, first).ways_in() == OF_ROOT
+    assert not (first.data / first.name / "ca.crl").exists()
+
+
+def test_root_regains_its_access_if_the_node_is_added_again_without_an_invitation(network):
+    first, second = form_cluster(network, 2, with_bus=False)
+    first.ok("put", "app/secret", SECRET)
+    first.ok("member", "remove", second.name)
+    second.wait_until_it_has_left()
+    stop(second)
+    second.launch(second.name)
+    first.ok("member", "add", second.name, "192.0.2.12:4712")
+    wait_until("root is admitted", lambda: Root(second, first).ways_in() == OF_ROOT)
+
+
+def test_the_latest_release_may_have_set_up_the_machines_and_may_lead(network):
+    machines = upgraded, removed, leader = [network.add(with_bus=False) for _ in range(3)]
+    for machine in machines:
+        machine.use_programs(build_release(LATEST) / "src")
+    set_up(upgraded, "init")
+    for machine in removed, leader:
+        set_up(machine, "join", upgraded.ok("invite", machine.name)["token"])
+    leader.ok("put", "app/secret", SECRET)
+    earlier = Alice.copy(removed, "earlier")
+    for machine in upgraded, removed:
+        machine.use_programs(RAFTKVD.parents[1])
+        restart(machine)
+    assert Root(removed, upgraded, leader).ways_in() == OF_ROOT
+    leader.ok("transfer-leadership", leader.name)
+    leader.ok("member", "remove", removed.name)
+    wait_until("the upgraded member refuses it", lambda: Root(removed, upgraded).ways_in() == set())
+    assert Root(upgraded, leader).ways_in() == Root(leader, upgraded).ways_in() == OF_ROOT
+
+    # A copy from before the upgrade names no node. It ends with its key.
+    removed.wait_until_it_has_left()
+    assert "Revoked the old certificate" in refusal(removed.ctl("leave", "--yes"), 0)
+    upgraded.ok("barrier")
+    assert "revoked" in upgraded.ctl("whoami", RAFTKV_TLS=str(earlier)).stderr
 
 
 def test_an_unused_invitation_gives_no_rights(network):

@@ -110,7 +110,8 @@ def test_member_remove_says_what_remains_and_leave_ends_that(network, first):
     assert "certificate rotate" in advice and "raftkvctl leave" in advice
     machine.wait_until_it_has_left()
     assert "raftkvctl leave" in (machine.directory / f"{machine.name}.journal").read_text()
-    assert machine.ok("whoami")["administers"]
+    refused = machine.ctl("whoami").stderr
+    assert "has been revoked" in refused and "If that member was removed" in refused
 
     # Kill the command repeatedly. Each run may delete one file more than the one before.
     for count in itertools.count():
@@ -129,7 +130,8 @@ def test_a_stopped_member_needs_force_even_if_it_was_once_removed(network, first
     first.ok("member", "remove", machine.name)
     machine.wait_until_it_has_left()
     for words in ("whoami",), ("invite", "--user=admin"):
-        assert "PermissionDenied" in machine.ctl(*words).stderr
+        result = machine.ctl(*words)
+        assert result.returncode != 0 and "was removed from its cluster" in result.stderr
     machine.launch(machine.name)
     first.ok("member", "add", "--nonvoter", machine.name, address)
     identity = machine.data / machine.name / "identity"

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 SHARED = {"auth/rights.h", "auth/user_record.h", "auth/audit.h", "auth/callers.h", "history/history.h"}
-PAIRS = {("invite", "cluster/cluster.h"), ("keys", "lease/key_leases.h")}
+PAIRS = {("invite", "auth/revocations.h"), ("invite", "cluster/cluster.h"), ("keys", "lease/key_leases.h")}
 
 
 def is_allowed(folder, header):
