@@ -85,7 +85,7 @@ void status_fill(void *data, Raftkv__V1__MemberStatus *status) {
     status->data_bytes = state_get_room(node->state).live_bytes;
     if (node->repair->phase == REPAIR_VOTING)
         fill_leader(node, status);
-    status->sync_microseconds = (uint32_t)member_sync_time(node->member);
+    status->sync_microseconds = (uint32_t)member_measured_sync_time(node->member);
     history_fill_status(node, status);
     status->repair_reason = node->repair->reason;
     status->last_term = member_last_term(node->member);

@@ -78,7 +78,7 @@ static int compare_samples(const void *a, const void *b) {
 
 /* Returns the median of the newest `wanted` samples, or 0 if there are none. Of two middle samples,
  * a leader picks the lower and any other member the higher, which favours the current leader. */
-static uint32_t median(const struct member *member, uint64_t wanted) {
+static uint32_t median_of(const struct member *member, const uint32_t *ring, uint64_t wanted) {
     const struct sync_times *times = &member->sync_times;
     size_t count = MIN(MIN(wanted, times->count), SYNC_SAMPLES);
     uint32_t sorted[SYNC_SAMPLES];
@@ -86,9 +86,13 @@ static uint32_t median(const struct member *member, uint64_t wanted) {
     if (count == 0)
         return 0;
     for (size_t i = 0; i < count; i++)
-        sorted[i] = times->samples[(times->count - 1 - i) % SYNC_SAMPLES];
+        sorted[i] = ring[(times->count - 1 - i) % SYNC_SAMPLES];
     qsort(sorted, count, sizeof *sorted, compare_samples);
     return sorted[(count - member_is_leader(member)) / 2];
+}
+
+static uint32_t median(const struct member *member, uint64_t wanted) {
+    return median_of(member, member->sync_times.samples, wanted);
 }
 
 static uint32_t median_since_comparison(const struct member *member) {
@@ -97,6 +101,10 @@ static uint32_t median_since_comparison(const struct member *member) {
 
 uint64_t member_sync_time(const struct member *member) {
     return median(member, USUAL_SAMPLES);
+}
+
+uint64_t member_measured_sync_time(const struct member *member) {
+    return median_of(member, member->sync_times.measured, USUAL_SAMPLES);
 }
 
 static Raftkv__V1__DiskHandover encode_handover(const struct member *member) {
@@ -381,6 +389,7 @@ void member_time_write(struct member *member, uint64_t ran_us, uint64_t waited_u
      * must not look like a slow disk. */
     uint64_t sample = leads ? ran_us - MIN(waited_us, ran_us) : ran_us;
 
+    times->measured[times->count % SYNC_SAMPLES] = MAX(MIN(ran_us, UINT32_MAX), 1);
     times->samples[times->count++ % SYNC_SAMPLES] = MAX(MIN(sample, UINT32_MAX), 1);
     if (leads)
         note_sync(member, ran_us);

@@ -233,7 +233,9 @@ static void set_roles(struct collection *collection) {
         for (size_t j = 0; j < collection->roles_count; j++)
             if (collection->roles[j].id == collection->members[i]->id) {
                 collection->members[i]->role = collection->roles[j].role;
-                collection->members[i]->round_trip_microseconds = collection->roles[j].round_trip_us;
+                /* TCP keeps its last estimate for a member that has fallen silent. */
+                if (collection->members[i]->answers)
+                    collection->members[i]->round_trip_microseconds = collection->roles[j].round_trip_us;
             }
 }
 

@@ -49,6 +49,15 @@ static void assert_leadership_stays(void) {
     assert_int_equal(view_of(leader).term, term);
 }
 
+static void all_members_report_their_sync_times_alike_on_a_busy_machine(void **) {
+    for (unsigned n = 0; n < 3; n++) {
+        for (unsigned write = 0; write < 5; write++)
+            member_time_write(member_of(other(n)), 2000, 5000);
+        assert_int_equal(member_measured_sync_time(member_of(other(n))), 2000);
+    }
+    assert_int_equal(member_sync_time(member_of(first_leader)), 1);
+}
+
 static void a_leader_whose_disk_hangs_hands_over_and_ends_its_requests(void **state) {
     (void)state;
     member_delay_transfers(member_of(first_leader), true); /* as when leases exist */
@@ -414,6 +423,7 @@ int main(void) {
         WITH(three, the_state_is_not_sent_while_a_healthier_voter_can_send_its_own),
         WITH(three, a_tie_breaker_hands_over_and_is_no_target),
         WITH(three, leadership_stays_if_all_avoid_it),
+        WITH(three, all_members_report_their_sync_times_alike_on_a_busy_machine),
         WITH(two, a_tie_breaker_leads_long_enough_to_remove_its_predecessor),
         WITH(three, a_tie_breaker_with_the_only_complete_log_runs_at_once),
         WITH(three, a_tie_breaker_waits_longer_after_each_failed_transfer),
