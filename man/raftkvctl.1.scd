@@ -367,6 +367,8 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	With *--prefix*=, or *--from*= and *--to*=, deletes all selected keys atomically and prints how many. If the timeout expires
 	while they are being counted, the output says "at least"; all of them are still deleted.
 
+	The mode of a private or executable file (see *push*) is deleted together with its key.
+
 	*--if-revision*=_REVISION_
 		Delete only if the key was last modified at this revision.
 
@@ -386,6 +388,10 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	Lists all keys, or those that start with _PREFIX_, in byte order. A long list is read in pages, all at one revision.
 	If a pipe is read slowly, the rest waits in a temporary file in *$TMPDIR* or /var/tmp, so that the history need not keep that
 	revision meanwhile.
+
+	The JSON output is an export for *import*. Unless *--keys-only* is given, each item has the _mode_ of its file (see *push*): "644",
+	"600", "755" or "700". If the list includes the keys below _.file-modes/_ without naming them as _PREFIX_, those have _is\_mode_
+	instead, and *import* leaves them to their files.
 
 	If *--limit*= truncates the list, the JSON output contains _next_ (or _next\_base64_). To continue, pass that key to *--from*=,
 	or to *--to*= when using *--reverse*. On a terminal, the last line shows the option to use.
@@ -427,7 +433,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 *txn*
 	Reads a transaction from standard input and runs it atomically. See *TRANSACTIONS* for the text and JSON formats. Each
 	operation prints the same output as the command of that name. The JSON output is one object with _revision_, _succeeded_ and
-	the array _results_, where each result is keyed by the name of its operation.
+	the array _results_, where each result is keyed by the name of its operation. Listed items have no _mode_.
 
 	*--file*=_PATH_
 		Read the transaction from this file.
@@ -436,13 +442,13 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		As for *list*.
 
 *diff* [_KEY_]
-	Shows the keys whose existence, value or lease differs between two points in the history. A _POINT_ is a revision or a time; see
+	Shows the keys whose existence, value, lease or mode differs between two points in the history. A _POINT_ is a revision or a time; see
 	*TIMES*. Text values are shown in the unified format of *diff*(1), with control characters escaped. For other values, only the
 	sizes are shown. A missing final newline is marked only if the other value has one. The exit status is 0 if there are no
 	differences, and 6 if there are any. Status 1 means that the command has failed.
 
 	The JSON output has _from\_revision_, _to\_revision_ and _differences_. Each has _key_, _change_ (added, deleted or changed),
-	and _old_ and _new_, which are as for *get*, or null.
+	and _old_ and _new_, which are as for *get*, or null. They have a _mode_ if either is private or executable (see *push*).
 
 	```
 	raftkvctl diff --prefix=app/ --from="10 min ago"
@@ -551,9 +557,9 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	A regular file is validated before anything is written. From a pipe, keys that precede an error may already be written.
 	The timeout applies to each response. A batch with an unknown outcome is retried, even over D-Bus.
 
-	A backup is always verified first; from a pipe, it is copied to a temporary file in *$TMPDIR* or /var/tmp for that. Only keys
-	and values are imported, not revisions, leases, users or roles. Each key that is written gets the mode that it had as a file
-	(see *push*). A user who may not read the key cannot take a later mode away.
+	A backup is always verified first; from a pipe, it is copied to a temporary file in *$TMPDIR* or /var/tmp for that. Only keys,
+	values and the modes of files (see *push*) are imported, not revisions, leases, users or roles. If a JSON item has no _mode_, its
+	key keeps the mode that it has, as after *put*.
 
 	If an error, SIGINT, SIGTERM or SIGHUP stops the import, the command fails and reports what it wrote and how to resume.
 
@@ -568,7 +574,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 
 	*--dry-run*
 		List the keys that would be created or overwritten, and write nothing. The JSON output is as for *revert*. Keys whose value
-		would not change are only counted, as _rewrite_. A real import writes them too, and watches report that.
+		and mode would not change are only counted, as _rewrite_. A real import writes them too, and watches report that.
 
 	*--skip*=_NUMBER_
 		Skip this many keys at the start of the input, to resume an import. With *--prefix*=, only the selected keys count.
@@ -695,6 +701,8 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 
 	A file is _private_ if other users cannot read it, or cannot enter _DIRECTORY_. For a file that is private or executable, *push*
 	also writes its mode, 600, 700 or 755, to the key _.file-modes/KEY_. A role's rights to _KEY_ apply to that key too.
+	*revert*, *import*, *delete* and *txn* restore or delete the mode with its file, and *put* keeps it. Other programs see two
+	separate keys.
 
 	Up to 500 changes and about 4 MiB are written in one revision. If the keys have changed since the summary, as by another push,
 	nothing is written, and the command fails with CompareFailed. In a prefix of over 1,000 keys, a push that only

@@ -25,7 +25,7 @@ struct raftkv_mirror {
      * round is a key that was deleted. */
     unsigned round;
     bool begun; /* a node has responded, so the mirror now waits for nodes indefinitely */
-    bool listed;
+    bool listed, paused;
     uint64_t listed_revision; /* the revision of the list's last page */
     uint64_t applying;        /* the revision of the last event */
     uint64_t watched;         /* all changes up to this revision have arrived */
@@ -208,6 +208,18 @@ static void stop(struct raftkv_mirror *mirror, const struct failure *failure) {
 
 /* ---- responses ---- */
 
+/* Applies what the watch has delivered. If the watch has ended, lists the range again. */
+static void catch_up(struct raftkv_mirror *mirror) {
+    if (mirror->paused || mirror->failed || mirror->freed)
+        return;
+    if (!mirror->watching) {
+        begin_list(mirror);
+        return;
+    }
+    apply_whole_revisions(mirror);
+    note_revision(mirror);
+}
+
 static void take_changes(void *data, Raftkv__V1__Response **response,
                          const struct failure *failure) {
     struct raftkv_mirror *mirror = data;
@@ -216,16 +228,13 @@ static void take_changes(void *data, Raftkv__V1__Response **response,
     if (failure) {
         mirror->watching = NULL;
         drop_batches(mirror);
-        if (failure->code == ERROR_COMPACTED)
-            begin_list(mirror);
-        else
+        if (failure->code != ERROR_COMPACTED)
             stop(mirror, failure);
     } else {
         mirror->watched = (*response)->watch->revision;
         add_batch(mirror, response);
-        apply_whole_revisions(mirror);
-        note_revision(mirror);
     }
+    catch_up(mirror);
     end_work(mirror);
 }
 
@@ -322,6 +331,21 @@ struct raftkv_mirror *raftkv_mirror_new_stale(struct raftkv_client *client,
                                               struct raftkv_range range,
                                               raftkv_mirror_callback callback, void *data) {
     return mirror_new(client, range, (struct mirror_options){.starts_stale = true}, callback, data);
+}
+
+void mirror_set_paused(struct raftkv_mirror *mirror, bool paused) {
+    if (mirror->paused == paused)
+        return;
+    mirror->paused = paused;
+    /* The pages of a list would change the copy, so the list starts again after the pause. */
+    if (paused && mirror->listing) {
+        mirror->listing = raftkv_pending_cancel(mirror->listing);
+        mirror->watching = raftkv_pending_cancel(mirror->watching);
+        drop_batches(mirror);
+    }
+    begin_work(mirror);
+    catch_up(mirror);
+    end_work(mirror);
 }
 
 /* ---- accessors ---- */

@@ -17,6 +17,7 @@ lib_client = static_library(
     'bulk/known_leases.c',
     'bulk/lock_keys.c',
     'bulk/markers.c',
+    'bulk/mode_deletes.c',
     'bulk/plan_run.c',
     'bulk/push.c',
     'bulk/push_atomic.c',

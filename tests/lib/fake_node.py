@@ -9,6 +9,11 @@ from lib.client import Client
 from lib.protocol import raftkv
 
 
+def asks_for_modes(request):
+    """Whether it is the read with which raftkvctl finds out if a delete must include modes of files."""
+    return any(each.list.prefix.startswith(b".file-modes/") for each in request.transaction.operations)
+
+
 class FakeNode:
     """Takes requests and reacts to each by `behaviour`:
 
@@ -59,6 +64,10 @@ class FakeNode:
                 if request.members.stale:  # libraftkv asks that by itself
                     if self.behaviour != "silent":
                         connection.sendall(self._frame(raftkv.Response(id=request.id, members={})))
+                    continue
+                if asks_for_modes(request):
+                    none = raftkv.Response(id=request.id, transaction={"results": [{"list": {}}]})
+                    connection.sendall(self._frame(none))
                     continue
                 self.requests.append(request)
                 if self.behaviour == "close":
@@ -118,7 +127,8 @@ class ForgetfulNode(FakeNode):
             with Client(self.port) as real:
                 while head := stream.read(4):
                     frame = stream.read(*struct.unpack(">I", head))
-                    kind = raftkv.Request.FromString(frame).WhichOneof("body")
+                    request = raftkv.Request.FromString(frame)
+                    kind = "list" if asks_for_modes(request) else request.WhichOneof("body")
                     real.send_frame(frame)
                     answer = real.receive_frame()
                     self.requests.append(kind)

@@ -64,6 +64,11 @@ struct batch *batch_free(struct batch *batch) {
     return NULL;
 }
 
+void batch_item_set_mode(struct batch_item *item, unsigned mode) {
+    item->sets_mode = file_may_have_mode(item->key);
+    item->mode = mode;
+}
+
 size_t batch_item_size(const struct batch_item *item) {
     size_t mode_size = item->sets_mode ? item->key.size + ITEM_OVERHEAD : 0;
 
@@ -91,17 +96,18 @@ bool batch_can_take(const struct batch *batch, const struct batch_item *item) {
     if (batch->conditional ? !batch_holds(batch->count + 1, size)
                            : batch->count == GROUP_ITEMS || size > PLAIN_BYTES_MAX)
         return batch->count == 0;
-    return !batch_has_key(batch, item->key);
+    for (size_t i = 0; i < batch->count; i++)
+        if (bytes_compare(file_key_of(batch->items[i].key), file_key_of(item->key)) == 0)
+            return false;
+    return true;
 }
 
 void batch_append(struct batch *batch, const struct batch_item *item) {
     struct batch_item *copy = &batch->items[batch->count++];
     struct buffer mode_key = BUFFER_NULL;
 
-    if (item->sets_mode) {
-        buffer_append_text(&mode_key, FILE_MODES_ROOT);
-        buffer_append(&mode_key, item->key.data, item->key.size);
-    }
+    if (item->sets_mode)
+        file_mode_key(item->key, &mode_key);
     *copy = *item;
     copy->mode_key = buffer_bytes(&mode_key);
     copy->key.data = xmemdup(item->key.data, item->key.size);
@@ -186,10 +192,15 @@ Operation *batch_operation_set(struct batch_operation *write, const struct batch
     return &write->operation;
 }
 
+/* Returns the write of the item's mode as an item of its own. */
+static struct batch_item mode_item_of(const struct batch_item *item) {
+    return (struct batch_item){.key = item->mode_key,
+                               .value = text_bytes(file_mode_text(item->mode)),
+                               .deletes = item->mode == 0};
+}
+
 Operation *batch_operation_set_mode(struct batch_operation *write, const struct batch_item *item) {
-    const struct batch_item mode = {.key = item->mode_key,
-                                    .value = text_bytes(file_mode_text(item->mode)),
-                                    .deletes = item->mode == 0};
+    const struct batch_item mode = mode_item_of(item);
 
     return batch_operation_set(write, &mode);
 }
@@ -390,14 +401,14 @@ int batch_write(struct batch *batch) {
 
 /* Sends the values to the node for comparison. Fetching the current values instead could exceed the
  * size limit of a response. */
-int batch_compare(struct batch *batch) {
+static int compare_items(struct batch *batch, struct batch_item *items, size_t count) {
     _cleanup_free_ struct message *message = xcalloc(1, sizeof *message);
     _cleanup_(response_free) Response *response = NULL;
     int status;
 
-    if (batch->count == 0)
+    if (count == 0)
         return 0;
-    for (struct batch_item *item = batch->items; item < batch->items + batch->count; item++) {
+    for (struct batch_item *item = items; item < items + count; item++) {
         struct part *part = add_part(message, item, false);
 
         add_compare(part, RAFTKV__V1__COMPARE__TARGET_EXISTS)->exists = !item->deletes;
@@ -412,14 +423,36 @@ int batch_compare(struct batch *batch) {
     invocation_restart_timeout(batch->writes.invocation);
     status = invocation_call(batch->writes.invocation, finish(message, true), &response);
     if (status == 0)
-        status = check_results(batch, response, batch->count);
-    for (size_t i = 0; status == 0 && i < batch->count; i++) {
+        status = check_results(batch, response, count);
+    for (size_t i = 0; status == 0 && i < count; i++) {
         const Raftkv__V1__TransactionResponse *result = result_of_part(response, i);
-        bool is_missing = result->failed_compare == 0 && !batch->items[i].deletes;
+        bool is_missing = result->failed_compare == 0 && !items[i].deletes;
 
-        batch->items[i].state = result->succeeded ? BATCH_SAME
-                                : is_missing      ? BATCH_MISSING
-                                                  : BATCH_DIFFERENT;
+        items[i].state = result->succeeded ? BATCH_SAME
+                         : is_missing      ? BATCH_MISSING
+                                           : BATCH_DIFFERENT;
     }
+    return status;
+}
+
+static bool needs_mode_compared(const struct batch_item *item) {
+    return item->sets_mode && item->state == BATCH_SAME;
+}
+
+/* The modes take a request of their own, because the first one may have no room for them. */
+int batch_compare(struct batch *batch) {
+    _cleanup_free_ struct batch_item *modes = xcalloc(BATCH_ITEMS_MAX, sizeof *modes);
+    size_t count = 0;
+    int status = compare_items(batch, batch->items, batch->count);
+
+    if (status != 0)
+        return status;
+    for (size_t i = 0; i < batch->count; i++)
+        if (needs_mode_compared(&batch->items[i]))
+            modes[count++] = mode_item_of(&batch->items[i]);
+    status = compare_items(batch, modes, count);
+    for (size_t i = 0, next = 0; status == 0 && i < batch->count; i++)
+        if (needs_mode_compared(&batch->items[i]) && modes[next++].state != BATCH_SAME)
+            batch->items[i].state = BATCH_DIFFERENT;
     return status;
 }

@@ -28,7 +28,7 @@ struct batch_item {
     uint64_t lease;
     bool needs_lease; /* the old lease has ended, and a revert grants another one */
     bool deletes;
-    /* Also store `mode` for the key; see compare/file_modes.h. */
+    /* Also store `mode` for the key; see batch_item_set_mode(). */
     bool sets_mode;
     unsigned mode;
     uint64_t expected; /* the modify revision that the key must have; 0: it must be missing */
@@ -66,6 +66,10 @@ struct batch *batch_new(struct invocation *invocation, bool conditional);
 struct batch *batch_free(struct batch *batch);
 void batch_reset(struct batch *batch);
 
+/* Makes the item write its key's mode too, or delete the mode if it is the ordinary one. Without
+ * this call, the key keeps the mode that it has. */
+void batch_item_set_mode(struct batch_item *item, unsigned mode);
+
 /* batch_item_size() returns the bytes that an item takes in a conditional batch. batch_holds()
  * returns whether one such batch has room for `count` items with this total size. */
 size_t batch_item_size(const struct batch_item *item);
@@ -73,7 +77,7 @@ bool batch_holds(uint64_t count, uint64_t size);
 
 bool batch_has_key(const struct batch *batch, struct bytes key);
 /* Whether the item fits into the batch. An empty batch takes any item, and no batch takes a key
- * twice. */
+ * twice, or both a key and the key of its mode. */
 bool batch_can_take(const struct batch *batch, const struct batch_item *item);
 /* Adds an item, and copies its key and value. The item must fit; see batch_can_take(). */
 void batch_append(struct batch *batch, const struct batch_item *item);
@@ -81,7 +85,8 @@ void batch_append(struct batch *batch, const struct batch_item *item);
 /* Writes the items in one transaction. Afterwards, each item's `outcome` says whether it was
  * written, or why it was skipped. */
 [[nodiscard]] int batch_write(struct batch *batch);
-/* Compares the items with the keys in the cluster, and sets each `state`. Writes nothing. */
+/* Compares the items with the keys and modes in the cluster, and sets each `state`. Writes nothing.
+ */
 [[nodiscard]] int batch_compare(struct batch *batch);
 
 /* The protobuf messages of one put or delete, for a caller that builds its own transaction from a

@@ -81,7 +81,7 @@ static unsigned mode_of(const struct directory_reader *reader, const struct walk
 /* Is also called for a directory that is too deep, and refuses it. */
 static int check_file(const char *top, const struct walk_entry *entry, const char *key,
                       unsigned mode, struct failure *failure) {
-    const size_t size_max = KEY_SIZE_MAX - (mode != 0 ? strlen(FILE_MODES_ROOT) : 0);
+    const size_t size_max = mode != 0 ? FILE_KEY_SIZE_MAX : KEY_SIZE_MAX;
 
     if (S_ISLNK(entry->status.stx_mode))
         return failure_set(

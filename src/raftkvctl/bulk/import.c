@@ -3,9 +3,9 @@
  * many puts. Keys with a lease, such as those of locks, are skipped, because their leases are not
  * imported, and the keys would never expire.
  *
- * The keys that hold the modes of files (compare/file_modes.h) are not imported from a backup one
- * by one. Each mode is written or deleted with its file, so a file never has the mode of another
- * version.
+ * The keys that hold the modes of files (compare/file_modes.h) are not imported one by one. Each
+ * mode is written or deleted with its file, so a file never has the mode of another version. If an
+ * export gives no mode, the key keeps the one that it has, as after a put.
  *
  * The input of --dry-run may be in any order, so it cannot be compared as in compare/comparison.c.
  * That command sends each batch to the node, which compares it with the stored keys.
@@ -40,7 +40,8 @@ struct import {
     int status;       /* the exit status of a failed request */
     /* If the input is an archive, the revision that is imported from it. Otherwise 0. */
     uint64_t archived_revision;
-    struct file_modes saved_modes, current_modes; /* empty if the input is an export */
+    struct file_modes saved_modes; /* empty if the input is an export */
+    uint64_t mode_keys;            /* how many items of an export only held a mode */
     struct batch *batch;
     struct output_changes changes;
     /* The number of keys for each action. Only a dry run distinguishes between created and
@@ -88,8 +89,6 @@ static enum key_action action_for(const struct import *import, const struct batc
         return ACTION_CREATE;
     if (import->invocation->arguments->keep_existing)
         return ACTION_KEEP;
-    if (item->mode != file_modes_find(&import->current_modes, item->key))
-        return ACTION_OVERWRITE;
     return item->state == BATCH_SAME ? ACTION_REWRITE : ACTION_OVERWRITE;
 }
 
@@ -152,21 +151,15 @@ static int finish_batch(struct import *import) {
 
 /* ---- input ---- */
 
-static int take_key(struct import *import, struct bytes key, struct bytes value, bool has_lease) {
-    const unsigned mode = file_modes_find(&import->saved_modes, key);
-    const struct batch_item item = {
-        .key = key,
-        .value = value,
-        .sets_mode = mode != 0 || file_modes_find(&import->current_modes, key) != 0,
-        .mode = mode,
-    };
-    const bool leased = has_lease || is_turn_key(key); /* nothing would release that lock either */
-    int r = leased || batch_can_take(import->batch, &item) ? 0 : finish_batch(import);
+static int take_key(struct import *import, const struct batch_item *item, bool has_lease) {
+    /* Nothing would release the turn either. */
+    const bool leased = has_lease || is_turn_key(item->key);
+    int r = leased || batch_can_take(import->batch, item) ? 0 : finish_batch(import);
 
     if (r != 0)
         return r;
     if (!leased)
-        batch_append(import->batch, &item);
+        batch_append(import->batch, item);
     import->counts.of[ACTION_SKIP_LEASE] += leased;
     import->batched++;
     return 0;
@@ -174,13 +167,21 @@ static int take_key(struct import *import, struct bytes key, struct bytes value,
 
 static int take_item(void *data, const struct export_item *item, struct failure *) {
     struct import *import = data;
+    struct batch_item write = {.key = bytes_in(item->key), .value = bytes_in(item->value)};
 
-    if (!import->only_checks)
-        return take_key(import, (struct bytes){item->key.data, item->key.len},
-                        (struct bytes){item->value.data, item->value.len}, item->leased);
-    import->total++;
-    show_progress(import);
-    return 0;
+    if (import->only_checks) {
+        import->total++;
+        show_progress(import);
+        return 0;
+    }
+    if (item->is_mode) {
+        import->mode_keys++;
+        import->batched++;
+        return 0;
+    }
+    if (item->has_mode)
+        batch_item_set_mode(&write, item->mode);
+    return take_key(import, &write, item->leased);
 }
 
 static int read_export(struct import *import, struct failure *failure) {
@@ -211,14 +212,6 @@ static void show_backup_progress(void *, const char *phase, uint64_t done, uint6
     progress_count(phase, done, total, "bytes");
 }
 
-static int read_current_modes(struct import *import) {
-    /* Not the command's own arguments, in which the input's path would count as a key. */
-    const struct arguments selected = {.prefix = import->invocation->arguments->prefix ?: ""};
-
-    return file_modes_read(&import->current_modes, import->invocation, &selected,
-                           (struct point){0});
-}
-
 static int import_keys(struct import *import, struct backup_keys *keys, struct failure *failure) {
     const struct snapshot_record *record;
     uint64_t visible = 0, not_counted;
@@ -232,12 +225,13 @@ static int import_keys(struct import *import, struct backup_keys *keys, struct f
     if (keys->tombstones_count == 0 && keys->stored > not_counted)
         import->total = keys->stored - not_counted;
     for (; r == 0; r = backup_keys_next(keys, &record, failure)) {
-        const struct bytes key = {record->key, record->key_size},
-                           value = {record->record.value, record->record.value_size};
+        struct batch_item write = {.key = {record->key, record->key_size},
+                                   .value = {record->record.value, record->record.value_size}};
 
-        if (is_mode_of_other_key(key, keys->context->prefix) || ++visible <= import->skip)
+        if (is_mode_of_other_key(write.key, keys->context->prefix) || ++visible <= import->skip)
             continue;
-        r = take_key(import, key, value, record->record.lease != 0);
+        batch_item_set_mode(&write, file_modes_find(&import->saved_modes, write.key));
+        r = take_key(import, &write, record->record.lease != 0);
         if (r != 0)
             return r;
     }
@@ -280,8 +274,7 @@ static int import_backup(struct import *import, const char *directory, struct fa
         r = backup_keys_verify(&source.keys, failure);
     if (r != 0)
         return r;
-    import->status =
-        point_show_origin(import->invocation, &source, true) ?: read_current_modes(import);
+    import->status = point_show_origin(import->invocation, &source, true);
     return import->status != 0 ? -ECANCELED : import_keys(import, &source.keys, failure);
 }
 
@@ -291,8 +284,9 @@ static void show_result(struct import *import) {
     if (import->changes.dry_run)
         output_dry_run_end(&import->changes, &import->counts);
     else
-        output_import(&import->invocation->output, import->written - import->skip - leased - kept,
-                      leased, kept, import->batch->revision);
+        output_import(&import->invocation->output,
+                      import->written - import->skip - import->mode_keys - leased - kept, leased,
+                      kept, import->batch->revision);
     notice_has_shortfall |= leased > 0 && !import->changes.dry_run;
 }
 
@@ -356,7 +350,6 @@ int run_import(struct invocation *invocation, const struct arguments *arguments)
         invocation->failure.advice = xstrdup(interruption_text());
     batch_free(import->batch);
     file_modes_deinit(&import->saved_modes);
-    file_modes_deinit(&import->current_modes);
     free(import);
     if (!is_standard)
         close(fd);

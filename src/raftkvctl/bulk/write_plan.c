@@ -156,16 +156,15 @@ static void show_lines(const struct planner *planner, const Raftkv__V1__KeyValue
     const struct output *output = &planner->plan->invocation->output, errors = {.file = stderr};
     struct output_changes changes = {.output = output->json ? &errors : output};
     const struct bytes key = bytes_in((file ?: current)->key);
-    unsigned from = file_modes_find(&comparison->new_modes, key);
-    unsigned to = file_modes_find(&comparison->old_modes, key);
+    const struct compared_key from = comparison_side(&comparison->new_modes, current),
+                              to = comparison_side(&comparison->old_modes, file);
+    const bool hides_values = (from.mode | to.mode) & FILE_PRIVATE;
     _cleanup_free_ char *name = text_escape(key.data, key.size);
 
-    if (file && current && comparison->compares_modes && from != to)
-        fprintf(changes.output->file, "Mode of %s changes from %s to %s\n", name,
-                file_mode_text(from), file_mode_text(to));
+    output_mode_change(changes.output, from, to);
     if (file && current && bytes_compare(bytes_in(file->value), bytes_in(current->value)) == 0)
         return;
-    if ((from | to) & FILE_PRIVATE)
+    if (hides_values)
         fprintf(changes.output->file, "Private file %s differs (contents not shown)\n", name);
     else if (!file && comparison->old_modes.has_private)
         /* The key may hold a private file that has been renamed, and that was pushed without its
@@ -173,7 +172,8 @@ static void show_lines(const struct planner *planner, const Raftkv__V1__KeyValue
         fprintf(changes.output->file, "Deleted file %s may be private (contents not shown)\n",
                 name);
     else
-        output_difference(&changes, current, file, false);
+        output_difference(&changes, (struct compared_key){.item = current},
+                          (struct compared_key){.item = file}, false);
     fflush(changes.output->file);
 }
 
@@ -199,11 +199,13 @@ static bool may_get_new_ttl(const Raftkv__V1__KeyValue *old, const Raftkv__V1__K
            !(current && current->lease > 0 && !is_key_lease_id(current->lease));
 }
 
-/* Makes the item also store the wanted mode, if the cluster has another one. */
+/* Makes the item also store the wanted mode. That is left out only if both sides are ordinary, so
+ * that most items need one write. */
 static void add_mode(const struct comparison *comparison, struct batch_item *item) {
-    item->mode = item->deletes ? 0 : file_modes_find(&comparison->old_modes, item->key);
-    item->sets_mode = comparison->compares_modes &&
-                      item->mode != file_modes_find(&comparison->new_modes, item->key);
+    const unsigned mode = item->deletes ? 0 : file_modes_find(&comparison->old_modes, item->key);
+
+    if (mode != 0 || file_modes_find(&comparison->new_modes, item->key) != 0)
+        batch_item_set_mode(item, mode);
 }
 
 static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
@@ -298,7 +300,7 @@ static int add_steps(struct write_plan *plan, struct comparison *comparison) {
 }
 
 int write_plan_make_revert(struct write_plan *plan, struct invocation *invocation) {
-    _cleanup_(comparison_close) struct comparison comparison = {.compares_modes = true};
+    _cleanup_(comparison_close) struct comparison comparison = {0};
     int status = comparison_open(&comparison, invocation, invocation->arguments->to_point,
                                  (struct point){0});
 

@@ -19,7 +19,9 @@ int run_diff(struct invocation *invocation, const struct arguments *arguments) {
     status = comparison_open(&comparison, invocation, arguments->from_point, arguments->to_point);
     while (status == 0 && !comparison_ended(&comparison)) {
         differs = true;
-        output_difference(&changes, comparison.old_item, comparison.new_item, arguments->keys_only);
+        output_difference(&changes, comparison_side(&comparison.old_modes, comparison.old_item),
+                          comparison_side(&comparison.new_modes, comparison.new_item),
+                          arguments->keys_only);
         status = comparison_next(&comparison);
     }
     if (status != 0)

@@ -8,9 +8,12 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "library/internal.h"
+#include "raftkvctl/bulk/mode_deletes.h"
 #include "raftkvctl/bulk/writes.h"
 #include "raftkvctl/commands/commands.h"
+#include "raftkvctl/compare/file_modes.h"
 #include "raftkvctl/core/hints.h"
+#include "raftkvctl/output/json.h"
 #include "raftkvctl/output/spooled_stream.h"
 #include "raftkvctl/output/text.h"
 
@@ -86,11 +89,53 @@ static const char *wrong_delete(const struct arguments *arguments) {
     return NULL;
 }
 
+/* Sends the delete, in a transaction if its keys have modes. `ret_result` points into *ret. */
+static int send_delete(struct invocation *invocation, Raftkv__V1__DeleteRequest *body, Response **ret,
+                       const Raftkv__V1__DeleteResponse **ret_result) {
+    _cleanup_(mode_deletes_deinit) struct mode_deletes modes = {0};
+    Raftkv__V1__TransactionRequest transaction = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
+    Raftkv__V1__TransactionOperation operation = RAFTKV__V1__TRANSACTION_OPERATION__INIT;
+    Raftkv__V1__TransactionResult **results;
+    int status;
+
+    operation.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE;
+    operation.delete_ = body;
+    transaction.operations = (Raftkv__V1__TransactionOperation *[]){&operation};
+    transaction.n_operations = 1;
+    status = mode_deletes_add(&modes, invocation, &transaction);
+    if (status != 0)
+        return status;
+    if (modes.transaction.n_operations == 1) {
+        status = write_once(invocation, REQUEST_OF(DELETE, delete_, body), ret);
+        if (status == 0)
+            *ret_result = (*ret)->delete_;
+        return status;
+    }
+
+    Raftkv__V1__Compare *condition = TAKE(body->only_if);
+
+    if (condition) {
+        condition->key = body->key;
+        modes.transaction.compares = &condition;
+        modes.transaction.n_compares = 1;
+    }
+    status = write_once(invocation, REQUEST_OF(TRANSACTION, transaction, &modes.transaction), ret);
+    if (status != 0)
+        return status;
+    results = (*ret)->transaction->results;
+    if ((*ret)->transaction->n_results == 0 ||
+        results[0]->body_case != RAFTKV__V1__TRANSACTION_RESULT__BODY_DELETE)
+        return fail_code(invocation, ERROR_INTERNAL, "The node's response lacks a result.");
+    *ret_result = results[0]->delete_;
+    return 0;
+}
+
 int run_delete(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__DeleteRequest body = RAFTKV__V1__DELETE_REQUEST__INIT;
     Raftkv__V1__KeyRange range = RAFTKV__V1__KEY_RANGE__INIT;
     _cleanup_(response_free) Response *response = NULL;
     const char *wrong = wrong_delete(arguments);
+    const Raftkv__V1__DeleteResponse *result = NULL;
     Raftkv__V1__Compare compare;
     int r;
 
@@ -110,14 +155,14 @@ int run_delete(struct invocation *invocation, const struct arguments *arguments)
             range.to = bytes_field_of(arguments->to);
         }
     }
-    r = write_once(invocation, REQUEST_OF(DELETE, delete_, &body), &response);
+    r = send_delete(invocation, &body, &response, &result);
     if (r != 0)
         return r;
     if (body.range)
-        output_delete_range(&invocation->output, response->delete_);
+        output_delete_range(&invocation->output, result);
     else
-        output_delete(&invocation->output, response->delete_, body.previous);
-    if (!body.range && !response->delete_->existed)
+        output_delete(&invocation->output, result, body.previous);
+    if (!body.range && !result->existed)
         invocation->failure.advice = hint_for_prefix("delete", arguments->positional[0]);
     return 0;
 }
@@ -208,9 +253,47 @@ static int count_keys(struct invocation *invocation, const struct arguments *arg
     return 0;
 }
 
+/* A list with values in JSON is an export, from which import must be able to restore the modes. */
+struct exported_modes {
+    struct bytes prefix;
+    struct file_modes of_page;
+};
+
+static void exported_modes_deinit(struct exported_modes *modes) {
+    file_modes_deinit(&modes->of_page);
+}
+
+static int read_modes_of_page(struct exported_modes *modes, struct invocation *invocation,
+                              const Raftkv__V1__ListResponse *page) {
+    const bool reverse = invocation->arguments->reverse;
+    struct failure failure = {0};
+    struct bytes first, last;
+    int r;
+
+    if (page->n_items == 0)
+        return 0;
+    first = bytes_in(page->items[reverse ? page->n_items - 1 : 0]->key);
+    last = bytes_in(page->items[reverse ? 0 : page->n_items - 1]->key);
+    r = file_modes_read(&modes->of_page, invocation, file_keys_between(first, last), page->revision,
+                        &failure);
+    return r != 0 ? fail_call(invocation, r, NULL, &failure) : 0;
+}
+
+static void describe_mode(const void *data, struct bytes key, struct json_object *object) {
+    const struct exported_modes *modes = data;
+
+    if (is_mode_of_other_key(key, modes->prefix))
+        json_add_boolean(object, "is_mode", true);
+    else if (!is_below_file_modes_root(key))
+        json_add_string(object, "mode", file_mode_text(file_modes_find(&modes->of_page, key)));
+}
+
 /* Asks for pages until the list or the limit ends. */
 static int list_keys(struct invocation *invocation, const struct arguments *arguments) {
     _cleanup_(response_free) Response *page = NULL, *next = NULL;
+    _cleanup_(exported_modes_deinit) struct exported_modes modes = {
+        .prefix = bytes_in(list_request(arguments, NULL).prefix)};
+    const bool is_export = arguments->json && !arguments->keys_only;
     struct output_list list;
     uint64_t left = arguments->limit, listed = 0;
     const ProtobufCBinaryData *next_key = NULL;
@@ -224,6 +307,8 @@ static int list_keys(struct invocation *invocation, const struct arguments *argu
 
         progress_count("listing", listed, 0, "keys");
         r = ask_for_page(invocation, previous ? previous->list : NULL, limit, &page);
+        if (r == 0 && is_export)
+            r = read_modes_of_page(&modes, invocation, page->list);
         if (r != 0) {
             if (!first)
                 list.table = table_free(list.table);
@@ -231,6 +316,8 @@ static int list_keys(struct invocation *invocation, const struct arguments *argu
         }
         if (first)
             output_list_begin(&list, &invocation->output, arguments->keys_only);
+        list.describe = is_export ? describe_mode : NULL;
+        list.data = &modes;
         output_list_page(&list, page->list);
         if (page->list->continuation.len == 0 || (left && page->list->n_items >= left))
             break;

@@ -4,6 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "proto/transactions.h"
+#include "raftkvctl/bulk/mode_deletes.h"
 #include "raftkvctl/bulk/writes.h"
 #include "raftkvctl/commands/commands.h"
 #include "raftkvctl/core/point.h"
@@ -66,19 +68,25 @@ static int resolve_times(struct invocation *invocation,
 
 static int carry_out(struct invocation *invocation, Transaction *transaction) {
     _cleanup_(response_free) Response *response = NULL;
+    _cleanup_(mode_deletes_deinit) struct mode_deletes modes = {0};
+    Raftkv__V1__TransactionResponse shown;
     int status = resolve_times(invocation, transaction->operations, transaction->n_operations)
-                     ?: resolve_times(invocation, transaction->otherwise, transaction->n_otherwise);
+                     ?: resolve_times(invocation, transaction->otherwise, transaction->n_otherwise)
+ ?: mode_deletes_add(&modes, invocation, transaction);
 
     if (status != 0)
         return status;
-    status = write_once(invocation, REQUEST_OF(TRANSACTION, transaction, transaction), &response);
+    status =
+        write_once(invocation, REQUEST_OF(TRANSACTION, transaction, &modes.transaction), &response);
     if (status != 0)
         return status;
-    if (!fits(transaction, response->transaction))
+    if (!fits(&modes.transaction, response->transaction))
         return fail_local(invocation,
                           "The node's response does not match the transaction. The transaction may "
                           "have taken effect.");
-    output_transaction(&invocation->output, transaction, response->transaction);
+    shown = *response->transaction;
+    shown.n_results = transaction_branch(transaction, shown.succeeded).count;
+    output_transaction(&invocation->output, transaction, &shown);
     return response->transaction->succeeded ? 0 : EXIT_STATUS_OTHERWISE;
 }
 

@@ -25,8 +25,8 @@ static void select_key(struct comparison *comparison) {
 }
 
 static bool has_same_mode(const struct comparison *comparison, struct bytes key) {
-    return !comparison->compares_modes || file_modes_find(&comparison->old_modes, key) ==
-                                              file_modes_find(&comparison->new_modes, key);
+    return file_modes_find(&comparison->old_modes, key) ==
+           file_modes_find(&comparison->new_modes, key);
 }
 
 static bool is_unchanged(const struct comparison *comparison) {
@@ -52,57 +52,48 @@ int comparison_next(struct comparison *comparison) {
     return 0;
 }
 
-/* Call it after opening `after`, so that a mode is never older than its key. */
-static int read_latest_modes(struct comparison *comparison, struct invocation *invocation) {
-    int status = file_modes_read(&comparison->new_modes, invocation, invocation->arguments,
-                                 (struct point){0});
+/* Opens one side in the cluster. The modes are read after the first keys, so that a mode of the
+ * latest state is never older than its key. */
+static int open_in_cluster(struct key_stream *stream, struct file_modes *modes,
+                           struct invocation *invocation, struct point point) {
+    const struct bytes start = selection_prefix(invocation->arguments);
+    const struct file_keys keys = selection_key(invocation->arguments)
+                                      ? file_keys_between(start, start)
+                                      : (struct file_keys){.prefix = start};
+    struct failure failure = {0};
+    int r, status = key_stream_open_cluster(stream, invocation, point);
 
-    comparison->compares_modes =
-        !comparison->old_modes.is_unknown && !comparison->new_modes.is_unknown;
-    if (status == 0 && !comparison->compares_modes && file_modes_count(&comparison->old_modes) > 0)
-        shortfall("Private and executable files lose their modes, because this user may not "
-                  "use their keys below " FILE_MODES_ROOT
-                  ". Upgrade the nodes, or allow that in the user's role.");
-    return status;
+    if (status != 0)
+        return status;
+    invocation_restart_timeout(invocation);
+    r = file_modes_read(modes, invocation, keys, stream->is_latest ? 0 : stream->revision,
+                        &failure);
+    return r != 0 ? fail_call(invocation, r, NULL, &failure) : 0;
 }
 
-static int read_saved_modes(struct comparison *comparison, struct invocation *invocation) {
-    struct key_stream *before = &comparison->before;
+/* Opens one side in the backup or archive of --source=. */
+static int open_in_source(struct key_stream *stream, struct file_modes *modes,
+                          struct invocation *invocation, struct point point) {
     const struct snapshot_record *first;
     struct failure failure = {0};
-    int r = file_modes_read_saved(&comparison->old_modes, &before->source.keys, &first, &failure);
+    int r,
+        status = key_stream_open_source(stream, invocation, invocation->arguments->source, point);
 
-    if (r != 0 && r != ERROR_NOT_FOUND)
-        return fail_file(invocation, before->path, r, &failure);
-    backup_keys_rewind(&before->source.keys);
-    return 0;
-}
-
-static int open_old_source(struct comparison *comparison, struct invocation *invocation,
-                           struct point from) {
-    struct key_stream *before = &comparison->before;
-    int status = key_stream_open_source(before, invocation, invocation->arguments->source, from);
-
-    if (status == 0 && comparison->compares_modes)
-        status = read_saved_modes(comparison, invocation);
-    return status ?: key_stream_advance(before);
-}
-
-static int open_old_revision(struct comparison *comparison, struct invocation *invocation,
-                             struct point from) {
-    int status = key_stream_open_cluster(&comparison->before, invocation, from);
-
-    if (status != 0 || !comparison->compares_modes)
+    if (status != 0)
         return status;
-    return file_modes_read(&comparison->old_modes, invocation, invocation->arguments,
-                           (struct point){.revision = comparison->before.revision});
+    r = file_modes_read_saved(modes, &stream->source.keys, &first, &failure);
+    if (r != 0 && r != ERROR_NOT_FOUND)
+        return fail_file(invocation, stream->path, r, &failure);
+    backup_keys_rewind(&stream->source.keys);
+    return key_stream_advance(stream);
 }
 
 int comparison_open(struct comparison *comparison, struct invocation *invocation, struct point from,
                     struct point to) {
     const char *source = invocation->arguments->source;
-    int status = source ? open_old_source(comparison, invocation, from)
-                        : open_old_revision(comparison, invocation, from);
+    int status =
+        source ? open_in_source(&comparison->before, &comparison->old_modes, invocation, from)
+               : open_in_cluster(&comparison->before, &comparison->old_modes, invocation, from);
     bool within_archive =
         comparison->before.source.kind == BACKUP_SOURCE_ARCHIVE && !point_is_empty(to);
 
@@ -110,13 +101,9 @@ int comparison_open(struct comparison *comparison, struct invocation *invocation
         status = point_show_origin(invocation, &comparison->before.source, !within_archive);
     if (status != 0)
         return status;
-    if (within_archive)
-        status = key_stream_open_source(&comparison->after, invocation, source, to)
-                     ?: key_stream_advance(&comparison->after);
-    else
-        status = key_stream_open_cluster(&comparison->after, invocation, to);
-    if (status == 0 && comparison->compares_modes)
-        status = read_latest_modes(comparison, invocation);
+    status = within_archive
+                 ? open_in_source(&comparison->after, &comparison->new_modes, invocation, to)
+                 : open_in_cluster(&comparison->after, &comparison->new_modes, invocation, to);
     if (status != 0)
         return status;
     if (!comparison->before.item && !comparison->after.item)
@@ -130,9 +117,8 @@ int comparison_open_sorted(struct comparison *comparison, struct invocation *inv
 
     if (status != 0)
         return status;
-    status = key_stream_open_cluster(&comparison->after, invocation, (struct point){0});
-    if (status == 0)
-        status = read_latest_modes(comparison, invocation);
+    status =
+        open_in_cluster(&comparison->after, &comparison->new_modes, invocation, (struct point){0});
     return status != 0 ? status : comparison_next(comparison);
 }
 

@@ -8,15 +8,13 @@
 
 #include "raftkvctl/compare/file_modes.h"
 #include "raftkvctl/compare/key_stream.h"
+#include "raftkvctl/output/output_changes.h"
 
 /* Two sorted streams of keys that are being compared. An open comparison must not be moved in
  * memory. A zeroed one is closed. */
 struct comparison {
     struct key_stream before, after;
-    /* The modes of pushed files on each side. They are compared only if both are known. */
-    struct file_modes old_modes, new_modes;
-    /* To compare modes, set this before comparison_open(), and pass an empty `to`. */
-    bool compares_modes;
+    struct file_modes old_modes, new_modes; /* the modes of pushed files on each side */
     /* The old and the new version of the key that currently differs. One is NULL if its side lacks
      * the key, and both are NULL after the last difference. */
     const Raftkv__V1__KeyValue *old_item, *new_item;
@@ -45,4 +43,10 @@ void comparison_close(struct comparison *comparison);
 
 static inline bool comparison_ended(const struct comparison *comparison) {
     return !comparison->old_item && !comparison->new_item;
+}
+
+/* Returns an item, which may be NULL, with its mode in one side's table. */
+static inline struct compared_key comparison_side(const struct file_modes *modes,
+                                                  const Raftkv__V1__KeyValue *item) {
+    return (struct compared_key){item, item ? file_modes_find(modes, bytes_in(item->key)) : 0};
 }

@@ -3,24 +3,11 @@
 #include "base/limits.h"
 #include "base/without_const.h"
 #include "proto/bytes.h"
-#include "raftkvctl/compare/key_stream.h"
-#include "raftkvctl/compare/selection.h"
 
 struct file_mode_row {
     struct bytes key;
     unsigned mode;
 };
-
-const char *file_mode_text(unsigned mode) {
-    static const char *const texts[] = {
-        [0] = "644",
-        [FILE_PRIVATE] = "600",
-        [FILE_EXECUTABLE] = "755",
-        [FILE_PRIVATE | FILE_EXECUTABLE] = "700",
-    };
-
-    return texts[mode];
-}
 
 /* ---- the table ---- */
 
@@ -41,14 +28,11 @@ void file_modes_add(struct file_modes *modes, struct bytes key, unsigned mode) {
 }
 
 void file_modes_add_stored(struct file_modes *modes, struct bytes key, struct bytes value) {
-    const size_t skipped = strlen(FILE_MODES_ROOT);
     unsigned mode = FILE_PRIVATE; /* the safe reading of a value that push has not written */
 
-    for (unsigned known = 0; known <= (FILE_PRIVATE | FILE_EXECUTABLE); known++)
-        if (bytes_compare(value, text_bytes(file_mode_text(known))) == 0)
-            mode = known;
-    if (key.size > skipped)
-        file_modes_add(modes, (struct bytes){key.data + skipped, key.size - skipped}, mode);
+    file_mode_parse(value, &mode);
+    if (file_key_of(key).size > 0)
+        file_modes_add(modes, file_key_of(key), mode);
 }
 
 void file_modes_sort(struct file_modes *modes) {
@@ -73,6 +57,53 @@ void file_modes_deinit(struct file_modes *modes) {
         free(without_const(rows[i].key.data));
     buffer_deinit(&modes->rows);
     *modes = (struct file_modes){0};
+}
+
+/* ---- ranges ---- */
+
+/* Sets `bound` to the first possible key of a mode whose file is `key` or sorts after it. With
+ * `skips_key`, the file must sort after `key`. */
+static void set_bound(struct buffer *bound, struct bytes key, bool skips_key) {
+    if (key.size == 0)
+        return;
+    file_mode_key(key, bound);
+    if (skips_key)
+        buffer_append(bound, "", 1);
+    if (bound->size <= KEY_SIZE_MAX)
+        return;
+    bound->size = KEY_SIZE_MAX;
+    while (++bound->data[bound->size - 1] == 0)
+        bound->size--;
+}
+
+bool file_modes_range_set(struct file_modes_range *range, struct file_keys keys) {
+    if (keys.prefix.size > FILE_KEY_SIZE_MAX || is_below_file_modes_root(keys.prefix) ||
+        (is_below_file_modes_root(keys.first) && is_below_file_modes_root(keys.end)))
+        return false;
+    file_mode_key(keys.prefix, &range->prefix);
+    set_bound(&range->from, keys.first, false);
+    set_bound(&range->to, keys.end, keys.includes_end);
+    raftkv__v1__key_range__init(&range->message);
+    range->message.prefix = bytes_field(range->prefix.data, range->prefix.size);
+    range->message.from = bytes_field(range->from.data, range->from.size);
+    range->message.to = bytes_field(range->to.data, range->to.size);
+    return range->to.size == 0 ||
+           bytes_compare(buffer_bytes(&range->from), buffer_bytes(&range->to)) < 0;
+}
+
+void file_modes_range_deinit(struct file_modes_range *range) {
+    buffer_deinit(&range->prefix);
+    buffer_deinit(&range->from);
+    buffer_deinit(&range->to);
+}
+
+Raftkv__V1__ListRequest file_modes_range_list(const struct file_modes_range *range) {
+    Raftkv__V1__ListRequest list = RAFTKV__V1__LIST_REQUEST__INIT;
+
+    list.prefix = range->message.prefix;
+    list.from = range->message.from;
+    list.to = range->message.to;
+    return list;
 }
 
 /* ---- reading ---- */
@@ -101,41 +132,33 @@ int file_modes_read_saved(struct file_modes *modes, struct backup_keys *keys,
     return backup_keys_next(keys, ret_first, failure);
 }
 
-static int read_selected(struct file_modes *modes, struct invocation *invocation,
-                         struct point point) {
-    _cleanup_(key_stream_close) struct key_stream stream = {0};
-    int status = key_stream_open_cluster(&stream, invocation, point);
+int file_modes_read(struct file_modes *modes, struct invocation *invocation, struct file_keys keys,
+                    uint64_t revision, struct failure *failure) {
+    _cleanup_(file_modes_range_deinit) struct file_modes_range range = {0};
+    _cleanup_(buffer_deinit) struct buffer continuation = BUFFER_NULL;
+    Raftkv__V1__ListRequest list;
 
-    for (; status == 0 && stream.item; status = key_stream_advance(&stream))
-        file_modes_add_stored(modes, bytes_in(stream.item->key), bytes_in(stream.item->value));
-    return status;
-}
-
-int file_modes_read(struct file_modes *modes, struct invocation *invocation,
-                    const struct arguments *selected, struct point point) {
-    const struct arguments *arguments = invocation->arguments;
-    const struct bytes start = selection_prefix(selected);
-    _cleanup_free_ char *prefix =
-        xasprintf(FILE_MODES_ROOT "%.*s", (int)start.size, (const char *)start.data);
-    struct arguments selection = *arguments;
-    int status;
-
-    if (strlen(prefix) > KEY_SIZE_MAX)
-        return 0;
-    selection.match = selection.exclude = (struct word_list){0};
-    selection.positional_count = selected->positional_count;
-    if (selection_key(selected))
-        selection.positional = &prefix;
-    else
-        selection.prefix = prefix;
-    invocation->arguments = &selection;
-    status = read_selected(modes, invocation, point);
-    invocation->arguments = arguments;
-    if (status != error_exit_status(ERROR_PERMISSION_DENIED))
-        return status;
-    free(TAKE(invocation->failure.message));
-    invocation->failure.code = ERROR_OK;
     file_modes_deinit(modes);
-    modes->is_unknown = true;
+    modes->revision = revision;
+    if (!file_modes_range_set(&range, keys))
+        return 0;
+    list = file_modes_range_list(&range);
+    list.revision = revision;
+    list.stale = invocation->arguments->stale;
+    list.limit = LIST_ITEMS_MAX;
+    do {
+        _cleanup_(response_free) Response *page = NULL;
+        int r = transport_call_checked(invocation->transport, REQUEST_OF(LIST, list, &list), &page,
+                                       failure);
+
+        if (r != 0)
+            return r;
+        for (size_t i = 0; i < page->list->n_items; i++)
+            file_modes_add_stored(modes, bytes_in(page->list->items[i]->key),
+                                  bytes_in(page->list->items[i]->value));
+        modes->revision = modes->revision ?: page->list->revision;
+        buffer_set(&continuation, bytes_in(page->list->continuation));
+        list.continuation = bytes_field(continuation.data, continuation.size);
+    } while (continuation.size > 0);
     return 0;
 }

@@ -3,7 +3,9 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/file_modes_root.h"
 #include "base/limits.h"
+#include "proto/bytes.h"
 #include "raftkvctl/input/json_read.h"
 #include "raftkvctl/output/suggestion.h"
 #include "raftkvctl/output/text.h"
@@ -105,6 +107,14 @@ static int take_lease(enum format format, struct place place, struct json_object
     return 0;
 }
 
+static int take_mode(struct place place, struct json_object *value, struct export_item *item,
+                     struct failure *failure) {
+    item->has_mode = file_mode_parse(text_bytes(json_object_get_string(value) ?: ""), &item->mode);
+    if (item->has_mode)
+        return 0;
+    return fail_at(failure, place, "mode must be \"644\", \"600\", \"755\" or \"700\".");
+}
+
 static int fill_item(enum format format, struct place place, struct json_object *object,
                      struct export_item *item, struct failure *failure) {
     json_object_object_foreach(object, name, value) {
@@ -119,11 +129,20 @@ static int fill_item(enum format format, struct place place, struct json_object 
                            &item->value, failure);
         else if (strcmp(name, "lease") == 0)
             r = take_lease(format, place, value, &item->leased, failure);
+        else if (strcmp(name, "mode") == 0)
+            r = take_mode(place, value, item, failure);
+        else if (strcmp(name, "is_mode") == 0)
+            item->is_mode = json_object_get_boolean(value);
         if (r != 0)
             return r;
     }
     if (item->key.len == 0)
         return fail_at(failure, place, "This item has no key.");
+    if (item->mode != 0 && !file_may_have_mode(bytes_in(item->key)))
+        return fail_at(failure, place,
+                       "A key with the mode %s may have at most %zu bytes, and must not be "
+                       "below " FILE_MODES_ROOT ".",
+                       file_mode_text(item->mode), FILE_KEY_SIZE_MAX);
     if (!item->value.data && format != FORMAT_ETCD)
         return fail_at(failure, place, "This item has no value. Export without --keys-only.");
     return 0;

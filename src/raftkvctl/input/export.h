@@ -11,6 +11,9 @@
 struct export_item {
     ProtobufCBinaryData key, value; /* malloc'd */
     bool leased;
+    bool has_mode; /* the export says which `mode` the key has (base/file_modes_root.h) */
+    unsigned mode;
+    bool is_mode; /* the key only holds the mode of a file, whose item has that mode too */
 };
 
 /* Receives each item from export_read(). The item is valid only during the call. A result other

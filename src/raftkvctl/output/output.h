@@ -181,12 +181,17 @@ void output_leases_begin(struct output_leases *leases, const struct output *outp
 void output_leases_page(struct output_leases *leases, const Raftkv__V1__LeasesResponse *page);
 void output_leases_end(struct output_leases *leases);
 
+struct json_object;
+
 /* A list is printed page by page, so that memory does not grow with it. */
 struct output_list {
     const struct output *output;
     bool keys_only;
     struct json_array array;
     struct table *table; /* NULL: JSON, or one key a line */
+    /* If set, it adds members to the JSON object of each listed key. */
+    void (*describe)(const void *data, struct bytes key, struct json_object *object);
+    const void *data;
 };
 /* Starts its table, for an output that is not JSON. */
 void output_list_open_table(struct output_list *list, const char *const *headers);

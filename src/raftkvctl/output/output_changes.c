@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/file_modes_root.h"
 #include "base/utf8.h"
 #include "proto/bytes.h"
 #include "raftkvctl/output/json.h"
@@ -39,9 +40,30 @@ static void print_values(const struct output *output, struct bytes before, struc
                 after.size);
 }
 
-void output_difference(struct output_changes *changes, const KeyValue *before,
-                       const KeyValue *after, bool keys_only) {
+void output_mode_change(const struct output *output, struct compared_key old,
+                        struct compared_key new) {
+    _cleanup_free_ char *name = NULL;
+
+    if (!old.item || !new.item || old.mode == new.mode)
+        return;
+    name = text_escape(old.item->key.data, old.item->key.len);
+    fprintf(output->file, "Mode of %s changes from %s to %s\n", name, file_mode_text(old.mode),
+            file_mode_text(new.mode));
+}
+
+static struct json_object *json_side(struct compared_key side, bool with_value, bool with_mode) {
+    struct json_object *object = side.item ? json_item(side.item, with_value) : NULL;
+
+    if (object && with_mode)
+        json_add_string(object, "mode", file_mode_text(side.mode));
+    return object;
+}
+
+void output_difference(struct output_changes *changes, struct compared_key old,
+                       struct compared_key new, bool keys_only) {
     const struct output *output = changes->output;
+    const KeyValue *before = old.item, *after = new.item;
+    const bool with_mode = (old.mode | new.mode) != 0;
     const ProtobufCBinaryData *key = before ? &before->key : &after->key;
     const char *change = !before ? "added" : after ? "changed" : "deleted";
     _cleanup_free_ char *name = text_escape(key->data, key->len);
@@ -51,12 +73,13 @@ void output_difference(struct output_changes *changes, const KeyValue *before,
 
         json_add_bytes(object, "key", key);
         json_add_string(object, "change", change);
-        json_object_object_add(object, "old", before ? json_item(before, !keys_only) : NULL);
-        json_object_object_add(object, "new", after ? json_item(after, !keys_only) : NULL);
+        json_object_object_add(object, "old", json_side(old, !keys_only, with_mode));
+        json_object_object_add(object, "new", json_side(new, !keys_only, with_mode));
         json_array_print(output, &changes->array, "differences", object);
     } else if (keys_only) {
         fprintf(output->file, "%s\t%s\n", change, name);
     } else {
+        output_mode_change(output, old, new);
         print_header(output, "---", name, before);
         print_header(output, "+++", name, after);
         print_values(output, value_of(before), value_of(after));

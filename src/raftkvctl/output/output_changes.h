@@ -4,7 +4,7 @@
  *
  * - For diff: {"differences": [DIFFERENCE...], "from_revision", "to_revision"}. A DIFFERENCE has
  *   "key", "change" ("added", "deleted" or "changed"), "old" and "new". The last two are items as
- *   get prints them, or null.
+ *   get prints them, or null. They have a "mode" if either is private or executable.
  * - For revert: {"skipped": [SKIPPED...], "restored", "overwritten", "deleted", "to_revision",
  *   "preview_revision", "undo_revision", "finished"}. A SKIPPED has "key", "action" ("skip") and
  *   "reason" ("lease" or "changed"). "undo_revision" is 0 if nothing was written.
@@ -25,10 +25,18 @@ struct output_changes {
     struct json_array array;
 };
 
-/* Prints how one key differs. `before` or `after` is NULL if the key does not exist on that
- * side. */
-void output_difference(struct output_changes *changes, const Raftkv__V1__KeyValue *before,
-                       const Raftkv__V1__KeyValue *after, bool keys_only);
+/* One side of a difference. */
+struct compared_key {
+    const Raftkv__V1__KeyValue *item; /* NULL if the key does not exist on this side */
+    unsigned mode;                    /* see base/file_modes_root.h */
+};
+
+/* Prints how one key differs. */
+void output_difference(struct output_changes *changes, struct compared_key old,
+                       struct compared_key new, bool keys_only);
+/* Prints a line if the key exists on both sides, with different modes. */
+void output_mode_change(const struct output *output, struct compared_key old,
+                        struct compared_key new);
 void output_differences_end(struct output_changes *changes, uint64_t from, uint64_t to);
 
 enum key_action {

@@ -145,8 +145,11 @@ void output_list_page(struct output_list *list, const Raftkv__V1__ListResponse *
         const Raftkv__V1__KeyValue *item = page->items[i];
 
         if (list->output->json) {
-            json_array_print(list->output, &list->array, "items",
-                             json_item(item, !list->keys_only));
+            struct json_object *object = json_item(item, !list->keys_only);
+
+            if (list->describe)
+                list->describe(list->data, (struct bytes){item->key.data, item->key.len}, object);
+            json_array_print(list->output, &list->array, "items", object);
             continue;
         }
         if (!list->table) {

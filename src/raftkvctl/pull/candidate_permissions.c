@@ -162,25 +162,12 @@ static int adopt(struct adoption *adoption, int fd, const char *path,
     return file_permissions_copy(&result, fd);
 }
 
-/* Returns the flags with which a file was pushed. If they cannot be read, an installed file keeps
- * those that it has. */
-static unsigned pushed_mode_of(const struct adoption *adoption, const char *path) {
-    const struct candidate_permissions *permissions = adoption->permissions;
-    const struct permission_row *row =
-        permission_table_find(&adoption->target->private.pushed, path);
-    _cleanup_free_ char *key = xasprintf("%s%s", permissions->prefix, path);
-
-    if (!permissions->modes->is_unknown || !row)
-        return file_modes_find(permissions->modes, text_bytes(key));
-    return (row->permissions.mode & S_IROTH ? 0 : FILE_PRIVATE) |
-           (row->permissions.mode & S_IXUSR ? FILE_EXECUTABLE : 0);
-}
-
 /* A private file is left to its owner only if all users could read it otherwise. In a directory
  * that is closed to others, the administrator has chosen the readers, such as a service's group. */
 static void apply_pushed_mode(struct adoption *adoption, const char *path,
                               struct file_permissions *usual) {
-    const unsigned mode = pushed_mode_of(adoption, path);
+    _cleanup_free_ char *key = xasprintf("%s%s", adoption->permissions->prefix, path);
+    const unsigned mode = file_modes_find(adoption->permissions->modes, text_bytes(key));
 
     if ((mode & FILE_PRIVATE) && (usual->mode & S_IROTH))
         usual->mode &= ~(mode_t)(S_IRWXG | S_IRWXO);

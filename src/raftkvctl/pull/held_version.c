@@ -6,7 +6,8 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 
-/* A file in the work directory, with the installed revision and version as "REVISION ID". */
+/* A file in the work directory, with the installed revision and version as "REVISION ID", a NUL,
+ * and the digest of the modes. Release 0.13.0 neither writes nor reads the last two. */
 #define HELD_VERSION "version"
 #define TRIAL_MARK "trial" /* an empty file in the work directory */
 
@@ -15,7 +16,7 @@ void held_version_save(const struct pull_target *target, struct version_id id) {
         openat(target->work, HELD_VERSION, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 
     if (fd >= 0)
-        dprintf(fd, "%" PRIu64 " %s", target->revision, id.text);
+        dprintf(fd, "%" PRIu64 " %s%c%s", target->revision, id.text, '\0', id.modes);
 }
 
 struct version_id held_version_load(const struct pull_target *target) {
@@ -27,8 +28,12 @@ struct version_id held_version_load(const struct pull_target *target) {
         return id;
     /* Use the saved version ID only if it is as new as the directory. Another pull may have
      * installed a later revision without saving that revision's ID. */
-    if (strtoull(text, &rest, 10) >= target->revision && strlen(rest) == sizeof id.text)
-        memcpy(id.text, rest + 1, sizeof id.text);
+    if (strtoull(text, &rest, 10) < target->revision || strlen(rest) != sizeof id.text)
+        return id;
+    memcpy(id.text, rest + 1, sizeof id.text);
+    rest += sizeof id.text + 1;
+    if (rest < text + sizeof text && strlen(rest) == sizeof id.modes - 1)
+        memcpy(id.modes, rest, sizeof id.modes);
     return id;
 }
 

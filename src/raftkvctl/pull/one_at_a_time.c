@@ -96,6 +96,17 @@ static const struct rollout_report *find_stop(const struct pull *pull) {
     return rollout_needs_trial(records, trial) ? trial : NULL;
 }
 
+/* Adds the inferred modes to a stop that a pull of 0.13.0 has recorded. Otherwise a put that
+ * repeats a value would look like a change of modes, and end the stop. A trial without a result is
+ * left alone, because its machine may still add one. */
+static void record_modes_of_stop(struct rollout_turn *turn) {
+    const struct rollout_entry *trial = &turn->records.trial;
+    struct failure ignored;
+
+    if (trial->lacks_modes && trial->report.state != MACHINE_UPDATING)
+        (void)turn_set_trial(turn, &trial->report, &ignored);
+}
+
 /* Checks whether this machine must wait before it tries a new version: the version has already
  * failed on a machine, or another machine must go first. If so, releases the rollout's lock and
  * returns true. */
@@ -106,15 +117,17 @@ static bool wait_for_others(struct pull *pull) {
     _cleanup_free_ char *problem = NULL;
 
     if (stop)
-        problem = xasprintf("The rollout of version %s has stopped at %s: %s", stop->wanted.text,
-                            stop->host, report_reason(stop));
+        problem = xasprintf("The rollout of version %s has stopped at %s: %s",
+                            version_name(stop->wanted).text, stop->host, report_reason(stop));
     else if (!earlier)
         return false;
     else
         problem =
-            xasprintf("Version %s goes to %s first, because %s has failed.", pull->version.id.text,
-                      earlier->host,
+            xasprintf("Version %s goes to %s first, because %s has failed.",
+                      version_name(pull->version.id).text, earlier->host,
                       earlier->place == PLACE_FIRST ? "its rollback" : "this machine's last turn");
+    if (stop)
+        record_modes_of_stop(&pull->turn);
     pull_report_problem(&pull->report, PULL_TURN, problem);
     pull_set_state(pull, MACHINE_WAITING);
     /* If this machine waits for another one to go first, schedule a retry besides starting the
@@ -400,10 +413,22 @@ static int read_records(struct pull *pull, struct failure *failure) {
     return r != 0 ? r : turn_read_records(turn, &pull->version, failure);
 }
 
+/* Whether the records must be read again, because the keys have just changed to a new version. To
+ * decide which machine tries it first, pull needs the machines' reports, which read_records() skips
+ * for a completed version. And modes that were inferred from the earlier version may be wrong. */
+static bool has_outdated_records(const struct pull *pull) {
+    const struct rollout *records = &pull->turn.records;
+
+    return !version_equal(records->version.id, pull->version.id) &&
+           (version_equal(records->version.id, records->completed.report.held) ||
+            version_has_contents(records->version.id, pull->version.id));
+}
+
 static void use_turn(struct pull *pull) {
     struct attempt attempt = {.pull = pull};
     struct rollout *records = &pull->turn.records;
     const struct raftkv_failure *unreadable;
+    int status;
 
     /* During a shutdown, the user's command would fail or be interrupted. That would stop the
      * rollout of a good version. */
@@ -423,26 +448,28 @@ static void use_turn(struct pull *pull) {
     unreadable = pull_read_keys(pull);
     if (unreadable) {
         try_again_later(pull, unreadable->message);
-    } else if (pull_begin_update(pull, &attempt.update, &attempt.failure) != 0) {
+        return;
+    }
+    status = pull_begin_update(pull, &attempt.update, &attempt.failure);
+    if (status == EXIT_STATUS_LOCAL) {
+        try_again_later(pull, attempt.failure.message);
+    } else if (status != 0) {
         pull_end_update(pull, &attempt.update, &attempt.failure);
         turn_leave(&pull->turn);
-    } else if (version_equal(records->version.id, records->completed.report.held) &&
-               !version_equal(records->version.id, pull->version.id)) {
-        /* The keys have just changed to a new version. To decide which machine tries it first, pull
-         * needs the machines' reports, which read_records() has skipped. Return with the lock held,
-         * so that the main loop calls this function again. */
-        return;
-    } else {
+    } else if (!has_outdated_records(pull)) {
         records->version = pull->version;
+        rollout_infer_modes(records);
         attempt_version(&attempt);
-    }
+    } /* Otherwise the lock is still held, so the main loop calls this function again. */
 }
 
 void pull_request_turn(struct pull *pull) {
     struct failure failure = {0};
     struct pull_update update;
+    const int status = pull_begin_update(pull, &update, &failure);
 
-    if (pull_begin_update(pull, &update, &failure) != 0)
+    /* If only the modes could not be read, the turn tries that again. */
+    if (status != 0 && status != EXIT_STATUS_LOCAL)
         pull_end_update(pull, &update, &failure);
     else
         pull->due[PULL_TURN] = pull->retry_ms[PULL_TURN] = 0;

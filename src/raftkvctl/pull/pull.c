@@ -136,6 +136,7 @@ static void run_due_step(struct pull *pull) {
         pull_request_turn(pull);
     else
         pull_update_directory(pull);
+    pull_resume_mirror(pull);
     malloc_trim(0);
 }
 
@@ -144,6 +145,7 @@ static void run_due_step(struct pull *pull) {
 static uint64_t serve_client(void *data, int *ret_fd) {
     struct pull *pull = data;
 
+    pull_resume_mirror(pull);
     login_refresh(&pull->invocation->route->login, pull->client);
     *ret_fd = raftkv_client_process(pull->client) < 0 ? -1 : raftkv_client_descriptor(pull->client);
     return reporter_advance(&pull->reporter);

@@ -1,7 +1,6 @@
 #include "raftkvctl/pull/pushed_modes.h"
 
 #include "base/limits.h"
-#include "raftkvctl/output/notice.h"
 
 /* Returns 0, or the error code of libraftkv. */
 static int list_modes(struct file_modes *table, struct raftkv_client *client, const char *prefix,
@@ -47,16 +46,6 @@ int pushed_modes_read(struct pushed_modes *modes, struct raftkv_client *client, 
     if (r == 0)
         return 0;
     modes->is_current = false;
-    if (r != RAFTKV_ERROR_PERMISSION_DENIED)
-        return failure_set(failure, ERROR_UNAVAILABLE, "Cannot read the modes of the files: %s",
-                           raftkv_client_failure(client)->message);
-    file_modes_deinit(&modes->table);
-    modes->table.is_unknown = true;
-    if (!modes->has_warned)
-        service_log(LOG_WARNING, NULL,
-                    "warning: New files do not get the modes that were pushed, because this user "
-                    "may not read %s. Upgrade the nodes, or allow that in the user's role.",
-                    folder);
-    modes->has_warned = true;
-    return 0;
+    return failure_set(failure, ERROR_UNAVAILABLE, "Cannot read the modes of the files: %s",
+                       raftkv_client_failure(client)->message);
 }

@@ -8,7 +8,6 @@
 struct pushed_modes {
     struct file_modes table;
     bool is_current; /* the caller clears this whenever a key without a lease changes */
-    bool has_warned;
 };
 
 /* Reads the modes as they were at `revision`, unless they are current. The client processes events

@@ -69,7 +69,7 @@ static char *excerpt_of(const struct pull_update *update) {
 
     if (size == 0 || outcome->wait_status == 0)
         return NULL;
-    if (update->modes->table.has_private || !is_public(update->target->path))
+    if (update->modes->has_private || !is_public(update->target->path))
         return xstrdup("Its output is in the journal.");
     text = xasprintf("%.*s", (int)size, outcome->output + outcome->output_size - size);
     for (char *end = text; (end = strchr(end, '\n'));)

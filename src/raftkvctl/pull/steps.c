@@ -80,6 +80,11 @@ void pull_start_mirror(struct pull *pull) {
     pull->due[PULL_READ] = LOOP_NEVER;
 }
 
+void pull_resume_mirror(struct pull *pull) {
+    if (pull->mirror)
+        mirror_set_paused(pull->mirror, false);
+}
+
 static bool has_result(const void *data) {
     const struct pull *pull = data;
 
@@ -102,14 +107,18 @@ int pull_begin_update(struct pull *pull, struct pull_update *ret, struct failure
     *ret = (struct pull_update){.target = &pull->target,
                                 .hooks = &pull->hooks,
                                 .keys = {pull->mirror, pull->prefix, pull->target.work_path},
-                                .revision = pull->revision,
-                                .client = pull->client,
-                                .modes = &pull->modes};
+                                .revision = pull->revision};
     pull->burst_end = pull->due[PULL_UPDATE] = LOOP_NEVER;
-    pull->version = version_of_mirror(pull->mirror);
+    if (!pull->modes.is_current)
+        mirror_set_paused(pull->mirror, true);
+    if (pushed_modes_read(&pull->modes, pull->client, pull->prefix, ret->revision, failure) != 0)
+        return EXIT_STATUS_LOCAL;
+    ret->modes = &pull->modes.table;
+    pull->version = version_of_mirror(pull->mirror, ret->modes);
+    version_infer_modes(&report->held, report->revision, &pull->version);
     if (!version_equal(report->wanted, pull->version.id) || report->state == MACHINE_DENIED) {
         report->wanted = pull->version.id;
-        report->seen = pull->revision;
+        report->seen = ret->revision;
         pull_set_state(pull, pull->invocation->arguments->one_at_a_time ? MACHINE_WAITING
                                                                         : MACHINE_UPDATING);
     }
@@ -135,7 +144,8 @@ void pull_end_update(struct pull *pull, const struct pull_update *update,
     struct rollout_report *report = &pull->reporter.report;
 
     pull_report_update(&pull->report, update, failure);
-    report->seen = update->revision;
+    if (update->modes) /* without them, the version at that revision is unknown */
+        report->seen = update->revision;
     if (failure)
         pull_describe(pull, report, MACHINE_REJECTED, failure->message, &update->prepared);
     else

@@ -2,6 +2,7 @@
  * command. An int result is an exit status, unless the function's comment says otherwise. */
 #pragma once
 
+#include "raftkvctl/pull/pushed_modes.h"
 #include "raftkvctl/pull/report.h"
 #include "raftkvctl/rollout/turn.h"
 
@@ -49,12 +50,16 @@ void pull_start_mirror(struct pull *pull);
 /* Reads the newest keys from the cluster into a new pull->mirror, and waits until that is done.
  * Returns NULL, or the reason why the keys cannot be read. */
 const struct raftkv_failure *pull_read_keys(struct pull *pull);
+void pull_resume_mirror(struct pull *pull);
 /* If `has_failed`, schedules a retry of the step, with a delay that grows after each failure.
  * Otherwise takes the step off the schedule. */
 void pull_schedule(struct pull *pull, enum pull_step step, bool has_failed);
 
 /* Prepares *ret for installing the keys that pull->mirror holds now. Later changes of the keys need
- * another update. Fails, with `failure` set, if the keys cannot be installed as files. */
+ * another update. Fails, with `failure` set, if the keys cannot be installed as files, or with
+ * EXIT_STATUS_LOCAL if their modes cannot be read now.
+ *
+ * Reading the modes pauses the mirror. Call pull_resume_mirror() once the files are written. */
 [[nodiscard]] int pull_begin_update(struct pull *pull, struct pull_update *ret,
                                     struct failure *failure);
 /* Reports the result of pull_begin_update() or pull_update_run(). `failure` is NULL after a

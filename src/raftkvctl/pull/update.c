@@ -91,11 +91,6 @@ static int write_candidate(struct pull_candidate *candidate, const struct pull_u
     r = key_files_write(update->keys, candidate->fd, candidate->target->path, failure);
     if (r != 0)
         return r;
-    /* A request can change pull's copy of the keys, so it must wait until the files are written. */
-    r = pushed_modes_read(update->modes, update->client, update->keys.prefix, update->revision,
-                          failure);
-    if (r != 0)
-        return r;
     return candidate_permissions_set(&candidate->permissions, candidate->target, candidate->fd,
                                      failure);
 }
@@ -170,7 +165,7 @@ int pull_update_run(struct pull_update *update, struct failure *failure) {
     struct pull_candidate candidate = {
         .target = update->target,
         .fd = -1,
-        .permissions = {.modes = &update->modes->table, .prefix = update->keys.prefix},
+        .permissions = {.modes = update->modes, .prefix = update->keys.prefix},
     };
     int r = run_steps(&candidate, update, failure);
 

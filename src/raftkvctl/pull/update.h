@@ -1,9 +1,9 @@
 /* An update is one attempt to make the pulled directory equal to the keys at one revision. */
 #pragma once
 
+#include "raftkvctl/compare/file_modes.h"
 #include "raftkvctl/pull/hooks.h"
 #include "raftkvctl/pull/key_files.h"
-#include "raftkvctl/pull/pushed_modes.h"
 #include "raftkvctl/pull/target.h"
 
 /* Optional callbacks that run during an update. A callback aborts the update by returning nonzero
@@ -22,8 +22,7 @@ struct pull_update {
     const struct pull_hooks *hooks;
     struct key_files keys; /* must have passed key_files_check() */
     uint64_t revision;
-    struct raftkv_client *client; /* reads `modes` */
-    struct pushed_modes *modes;
+    const struct file_modes *modes;
     struct update_guard guard;
     /* Set this if the caller may roll the update back. pull_update_run() then does not call
      * key_files_note_pushed(). The caller must call that function once the update is final. */

@@ -75,6 +75,24 @@ static struct version_id newest_reported(const struct fleet *fleet, const struct
             id = report->wanted;
         }
     }
+    /* A record of 0.13.0 has no modes, so take them from the newest record that has. */
+    if (!*id.modes) {
+        uint64_t seen = 0;
+
+        if (*rollout->push.version.modes && version_has_contents(id, rollout->push.version)) {
+            seen = rollout->push.revision;
+            id = rollout->push.version;
+        }
+        for (size_t i = 0; i < rollout->machine_count; i++) {
+            const struct rollout_report *report = &rollout->machines[i].report;
+
+            if (*report->wanted.modes && version_has_contents(id, report->wanted) &&
+                report->seen > seen) {
+                seen = report->seen;
+                id = report->wanted;
+            }
+        }
+    }
     return newest > fleet->changed_after ? id : (struct version_id){0};
 }
 
@@ -90,6 +108,7 @@ static int read_version(const struct fleet *fleet, struct rollout *rollout) {
     }
     if (rollout->files == FILES_DENIED)
         rollout->version.id = newest_reported(fleet, rollout);
+    rollout_infer_modes(rollout);
     return 0;
 }
 
@@ -135,8 +154,10 @@ static void find_stop(struct rollout *rollout) {
     const struct rollout_report *trial = &entry->report;
     bool is_running = trial->state == MACHINE_UPDATING && trial->token == rollout->token;
 
-    if (entry->key && !is_running && version_equal(trial->wanted, rollout->version.id) &&
-        rollout_needs_trial(rollout, trial))
+    if (!entry->key || is_running || !rollout_needs_trial(rollout, trial))
+        return;
+    if (version_equal(trial->wanted, rollout->version.id) ||
+        rollout_stops_old_pulls(rollout, trial))
         entry->problem = trial;
 }
 

@@ -53,13 +53,24 @@ struct record_field {
 #define NUMBER(type, member) #member, offsetof(struct type, member), 0
 #define TEXT(type, member) #member, offsetof(struct type, member), sizeof((struct type *)0)->member
 
+#define DIGEST(name, type, member) \
+    name, offsetof(struct type, member), sizeof((struct type *)0)->member
+
 static const struct record_field report_fields[] = {
-    {TEXT(rollout_report, host)},    {TEXT(rollout_report, directory)},
-    {TEXT(rollout_report, held)},    {NUMBER(rollout_report, revision)},
-    {TEXT(rollout_report, wanted)},  {NUMBER(rollout_report, seen)},
-    {TEXT(rollout_report, reason)},  {TEXT(rollout_report, output)},
-    {NUMBER(rollout_report, token)}, {TEXT(rollout_report, id)},
-    {NUMBER(rollout_report, place)}, {0},
+    {TEXT(rollout_report, host)},
+    {TEXT(rollout_report, directory)},
+    {DIGEST("held", rollout_report, held.text)},
+    {DIGEST("held_modes", rollout_report, held.modes)},
+    {NUMBER(rollout_report, revision)},
+    {DIGEST("wanted", rollout_report, wanted.text)},
+    {DIGEST("wanted_modes", rollout_report, wanted.modes)},
+    {NUMBER(rollout_report, seen)},
+    {TEXT(rollout_report, reason)},
+    {TEXT(rollout_report, output)},
+    {NUMBER(rollout_report, token)},
+    {DIGEST("id", rollout_report, id.text)},
+    {NUMBER(rollout_report, place)},
+    {0},
 };
 
 static const struct record_field push_fields[] = {
@@ -67,7 +78,8 @@ static const struct record_field push_fields[] = {
     {TEXT(push_record, host)},
     {NUMBER(push_record, time)},
     {NUMBER(push_record, revision)},
-    {TEXT(push_record, version)},
+    {DIGEST("version", push_record, version.text)},
+    {DIGEST("modes", push_record, version.modes)},
     {NUMBER(push_record, undo)},
     {0},
 };

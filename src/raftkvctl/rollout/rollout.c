@@ -188,13 +188,15 @@ static void discard_failure(struct command_failure *failure) {
  * Otherwise returns 0. */
 static uint64_t if_completed_at(const struct fleet *fleet, const struct rollout *rollout,
                                 uint64_t revision) {
+    struct version_id completed = rollout_completed(rollout)->held;
     struct rollout_version version;
     struct failure ignored;
 
     if (revision == 0 ||
         scan_version(fleet->invocation, rollout->prefix, revision, &version, &ignored) != 0)
         return 0;
-    return version_equal(version.id, rollout_completed(rollout)->held) ? revision : 0;
+    version_infer_modes(&completed, UINT64_MAX, &version); /* any modes, if they are unknown */
+    return version_equal(version.id, completed) ? revision : 0;
 }
 
 static void note_last_put(void *data, const struct raftkv_item *item) {
@@ -267,7 +269,7 @@ static uint64_t find_way_back(const struct fleet *fleet, uint64_t printed) {
         if (revision == 0)
             warning("No revision was found that has version %s, the last one that the machines "
                     "have completed. To go back to it, push its files instead of reverting.",
-                    completed.text);
+                    version_name(completed).text);
         return revision;
     }
     return 0;

@@ -22,6 +22,7 @@ static bool decode_entry(const struct raftkv_item *item, struct rollout_entry *e
         return false;
     entry->key = record_key_text(item);
     entry->modify_revision = item->modify_revision;
+    entry->lacks_modes = *entry->report.wanted.text && !*entry->report.wanted.modes;
     return true;
 }
 
@@ -45,6 +46,24 @@ void rollout_add_record(struct rollout *rollout, const char *name, const struct 
         decode_entry(item, &rollout->completed);
     else if (strcmp(name, ROLLOUT_TRIAL) == 0)
         decode_entry(item, &rollout->trial);
+}
+
+static void infer_modes(struct rollout_report *report, uint64_t seen,
+                        const struct rollout_version *current) {
+    version_infer_modes(&report->held, report->revision, current);
+    version_infer_modes(&report->wanted, seen, current);
+}
+
+void rollout_infer_modes(struct rollout *rollout) {
+    const struct rollout_version *current = &rollout->version;
+    struct rollout_entry *trial = &rollout->trial;
+
+    for (size_t i = 0; i < rollout->machine_count; i++)
+        infer_modes(&rollout->machines[i].report, rollout->machines[i].report.seen, current);
+    infer_modes(&rollout->completed.report, rollout->completed.report.seen, current);
+    /* The machine may have read the keys again after `seen`, until it wrote the trial key. */
+    infer_modes(&trial->report, trial->modify_revision, current);
+    version_infer_modes(&rollout->push.version, rollout->push.revision, current);
 }
 
 void rollout_drop_records(struct rollout *rollout) {
@@ -137,4 +156,23 @@ const struct rollout_report *rollout_find_earlier(const struct rollout *rollout,
             healthy = other;
     }
     return machine->place == PLACE_LAST ? healthy : NULL;
+}
+
+bool rollout_stops_old_pulls(const struct rollout *rollout, const struct rollout_report *trial) {
+    bool has_old_pull = false;
+
+    if (!version_has_contents(trial->wanted, rollout->version.id) ||
+        version_has_contents(trial->wanted, trial->held) ||
+        version_has_contents(trial->wanted, rollout->completed.report.held))
+        return false;
+    for (size_t i = 0; i < rollout->machine_count; i++) {
+        const struct rollout_entry *machine = &rollout->machines[i];
+
+        if (!takes_turns(machine))
+            continue;
+        if (!machine->lacks_modes && !rollout_find_earlier(rollout, &machine->report))
+            return false;
+        has_old_pull |= machine->lacks_modes;
+    }
+    return has_old_pull;
 }

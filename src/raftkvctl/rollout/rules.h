@@ -12,6 +12,7 @@ struct rollout_entry {
     struct rollout_report report;
     char *key;
     uint64_t modify_revision;
+    bool lacks_modes; /* a pull of 0.13.0 has written the report */
     /* The machine's state as it is shown to the user. It starts as MACHINE_WAITING for a running
      * machine, and as MACHINE_ABSENT otherwise. fleet_read() then sets the real state of each
      * running machine. */
@@ -37,6 +38,8 @@ struct rollout {
 /* Decodes a key from the rollout's folder, and adds its record to the rollout. The name is relative
  * to that folder. An invalid record is ignored. */
 void rollout_add_record(struct rollout *rollout, const char *name, const struct raftkv_item *item);
+/* Applies version_infer_modes() to all records. Call it when they and `version` are known. */
+void rollout_infer_modes(struct rollout *rollout);
 /* Frees all records, and keeps `prefix`, `files` and `version`. */
 void rollout_drop_records(struct rollout *rollout);
 
@@ -59,3 +62,8 @@ bool rollout_is_stuck(const struct rollout *rollout, const struct rollout_report
  * or NULL if there is none. */
 const struct rollout_report *rollout_find_earlier(const struct rollout *rollout,
                                                   const struct rollout_report *machine);
+
+/* A pull of 0.13.0 takes a change of modes alone for the same version, so such a change does not
+ * end its stop. Returns whether `trial` stops such pulls, and no newer one can end the stop for
+ * them by trying the current version. */
+bool rollout_stops_old_pulls(const struct rollout *rollout, const struct rollout_report *trial);

@@ -46,11 +46,21 @@ static void add_if_pushed(void *builder, const struct raftkv_item *item) {
 
 int scan_version(struct invocation *invocation, const char *prefix, uint64_t revision,
                  struct rollout_version *ret, struct failure *failure) {
-    struct version_builder builder = {0};
-    int r = scan_prefix(invocation, (struct prefix_scan){prefix, revision, add_if_pushed, &builder},
-                        failure);
-    struct rollout_version version = version_finish(&builder);
+    const struct file_keys keys = {.prefix = text_bytes(prefix)};
+    _cleanup_(file_modes_deinit) struct file_modes modes = {0};
+    struct version_builder builder = {.modes = &modes};
+    struct rollout_version version;
+    int r;
 
+    invocation_restart_timeout(invocation);
+    r = file_modes_read(&modes, invocation, keys, revision, failure);
+    if (r == ERROR_COMPACTED)
+        r = file_modes_read(&modes, invocation, keys, 0, failure);
+    if (r != 0)
+        return r;
+    r = scan_prefix(invocation,
+                    (struct prefix_scan){prefix, modes.revision, add_if_pushed, &builder}, failure);
+    version = version_finish(&builder);
     if (r == 0)
         *ret = version;
     return r;

@@ -65,7 +65,7 @@ static struct json_object *json_rollout(const struct rollout *rollout) {
     struct json_object *object = json_object_new_object(), *machines;
 
     json_add_bytes(object, "prefix", &prefix);
-    json_add_string(object, "version", rollout->version.id.text);
+    json_add_string(object, "version", version_name(rollout->version.id).text);
     if (rollout->push.revision > 0)
         json_object_object_add(object, "last_push", json_push(rollout));
     if (stop)
@@ -76,7 +76,7 @@ static struct json_object *json_rollout(const struct rollout *rollout) {
         struct json_object *row = json_machine(rollout, &machine->report, machine->problem);
 
         json_add_string(row, "state", machine_state_name(machine->state));
-        json_add_string(row, "version", machine->report.held.text);
+        json_add_string(row, "version", version_name(machine->report.held).text);
         json_add_number(row, "revision", machine->report.revision);
         json_object_array_add(machines, row);
     }
@@ -101,7 +101,7 @@ static void print_heading(FILE *file, const struct rollout *rollout) {
     const struct push_record *push = &rollout->push;
 
     fprintf(file, "%s has version %s.\n", prefix,
-            *rollout->version.id.text ? rollout->version.id.text : "unknown");
+            *rollout->version.id.text ? version_name(rollout->version.id).text : "unknown");
     if (push->revision == 0)
         return;
     fprintf(file, "Last push: %s on %s, %s, revision %" PRIu64 ".%s\n", push->user, push->host,
@@ -119,7 +119,7 @@ static void print_table(const struct output *output, const struct rollout *rollo
 
         table_add(table, xstrdup(report->host));
         table_add(table, xstrdup(report->directory));
-        table_add(table, text_cell(report->held.text));
+        table_add(table, text_cell(version_name(report->held).text));
         table_add(table,
                   report->revision > 0 ? xasprintf("%" PRIu64, report->revision) : xstrdup("-"));
         table_add(table, xstrdup(machine_state_name(rollout->machines[i].state)));

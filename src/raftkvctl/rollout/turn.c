@@ -151,6 +151,7 @@ static int list_records(struct rollout_turn *turn, const char *start, struct fai
         }
         raftkv_answer_free(page);
     }
+    rollout_infer_modes(&turn->records);
     return 0;
 }
 

@@ -1,8 +1,10 @@
 #include "raftkvctl/rollout/version.h"
 
 #include <endian.h>
+#include <inttypes.h>
 #include <openssl/rand.h>
 #include <openssl/sha.h>
+#include <sys/param.h>
 
 #include "base/base64.h"
 #include "base/check.h"
@@ -12,37 +14,72 @@
 /* Encrypted text is the nonce, the tag and the ciphertext of AES-256-GCM. */
 enum { NONCE_SIZE = 12, TAG_SIZE = 16, HEADER_SIZE = NONCE_SIZE + TAG_SIZE };
 
-static void add_bytes(struct version_builder *builder, struct raftkv_bytes bytes) {
+static void add_bytes(EVP_MD_CTX **digest, struct raftkv_bytes bytes) {
     uint64_t size = htole64(bytes.size);
 
-    if (!builder->digest) {
-        builder->digest = EVP_MD_CTX_new();
-        check(builder->digest && EVP_DigestInit_ex(builder->digest, EVP_sha256(), NULL));
+    if (!*digest) {
+        *digest = EVP_MD_CTX_new();
+        check(*digest && EVP_DigestInit_ex(*digest, EVP_sha256(), NULL));
     }
-    check(EVP_DigestUpdate(builder->digest, &size, sizeof size) &&
-          EVP_DigestUpdate(builder->digest, bytes.data, bytes.size));
+    check(EVP_DigestUpdate(*digest, &size, sizeof size) &&
+          EVP_DigestUpdate(*digest, bytes.data, bytes.size));
+}
+
+static void finish_digest(EVP_MD_CTX **digest, struct raftkv_bytes last, uint8_t *ret) {
+    add_bytes(digest, last);
+    check(EVP_DigestFinal_ex(*digest, ret, NULL));
+    EVP_MD_CTX_free(TAKE(*digest));
 }
 
 void version_add(struct version_builder *builder, const struct raftkv_item *item) {
-    add_bytes(builder, item->key);
-    add_bytes(builder, item->value);
+    const struct bytes key = {item->key.data, item->key.size};
+    const unsigned mode = builder->modes ? file_modes_find(builder->modes, key) : 0;
+
+    add_bytes(&builder->digest, item->key);
+    add_bytes(&builder->digest, item->value);
+    if (mode != 0) {
+        add_bytes(&builder->modes_digest, item->key);
+        add_bytes(&builder->modes_digest, raftkv_text(file_mode_text(mode)));
+    }
     builder->key_count++;
+    builder->last_write = MAX(builder->last_write, item->modify_revision);
 }
 
 struct rollout_version version_finish(struct version_builder *builder) {
-    struct rollout_version version = {.key_count = builder->key_count};
-    uint8_t public[SHA256_DIGEST_LENGTH];
+    struct rollout_version version = {.key_count = builder->key_count,
+                                      .last_write = builder->last_write};
+    uint8_t public[SHA256_DIGEST_LENGTH], modes[SHA256_DIGEST_LENGTH] = {0};
 
-    add_bytes(builder, raftkv_text("raftkv rollout 1"));
-    check(EVP_DigestFinal_ex(builder->digest, version.secret, NULL));
-    EVP_MD_CTX_free(TAKE(builder->digest));
+    finish_digest(&builder->digest, raftkv_text("raftkv rollout 1"), version.secret);
     check(SHA256(version.secret, sizeof version.secret, public));
     text_put_hex(version.id.text, public, sizeof version.id.text / 2);
+    /* The secret keeps readers of the reports from guessing the names of private files. */
+    if (builder->modes_digest)
+        finish_digest(&builder->modes_digest, raftkv_bytes(version.secret, sizeof version.secret),
+                      modes);
+    if (builder->modes)
+        text_put_hex(version.id.modes, modes, sizeof version.id.modes / 2);
     return version;
 }
 
-struct rollout_version version_of_mirror(const struct raftkv_mirror *mirror) {
-    struct version_builder builder = {0};
+struct version_id version_name(struct version_id id) {
+    const uint64_t modes = strtoull(id.modes, NULL, 16);
+
+    if (modes != 0)
+        snprintf(id.text, sizeof id.text, "%012" PRIx64,
+                 (uint64_t)(strtoull(id.text, NULL, 16) ^ modes) & UINT64_C(0xffffffffffff));
+    return id;
+}
+
+void version_infer_modes(struct version_id *id, uint64_t revision,
+                         const struct rollout_version *current) {
+    if (!*id->modes && version_has_contents(*id, current->id) && current->last_write <= revision)
+        *id = current->id;
+}
+
+struct rollout_version version_of_mirror(const struct raftkv_mirror *mirror,
+                                         const struct file_modes *modes) {
+    struct version_builder builder = {.modes = modes};
 
     for (const struct raftkv_item *item = raftkv_mirror_next(mirror, (struct raftkv_bytes){0});
          item; item = raftkv_mirror_next(mirror, item->key))

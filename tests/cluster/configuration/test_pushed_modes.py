@@ -1,6 +1,7 @@
 """Files that were private or executable when they were pushed are so after a pull."""
 
 import itertools
+import json
 import os
 import shlex
 
@@ -8,6 +9,7 @@ import pytest
 
 from lib.archiver import Archiver
 from lib.cluster import RAFTKVCTL, run
+from lib.ctl import over_tcp
 from lib.pulling import Site, write_tree
 from lib.tokens import fast_password
 from lib.waiting import wait_until
@@ -153,6 +155,56 @@ def test_a_role_for_the_prefix_covers_its_modes_and_no_others(make_cluster, dire
     push(site, {"password": 0o600}, *web, input=TOKEN)
     assert pulled(site, *web, input=TOKEN) == {"password": 0o600}
     site.ctl(*web, "list", ".file-modes/", input=TOKEN, status=24)
+    export = directory / "export"
+    export.write_text(site.ctl(*web, "list", site.prefix, "--output=json", input=TOKEN).stdout)
+    site.ctl(*web, "delete", f"--prefix={site.prefix}", input=TOKEN)
+    assert site.ctl(*admin, "list", ".file-modes/", "--count", input=TOKEN).stdout == "0\n"
+    site.ctl(*web, "import", export, input=TOKEN)
+    assert pulled(site, *web, input=TOKEN) == {"password": 0o600}
+
+
+def test_a_user_who_may_only_write_also_takes_modes_away(make_cluster, directory):
+    site = Site(make_cluster(1), directory)
+    push(site, {"a": 0o644})
+    site.ctl("backup", directory / "backup")
+    push(site, {"a": 0o700, "b": 0o700})
+    for user in "writer", "admin":
+        site.ctl("user", "set", user, user)
+        site.ctl("user", "password", user, "--file=-", input=TOKEN)
+    admin, writer = ([f"--user={user}", "--password-file=-"] for user in ("admin", "writer"))
+    site.ctl("role", "set", "admin", "administer")
+    site.ctl(*admin, "role", "set", "writer", f"write:{site.prefix}", input=TOKEN)
+    site.ctl(*writer, "import", directory / "backup", f"--prefix={site.prefix}", input=TOKEN)
+    site.ctl(*writer, "delete", f"{site.prefix}b", input=TOKEN)
+    site.ctl(*writer, "put", f"{site.prefix}b", "new", input=TOKEN)
+    assert pulled(site, *admin, input=TOKEN) == {"a": 0o644, "b": 0o644}
+
+
+def test_modes_are_exported_on_each_page_and_for_the_longest_keys(make_cluster):
+    ctl = over_tcp(*make_cluster(1).nodes)
+    longest = "k" * (4096 - len(".file-modes/"))
+    modes = {f"app/{i:04}": ("644", "600", "755")[i % 3] for i in range(1100)}
+    modes |= {longest: "700", longest + "k" * 12: "644"}
+    items = [{"key": key, "value": "", "mode": mode} for key, mode in modes.items()]
+    ctl("import", "-", input=json.dumps({"items": items}))
+    for order in [], ["--reverse"]:
+        assert {item["key"]: item["mode"] for item in ctl.json("list", "--from=a", *order)["items"]} == modes
+    ctl("delete", f"--from={longest}k", "--to=l")
+    assert [item["mode"] for item in ctl.json("list", "k")["items"]] == ["700"]
+    ctl("delete", longest)
+    assert ctl("list", ".file-modes/k", "--count").stdout == "0\n"
+
+
+@pytest.mark.parametrize(
+    "key, mode, cause",
+    [("k", "640", "mode must be"), ("k", None, "mode must be"), ("k" * 4085, "600", "at most 4084 bytes")],
+    ids=["unknown", "null", "long key"],
+)
+def test_an_import_fails_if_it_cannot_store_a_mode(cluster, key, mode, cause):
+    export = json.dumps({"items": [{"key": key, "value": "secret", "mode": mode}]})
+    ctl = over_tcp(*cluster.nodes)
+    assert cause in ctl("import", "-", input=export, status=11).stderr
+    ctl("get", key, status=12)
 
 
 @pytest.mark.parametrize(

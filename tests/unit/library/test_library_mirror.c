@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "library/internal.h"
 #include "proto/bytes.h"
 #include "tests/support/net/library_node.h"
 
@@ -141,6 +142,53 @@ static void a_mirror_begins_anew_when_changes_are_lost(void **state) {
     drop(watch);
 }
 
+static void note_answer(void *is_answered, const struct raftkv_answer *) {
+    *(bool *)is_answered = true;
+}
+
+/* Makes a request, so that the client processes all that the node has sent before. */
+static void make_round_trip(struct stand *stand) {
+    bool is_answered = false;
+    Request *get;
+
+    raftkv_call_async(stand->client, raftkv_get(raftkv_text("x")), note_answer, &is_answered);
+    get = RECEIVE(stand, GET);
+    answer_error(stand, get->id, RAFTKV__V1__ERROR_CODE__ERROR_CODE_NOT_FOUND, false);
+    drop(get);
+    while (!is_answered)
+        assert_int_equal(raftkv_client_wait(stand->client, -1), 0);
+}
+
+static void a_paused_mirror_does_not_change_until_it_is_resumed(void **state) {
+    struct stand *stand = *state;
+    struct raftkv_mirror *mirror =
+        raftkv_mirror_new(stand->client, raftkv_prefix(""), on_change, stand);
+    Request *watch;
+
+    answer_list(stand, "a", 3, 10, "");
+    watch = RECEIVE(stand, WATCH);
+    wait_until_exact(stand, mirror, 10, "+a!");
+    mirror_set_paused(mirror, true);
+    answer_changes(stand, watch->id, PUT, "b", 11);
+    make_round_trip(stand);
+    assert_int_equal(raftkv_mirror_revision(mirror), 10);
+    assert_null(raftkv_mirror_get(mirror, raftkv_text("b")));
+    mirror_set_paused(mirror, false);
+    wait_until_exact(stand, mirror, 11, "+b");
+
+    /* A reload waits for the end of the pause too. */
+    mirror_set_paused(mirror, true);
+    answer_error(stand, watch->id, RAFTKV__V1__ERROR_CODE__ERROR_CODE_COMPACTED, false);
+    drop(watch);
+    make_round_trip(stand);
+    assert_int_equal(raftkv_mirror_revision(mirror), 11);
+    mirror_set_paused(mirror, false);
+    answer_list(stand, "c", 20, 30, "");
+    watch = RECEIVE(stand, WATCH);
+    wait_until_exact(stand, mirror, 30, "+c-a-b!");
+    drop(watch);
+}
+
 static void a_mirror_applies_only_whole_revisions(void **state) {
     struct stand *stand = *state;
     struct raftkv_mirror *mirror =
@@ -242,6 +290,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         WITH_NODE(a_later_page_does_not_bring_back_what_was_deleted),
         WITH_NODE(a_mirror_begins_anew_when_changes_are_lost),
+        WITH_NODE(a_paused_mirror_does_not_change_until_it_is_resumed),
         WITH_NODE(a_mirror_applies_only_whole_revisions),
         WITH_NODE(a_mirror_says_why_it_can_not_go_on),
         WITH_NODE(a_mirror_outlasts_a_node_that_is_behind_and_has_no_leader),
