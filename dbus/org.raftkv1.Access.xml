@@ -125,7 +125,9 @@
         WhoAmI:
         @options: none are defined
         @results: user (s): the caller's user name, or empty; roles (as): the caller's roles, omitting any that do not
-            exist; administers (b): whether the caller may do everything; open (b): whether access control is off
+            exist; administers (b): whether the caller may do everything; open (b): whether access control is off;
+            unwritable (aa{sv}): the first 100 ranges of keys that the caller may not write, each with from (ay) and
+            to (ay), where an empty bound is no limit
 
         Returns the caller's identity according to this node.
     -->

@@ -53,15 +53,18 @@ function noNode() {
             ["Create ", h("code", "/etc/raftkv/NAME.conf"), " as described in raftkv(7), and start the node:"],
             h("code", "systemctl enable --now raftkv@NAME"));
     }
+    if (context.isRemoved)
+        return emptyState("node", `${name} was removed from the cluster`, "Use another member to see the cluster.");
     return emptyState("node", `${name} is not ${context.running.includes(name) ? "responding" : "running"}`,
         "This page reconnects automatically.", button("View service", service, { kind: "primary" }));
 }
 
 function notices() {
     const { selected, status } = context;
+    const absence = context.isRemoved ? "was removed from the cluster" : "is unavailable";
 
     return [
-        selected !== status.Name && alert("warning", `${selected} is unavailable`,
+        selected !== status.Name && alert("warning", `${selected} ${absence}`,
             h("p", `This page uses ${status.Name}, a member of the same cluster.`)),
         !status.Leader && alert("danger", "No leader",
             h("p", "Nothing can be changed here until this node reaches a majority of the voters. ",

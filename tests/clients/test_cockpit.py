@@ -17,6 +17,7 @@ from lib.cluster import RAFTKVCTL, make_directory, run, with_wrong_clock
 from lib.ctl import over_tcp
 from lib.damage import lose_keys
 from lib.faults import FAILING_DISK, damaged_member_behind_proxy
+from lib.pulling import Site, write_tree
 from lib.rollouts import INCOMPLETE, Fleet
 from lib.values import MIB
 from lib.waiting import SANITIZED, wait_until
@@ -223,7 +224,7 @@ def test_binary_and_large_data_are_not_altered(page, client):
     page.wait("the value is saved", lambda: (page.downloads / "large").read_bytes() == large)
 
 
-def test_text_keeps_its_line_ends_and_is_not_discarded_by_escape(page, client):
+def test_text_keeps_its_line_ends_and_is_not_discarded_by_escape_or_back(page, client):
     client.put(b"dos", b"one\r\ntwo\r\n")
     page.go("key", key="dos")
     page.shows("shown as text")
@@ -231,18 +232,94 @@ def test_text_keeps_its_line_ends_and_is_not_discarded_by_escape(page, client):
     page.find("textarea").send_keys(Keys.CONTROL, Keys.END)
     page.find("textarea").send_keys("three", Keys.ENTER, Keys.ESCAPE)
     page.shows("Choose Cancel to discard", "dialog")
+    page.find("textarea").send_keys(Keys.ESCAPE, Keys.ESCAPE)
+    page.script("history.back()")
+    page.shows("Healthy")
     page.confirm("Save")
     assert client.get(b"dos") == b"one\r\ntwo\r\nthree\r\n"
 
 
-def test_pasted_text_keeps_its_line_ends(page, client):
-    client.put(b"pasted", b"old")
+@pytest.mark.parametrize(
+    "old, pasted, replaces, saved",
+    [
+        ("old", "a\r\nb", True, "a\r\nb"),
+        ("one\r\ntwo\r\n", "a\nb", True, "a\nb"),
+        ("one\ntwo\n", "a\r\n", False, "one\ntwo\na\n"),
+        ("one\r\n", "a\n", False, "one\r\na\r\n"),
+    ],
+)
+def test_pasted_text_never_changes_the_ends_of_other_lines(page, client, old, pasted, replaces, saved):
+    client.put(b"pasted", old.encode())
     page.go("key", key="pasted")
     page.click("Edit")
-    page.script("document.oncopy = event => (event.clipboardData.setData('text', 'a\\r\\nb'), false)")
-    page.find("textarea").send_keys(Keys.CONTROL, "acv")
+    page.script("document.oncopy = e => (e.clipboardData.setData('text', arguments[0]), false)", pasted)
+    page.find("textarea").send_keys(Keys.CONTROL, "ac", "" if replaces else Keys.END, "v")
     page.confirm("Save")
-    assert client.get(b"pasted") == b"a\r\nb"
+    assert client.get(b"pasted") == saved.encode()
+
+
+def test_a_mode_goes_wherever_its_key_goes(page, cluster, directory):
+    site = Site(cluster, directory)
+
+    def push(**modes):
+        write_tree(site.source, {"other": "", **{name: f"{mode:o}" for name, mode in modes.items()}})
+        site.source.chmod(0o755)
+        for name, mode in modes.items():
+            (site.source / name).chmod(mode)
+        return site.ctl.json("push", site.source, site.prefix, "--yes")["to_revision"]
+
+    def pulled():
+        site.pull()
+        return site.files()["file"], f"{(site.target / 'file').stat().st_mode & 0o777:o}"
+
+    site.target.mkdir()
+    site.target.chmod(0o755)
+    revisions = {f"{mode:o}": push(file=mode) for mode in (0o600, 0o644, 0o755)}
+    push()
+    page.go("key", key=f"{site.prefix}file")
+    for mode in "600", "644", "755", "600":
+        page.click(f"Restore revision {revisions[mode]}")
+        page.confirm("Restore")
+        assert pulled() == (mode, mode)
+        page.shows(mode, "pre")
+    page.shows("File mode\n600")
+
+    page.click("Edit")
+    page.fill(value="edited")
+    push()
+    page.submit("Save")
+    page.confirm("Save anyway")
+    assert pulled() == ("edited", "600")
+    page.shows("edited", "pre")
+    page.click("Delete")
+    page.confirm("Delete")
+    site.ctl("put", f"{site.prefix}file", "new")
+    assert pulled() == ("new", "644")
+    site.ctl("delete", f"--prefix=.rollouts/{site.prefix}")
+
+
+def test_a_deleted_key_that_ends_with_a_slash_is_found(page, client):
+    client.put(b"folder/", b"was here")
+    client.delete(b"folder/")
+    page.go("keys", prefix="folder/")
+    page.click("Look for a deleted key with this name")
+    page.lists("History", "Value", ["", "was here"])
+
+
+def test_a_silent_member_has_no_round_trip(page, cluster):
+    silent, other = cluster.followers()
+    page.go("overview", node=cluster.leader().name)
+
+    def round_trips():
+        times = dict(zip(page.column("Members", "Name"), page.column("Members", "Round trip")))
+        return [times.get(node.name, "").endswith("ms") for node in (silent, other)]
+
+    page.wait("both have one", lambda: round_trips() == [True, True])
+    silent.pause()
+    try:
+        page.wait("only the other has one", lambda: round_trips() == [False, True])
+    finally:
+        silent.resume()
 
 
 def test_an_open_dialog_uses_the_node_that_the_page_has_moved_to(page, cluster):
@@ -396,11 +473,13 @@ def test_members_are_added_and_removed_and_leadership_is_transferred(page, clust
     page.dialog_closes()
     page.lists("Members", "Role", ["Voter"] * 4)
     cluster.wait_until_all_are_equal()
-    page.go("overview")
+    page.go("overview", node=node.name)
     page.click(f"Remove: {node.name}")
     page.shows("2 of 3 voters", "dialog")
     page.confirm("Remove")
     node.wait_until_it_has_left()
+    page.shows(f"{node.name} was removed from the cluster")
+    page.go("overview")
 
     follower = cluster.followers()[0]
     page.click(f"Make leader: {follower.name}")

@@ -56,25 +56,33 @@ export function lockPrefixes(leases) {
 // What a person has entered may be a prefix, or the name of a lock or an election.
 export function prefixesOfName(name) {
     const coversOwn = isOwn(name) || OWN_PREFIXES.some(prefix => prefix.startsWith(name));
+    const folder = name.replace(/\/?$/, "/");
 
-    return coversOwn ? [name] : [name, ...OWN_PREFIXES.map(prefix => `${prefix}${name.replace(/\/?$/, "/")}`)];
+    return [...new Set([name, folder, ...coversOwn ? [] : OWN_PREFIXES.map(prefix => prefix + folder)])];
 }
 
-// Keys are read oldest first, so the holders are correct even if the list is incomplete.
-export async function listLocks(node, prefixes) {
+// Keys are read oldest first, so the holders are correct even if the list is incomplete. With `areGuesses`, the list
+// is complete without the prefixes that the user may not read.
+export async function listLocks(node, prefixes, areGuesses) {
     const found = new Map();
-    const denials = [];
+    const [denials, read] = [[], []];
     let incomplete = false;
 
     for (const prefix of prefixes) {
+        if (read.some(other => prefix.startsWith(other)))
+            continue;
+
         const page = await node.list({ prefix, sort: "create-revision", limit: CONTENDERS }).catch(error => {
             // A role may permit only some of the prefixes.
             if (!error.denied || denials.push(error) === prefixes.length)
                 throw error;
-            return { items: [], more: true };
+            return null;
         });
 
-        incomplete = incomplete || page.more;
+        incomplete = incomplete || (page ? page.more : !areGuesses);
+        if (!page)
+            continue;
+        read.push(prefix);
         for (const item of page.items.filter(isOfLock)) {
             const name = folderOf(item.key);
 

@@ -6,6 +6,8 @@ const BUS_PREFIX = "org.raftkv1.";
 const STATUS_TIMEOUT_MS = 5000;
 const CHANGE_TIMEOUT_MS = 3700 * 1000; // longer than the node's own limit
 const NO_HISTORY = ["Compacted", "Unavailable"];
+const MODES_ROOT = ".file-modes/";
+const KEY_SIZE_MAX = 4096;
 const OPTION_TYPES = { limit: "u", roles: "as", sort: "s" };
 
 function variant(value, type) {
@@ -29,6 +31,21 @@ function dictionary(options) {
 
 function toItem([key, value, created, modified, version], lease = 0) {
     return { key: atob(key), value: atob(value), created, modified, version, lease };
+}
+
+// raftkvctl push stores the mode of a private or executable file in a second key, which must go wherever the file's
+// key goes. Returns null if the key cannot have one.
+function toModeKey(key) {
+    return key.startsWith(MODES_ROOT) || MODES_ROOT.length + key.length > KEY_SIZE_MAX ? null : MODES_ROOT + key;
+}
+
+// Returns the operations that give a key this mode. null is the ordinary mode, and undefined keeps the current one.
+function writeMode(file, mode) {
+    const key = toModeKey(file);
+
+    if (!key || mode === undefined)
+        return [];
+    return [mode === null ? ["delete", { key }] : ["put", { key, value: mode }]];
 }
 
 function toMember(fields) {
@@ -94,6 +111,20 @@ export class Node {
         return (await this.call("org.raftkv1.Cluster.GetConfigurationStale"))[1];
     }
 
+    async memberNames() {
+        return (await this.call("org.raftkv1.Cluster.GetConfigurationStale"))[0].map(([name]) => name);
+    }
+
+    // What the caller's roles allow. polkit may still refuse it.
+    async rights() {
+        const { administers, open, unwritable = [] } = await this.request("Access.WhoAmI", {});
+
+        return {
+            administers: administers || open,
+            unwritable: unwritable.map(({ from = "", to = "" }) => ({ from: atob(from), to: atob(to) })),
+        };
+    }
+
     async runningOperations() {
         const [objects] = await this.call("org.freedesktop.DBus.ObjectManager.GetManagedObjects");
 
@@ -131,13 +162,34 @@ export class Node {
     async get(key, options = { stale: true }) {
         const found = await this.request("KV.GetWithOptions", { ...options, allow_missing: true }, key);
 
-        return found.item ? toItem(found.item, found.item_lease) : null;
+        return found.item ? { ...toItem(found.item, found.item_lease), readAt: found.revision } : null;
+    }
+
+    // Resolves to the stored mode of one version of a key, or to null. `revision` is one at which that version was the
+    // current one.
+    async modeOf({ key, modified }, revision) {
+        const modeKey = toModeKey(key);
+
+        if (!modeKey)
+            return null;
+
+        const [{ items: [file] }, mode] = await Promise.all([
+            this.list({ from: key, to: `${key}\0`, revision }), this.get(modeKey, { revision, stale: true }),
+        ]);
+
+        if (!file || file.modified !== modified)
+            throw new Error("The history no longer shows whether this version was a private file.");
+        return mode && mode.value;
+    }
+
+    async transact(compares, operations, options = {}) {
+        const args = [compares.map(dictionary), operations.map(([kind, fields]) => [kind, dictionary(fields)])];
+
+        return (await this.call("org.raftkv1.KV.Transact", "aa{sv}a(sa{sv})a{sv}", [...args, dictionary(options)]))[0];
     }
 
     async getValues(keys) {
-        const gets = keys.map(key => ["get", dictionary({ key })]);
-        const [{ results }] = await this.call("org.raftkv1.KV.Transact", "aa{sv}a(sa{sv})a{sv}",
-            [[], gets, dictionary({ stale: true })]);
+        const { results } = await this.transact([], keys.map(key => ["get", { key }]), { stale: true });
 
         return results.map(([, { item }]) => item ? toItem(item).value : null);
     }
@@ -153,29 +205,29 @@ export class Node {
     }
 
     // put() and delete() fail with CompareFailed if the key has changed since `base` was read. `base` is an item; for
-    // put(), null means that the key must not exist.
-    put(key, value, base) {
+    // put(), null means that the key must not exist. `mode` is as for writeMode().
+    put(key, value, base, mode) {
         const { modified, lease } = base || { modified: 0, lease: 0 };
         const keep = lease ? { ignore_lease: true } : {};
 
-        return this.request("KV.PutWithOptions", { only_if: { modify_revision: modified }, ...keep }, key, value);
+        return this.transact([{ key, modify_revision: modified }],
+            [["put", { key, value, ...keep }], ...writeMode(key, mode)]);
     }
 
     // Creates a deleted key again. Fails with CompareFailed if the key has existed since `revision`. If the cluster
     // cannot check that, it only checks that the key does not exist now.
-    async recreate(key, value, revision) {
+    async recreate(key, value, revision, mode) {
         try {
-            await this.call("org.raftkv1.KV.Transact", "aa{sv}a(sa{sv})a{sv}",
-                [[dictionary({ key, absent_since: revision })], [["put", dictionary({ key, value })]], {}]);
+            await this.transact([{ key, absent_since: revision }], [["put", { key, value }], ...writeMode(key, mode)]);
         } catch (error) {
             if (!NO_HISTORY.includes(error.code))
                 throw error;
-            await this.put(key, value, null);
+            await this.put(key, value, null, mode);
         }
     }
 
-    delete(base) {
-        return this.request("KV.DeleteWithOptions", { only_if: { modify_revision: base.modified } }, base.key);
+    delete({ key, modified }) {
+        return this.transact([{ key, modify_revision: modified }], [["delete", { key }], ...writeMode(key, null)]);
     }
 
     revokeLease(id) {

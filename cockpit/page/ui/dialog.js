@@ -15,9 +15,17 @@ export function failure(error) {
     return alert("danger", error.message);
 }
 
+// A dialog in which the user has entered something has this attribute, and only its own buttons close it.
+const WITH_INPUT = "dialog[closedby=none]";
+
 export function closeDialogs() {
-    document.querySelectorAll("dialog").forEach(dialog => dialog.close());
+    document.querySelectorAll(`dialog:not(${WITH_INPUT})`).forEach(dialog => dialog.close());
 }
+
+addEventListener("beforeunload", event => {
+    if (document.querySelector(WITH_INPUT))
+        event.preventDefault();
+});
 
 export class Dialog {
     // `submit` is called with the form's controls and the dialog. The dialog then closes, unless `submit` throws or
@@ -35,9 +43,10 @@ export class Dialog {
         this.element = h("dialog", { "aria-label": title },
             h("form", { onsubmit }, h("h2", title), body, this.status, h("div.actions", this.confirm, this.cancel)));
         this.element.addEventListener("close", () => this.element.remove());
-        this.element.addEventListener("input", () => { this.hasInput = true; });
-        this.element.addEventListener("cancel", event => {
-            if (!this.hasInput)
+        this.element.addEventListener("input", () => this.element.setAttribute("closedby", "none"));
+        // Not all browsers know that attribute, and they ignore a refusal of the second "cancel" event.
+        this.element.addEventListener("keydown", event => {
+            if (event.key !== "Escape" || !this.element.matches(WITH_INPUT))
                 return;
             event.preventDefault();
             this.show(alert("warning", "Choose Cancel to discard what you have entered"));

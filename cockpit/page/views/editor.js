@@ -39,9 +39,14 @@ function valueEditor(value, onError) {
     const crlf = h("input", { type: "checkbox", name: "crlf", checked: Boolean(text) && text.includes("\r") });
     const readText = () => fromText(crlf.checked ? area.value.replaceAll("\n", "\r\n") : area.value);
 
-    // The text area drops the carriage returns of pasted text too.
+    // The text area drops the carriage returns of pasted text too. That text chooses the line ends only if no other
+    // line is left.
     area.onpaste = ({ clipboardData }) => {
-        crlf.checked = crlf.checked || clipboardData.getData("text").includes("\r\n");
+        const pasted = clipboardData.getData("text");
+        const left = area.value.slice(0, area.selectionStart) + area.value.slice(area.selectionEnd);
+
+        if (pasted.includes("\n") && !left.includes("\n"))
+            crlf.checked = !/(^|[^\r])\n/.test(pasted);
     };
     hex.onchange = () => {
         try {
@@ -77,10 +82,11 @@ export function editKey(context, name, item, initial = "") {
         async submit() {
             const [key, value] = [fromEscaped(input.value), editor.read()];
             const base = seen.get(key);
+            const mode = item && !base ? item.mode : undefined; // it was deleted with the key
 
             if (value.length > EDIT_MAX)
                 throw new Error(`The value has ${count(value.length)} bytes. ${EDIT_LIMIT}`);
-            if (await succeeds(context.node.put(key, value, base)))
+            if (await succeeds(context.node.put(key, value, base, mode)))
                 return true;
             seen.set(key, await context.node.get(key, { stale: false }));
             dialog.show(conflict(base, seen.get(key)), lostLease(item, seen.get(key)));
@@ -90,8 +96,8 @@ export function editKey(context, name, item, initial = "") {
     });
 }
 
-function showRestoreCommand({ node }, key, { modified }) {
-    const command = `raftkvctl revert --bus=system --node=${node.name} --to=${modified} -- ${toShellWord(key)}`;
+function showRestoreCommand({ node }, key, { modified }, revision) {
+    const command = `raftkvctl revert --bus=system --node=${node.name} --to=${revision} -- ${toShellWord(key)}`;
 
     new Dialog({
         title: `Restore the value of revision ${modified}`,
@@ -100,14 +106,16 @@ function showRestoreCommand({ node }, key, { modified }) {
     });
 }
 
-// Opens a dialog that writes the value of `version` back to the key. `item` is the key's current version. If `item` is
-// null, `modified` is the revision at which the key was deleted.
-export function restoreVersion(context, { key, item, modified }, version) {
+// Opens a dialog that writes the value and the mode of `version` back to the key. `item` is the key's current version.
+// If `item` is null, `modified` is the revision at which the key was deleted.
+export function restoreVersion(context, { key, item, modified, compacted }, version) {
+    const { value } = version;
+    const revision = compacted > version.modified ? compacted : version.modified;
     let base = item;
-    let write = node => item ? node.put(key, version.value, base) : node.recreate(key, version.value, modified);
+    let write = (node, mode) => item ? node.put(key, value, base, mode) : node.recreate(key, value, modified, mode);
 
     if (version.value.length > EDIT_MAX) {
-        showRestoreCommand(context, key, version);
+        showRestoreCommand(context, key, version, revision);
         return;
     }
     new Dialog({
@@ -119,10 +127,10 @@ export function restoreVersion(context, { key, item, modified }, version) {
             lostLease(version, item),
         ],
         async submit(_, dialog) {
-            if (await succeeds(write(context.node)))
+            if (await succeeds(write(context.node, await context.node.modeOf(version, revision))))
                 return true;
             base = await context.node.get(key, { stale: false });
-            write = node => node.put(key, version.value, base);
+            write = (node, mode) => node.put(key, value, base, mode);
             dialog.show(conflict(item, base), Boolean(item && item.lease) && lostLease(version, base));
             dialog.confirm.textContent = "Restore anyway";
             return false;

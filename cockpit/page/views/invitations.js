@@ -72,7 +72,7 @@ function revoke(context, { id, name, kind, state }) {
 }
 
 export function render(context, { invitations = [] }) {
-    const disabled = !context.status.Leader;
+    const disabled = !context.mayAdminister();
     const actions = ["node", "user"].map(kind => button(`Invite ${kind}`, () => invite(context, kind), { disabled }));
 
     return card("Invitations", actions,
@@ -88,6 +88,6 @@ export function render(context, { invitations = [] }) {
             Expires: ({ expires }) => time(expires),
             Actions: invitation => ["open", "used"].includes(invitation.state) &&
                 button("Revoke", () => revoke(context, invitation),
-                    { kind: "link", "aria-label": `Revoke: ${invitation.name}` }),
-        }, disabled ? "Invitations cannot be listed without a leader." : "There are no invitations."));
+                    { kind: "link", disabled, "aria-label": `Revoke: ${invitation.name}` }),
+        }, context.status.Leader ? "There are no invitations." : "Invitations cannot be listed without a leader."));
 }

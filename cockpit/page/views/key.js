@@ -22,8 +22,9 @@ export async function load({ node }, options, previous) {
 
     const revision = options.from ? Math.max(Number(options.from), compacted) : 0;
     const [item, history] = await Promise.all([node.get(key), node.history(key, { revision, limit: VERSIONS })]);
+    const mode = item && await node.modeOf(item, item.readAt);
 
-    return { key, modified, item, ...history };
+    return { key, modified, item: item && { ...item, mode }, ...history };
 }
 
 function download({ key, value }) {
@@ -41,7 +42,7 @@ function showVersion(version) {
 }
 
 function valueCard(context, { key, item }) {
-    const disabled = !context.status.Leader;
+    const disabled = !context.mayWrite(key);
 
     if (!item) {
         return card("Current value", button("Create key", () => editKey(context, key, null), { disabled }),
@@ -57,6 +58,7 @@ function valueCard(context, { key, item }) {
 
     return card("Current value", actions, valueBlock(item.value), large && h("p.muted", EDIT_LIMIT), details({
         Revision: item.modified, "Create revision": item.created, Version: item.version, Lease: leaseLink(item.lease),
+        ...item.mode && { "File mode": toEscaped(item.mode) },
     }));
 }
 
@@ -77,7 +79,7 @@ function historyCard(context, data) {
             Actions: version => !version.deleted && [
                 !(item && item.modified === version.modified) &&
                     action("Restore", version, () => restoreVersion(context, data, version),
-                        !context.status.Leader),
+                        !context.mayWrite(data.key)),
                 action("View", version, () => showVersion(version)),
             ],
         }, "No versions are retained."), pager(next));

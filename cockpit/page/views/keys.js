@@ -42,7 +42,7 @@ export function render(context, { prefix, rows, next }, options) {
         prefixForm("keys", options.prefix),
         button("Usage", () => showUsage(context.node, prefix), { disabled: !context.status.Leader }),
         button("Create key", () => editKey(context, prefix, null),
-            { kind: "primary", disabled: !context.status.Leader }),
+            { kind: "primary", disabled: !context.mayWriteAnyKey() }),
     ];
 
     return [
@@ -54,7 +54,7 @@ export function render(context, { prefix, rows, next }, options) {
             Revision: row => row.modified,
             Lease: row => !row.folder && leaseLink(row.lease),
         }, prefix ? "No key has this prefix." : "There are no keys."), pager(toEscaped(next))),
-        Boolean(prefix) && !prefix.endsWith("/") && !rows.some(row => row.key === prefix) &&
+        Boolean(prefix) && !rows.some(row => row.key === prefix) &&
             h("p", link("Look for a deleted key with this name", "key", { key: toEscaped(prefix) })),
     ];
 }

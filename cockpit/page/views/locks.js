@@ -20,7 +20,7 @@ export async function load({ node, status }, options, previous) {
     const enabled = previous ? previous.enabled : await listEnabled();
     const singletons = await listSingletons(node, enabled).catch(unlessDenied([]));
 
-    return { ...page, enabled, singletons, ...await listLocks(node, prefixes) };
+    return { ...page, enabled, singletons, ...await listLocks(node, prefixes, Boolean(options.prefix)) };
 }
 
 // etcd's locks have no value, so only the key identifies their holder.

@@ -60,7 +60,10 @@ export function removeMember(context, { name }, index, members) {
         danger: true,
         body: h("p", `${name} will leave the cluster and stop. `,
             voters > 0 && `Writes will then need ${Math.floor(voters / 2) + 1} of ${voters} voters.`),
-        submit: (_, dialog) => change(context, dialog, "RemoveServer", "st", name, index),
+        async submit(_, dialog) {
+            await change(context, dialog, "RemoveServer", "st", name, index);
+            context.isRemoved = context.isRemoved || name === context.selected;
+        },
     });
 }
 

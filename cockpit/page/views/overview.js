@@ -54,7 +54,7 @@ const milliseconds = microseconds => microseconds ? `${rounded(microseconds / 10
 
 function membersCard(context, { members, index, health }) {
     const times = member => health.times.get(member.name) || {};
-    const disabled = !context.status.Leader;
+    const disabled = !context.mayAdminister();
     const action = (label, open, member) => button(label, () => open(context, member, index, members),
         { kind: "link", disabled, "aria-label": `${label}: ${member.name}` });
     const additions = [
