@@ -19,6 +19,7 @@ from lib.waiting import LIMIT, GaveUp, wait_until
 
 FLAGS = """--headless --disable-gpu --disable-quic --no-first-run --disable-background-networking
     --disable-component-update --disable-sync --disable-dev-shm-usage --window-size=1280,960""".split()
+FRAME = "iframe[name$='/raftkv'][data-loaded]"
 
 
 @contextmanager
@@ -37,11 +38,24 @@ def chromium(downloads):
 
 
 class Page:
-    def __init__(self, driver, url, downloads):
+    def __init__(self, driver, url, downloads, login=None):
+        """`login` is a user and a password for Cockpit's login page."""
         self.driver, self.downloads = driver, downloads
         self.script = driver.execute_script
         driver.get(f"{url}/raftkv")
-        driver.switch_to.frame(self.find("iframe[name$='/raftkv'][data-loaded]"))
+        if login:
+            self.wait("it asks for a login", lambda: self.find("#login-user-input").is_displayed())
+            self.find("#login-user-input").send_keys(login[0])
+            self.find("#login-password-input").send_keys(login[1])
+            self.find("#login-button").click()
+        driver.switch_to.frame(self.find(FRAME))
+
+    @contextmanager
+    def in_shell(self):
+        """Operates Cockpit's own part of the window, such as its top bar."""
+        self.driver.switch_to.default_content()
+        yield
+        self.driver.switch_to.frame(self.find(FRAME))
 
     def wait(self, what, condition):
         def attempt():
