@@ -10,6 +10,7 @@ BASE = ["address", "check", "error", "escape", "file", "memory", "utf8"]
 CERTIFICATES = ["crl", "identity", "make", "pem", "read", "serial", "trust"]
 SOURCES = [
     "tests/unit/tls/test_certificate_kinds.c",
+    "src/cluster/revoked_set.c",
     *(f"src/base/{name}.c" for name in BASE),
     *(f"src/tls/certificates/{name}.c" for name in CERTIFICATES),
 ]
