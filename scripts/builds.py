@@ -30,10 +30,12 @@ CHECKED = "-Ddebug=false -Doptimization=1 -Db_sanitize=address,undefined -Db_lun
 PROFILES = BUILD_ROOT / "build-coverage/profiles"
 PROFILING = shlex.quote(f"-fprofile-instr-generate={PROFILES}/%m%c.profraw")
 COUNTING = f"{PROFILING} -fcoverage-mapping -fprofile-update=atomic -mllvm -runtime-counter-relocation"
+# Short fuzz runs do not use compared values, and tracing them would slow down all other tests. So would the
+# stack frames on the heap with which ASan finds a use after a return. build-fuzz has both.
+QUICKER = "-fno-sanitize-coverage=trace-cmp,indirect-calls -fsanitize-address-use-after-return=never"
 OPTIONS = {
     "build-long": ["--buildtype=release"],
-    # Short fuzz runs do not use compared values, and tracing them would slow down all other tests.
-    "build-sanitize": [*CHECKED, "-Dc_args=-g1 -fno-sanitize-coverage=trace-cmp,indirect-calls"],
+    "build-sanitize": [*CHECKED, f"-Dc_args=-g1 {QUICKER}"],
     "build-fuzz": [*CHECKED, "-Dc_args=-g1"],
     "build-coverage": ["--buildtype=plain", f"-Dc_args=-O1 {COUNTING}", f"-Dc_link_args={PROFILING}"],
     "build-threads": ["-Ddebug=false", "-Doptimization=0", "-Db_sanitize=thread", "-Dc_args=-g1"],
