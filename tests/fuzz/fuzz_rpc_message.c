@@ -64,7 +64,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         check_equal(message, decode_any(type, all, memory));
         check_round_trip(message, &arena);
     }
-    json_scan(&(struct json_scanner){0}, &input, &text, NULL);
+    (void)json_scan(&(struct json_scanner){0}, &input, &text, NULL);
     check(bytes_compare(text, scan_bytewise(all)) == 0);
     if (text.size > 0 && json_to_message(type, text, &arena, &message, NULL) == 0)
         check_round_trip(message, &arena);
