@@ -131,9 +131,8 @@ static struct batch *first_batch(const struct raftkv_mirror *mirror) {
 }
 
 static void drop_first_batch(struct raftkv_mirror *mirror) {
-    struct batch *batch = first_batch(mirror);
+    struct batch *batch = container_of(list_pop(&mirror->batches), struct batch, entry);
 
-    list_remove(&batch->entry);
     response_release(batch->response);
     free(batch);
 }
