@@ -20,7 +20,7 @@ MODES = ["644", "600", "755", "700"]
 ROOT = ".file-modes/"
 OTHERWISE, DIFFERS, COMPARE_FAILED = 3, 6, 14
 # Every other command about keys needs a step below.
-WITHOUT_STEP = {"history", "watch", "rollout", "compact", "pull"}
+WITHOUT_STEP = {"history", "watch", "rollout", "compact", "pull", "proxy"}
 
 
 def below(files, prefix):
