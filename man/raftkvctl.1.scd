@@ -100,7 +100,8 @@ refusals, and what *--force* overrides.
 *init*
 	Creates a cluster of one node, with TLS and access control. Run as root, *init* creates a certificate authority (CA) in
 	_/etc/raftkv/authority_, certificates for the node and for the user _admin_, and _/etc/raftkv/NAME.conf_. It enables and starts
-	_raftkv@NAME.service_, and a unit that renews the certificate of _admin_. If a node was already started without a configuration
+	_raftkv@NAME.service_, and a unit that renews the certificate of _admin_. Except in a rehearsal, it enables
+	_raftkv-backup@NAME.timer_ unless that is masked, and starts the first backup without waiting for it. If a node was already started without a configuration
 	file, *init* adopts that node and restarts it with TLS.
 
 	*--name*=_NAME_
@@ -204,7 +205,7 @@ refusals, and what *--force* overrides.
 
 	With a node's token, run *join* as root. It saves the node's certificate and a copy of the CA with its key, writes
 	_/etc/raftkv/NAME.conf_ with the cluster's SHARED SETTINGS (*raftkv.conf*(5)), and enables and starts the unit. It then waits
-	until the node is a voter, by default for up to an hour. The node is not added if it cannot reach the peer ports of the running
+	until the node is a voter, by default for up to an hour, and schedules backups as *init* does. The node is not added if it cannot reach the peer ports of the running
 	members. If the node was removed earlier, or its cluster was recovered or restored, *join* moves the old data to the
 	subdirectory _former_. On a machine without D-Bus, root also gets a certificate for the user _admin_.
 
@@ -240,7 +241,8 @@ refusals, and what *--force* overrides.
 	Undoes *init* or *join* on this machine, after asking for confirmation. Run as root, *leave* removes the node from its cluster
 	if the node is still a member. It disables and stops the node's units, including those for backups and the archive, and then
 	deletes the node's data, _/etc/raftkv/NAME.conf_ and TLS files. It also deletes the CA and your own certificate, unless they are
-	for another cluster, or another node of this machine uses them. Drop-ins and backups are kept, as are files in the data
+	for another cluster, or another node of this machine uses them. The backups that *init* or *join* has scheduled are deleted
+	if the cluster goes on, unless you have changed their units or their place. Other backups and drop-ins are kept, as are files in the data
 	directory that are not raftkv's. If no member confirms that it has the CA's key, the machine of a removed node keeps a copy of
 	the CA in _/etc/raftkv/authority.former-TIME_. *leave* can be repeated after an interruption.
 

@@ -192,7 +192,8 @@ leader. If it is then started again, it waits to be added.
 
 # SCHEDULED BACKUPS
 
-*raftkv-backup@*_NAME_*.timer* starts *raftkv-backup@*_NAME_*.service* daily. That service runs *raftkvctl backup --keep*=
+*raftkv-backup@*_NAME_*.timer* starts *raftkv-backup@*_NAME_*.service* daily. *raftkvctl init* and *join* enable
+the timer. The service runs *raftkvctl backup --keep*=
 for the node _NAME_ over the system bus, and needs no password or certificate. If the backup fails, or no leader confirms
 it, the service removes no older backup. It tries again every two minutes, for at most 30 starts in two hours. To change the
 number of backups or their directory, set the variables _KEEP_ (default: 7) and _DIRECTORY_ with Environment= in a drop-in.

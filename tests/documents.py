@@ -75,6 +75,7 @@ STATUS_ON_TERMINAL = "NO_COLOR=1 script --quiet --return --command 'raftkvctl st
 def form(line):
     """A line without what differs from run to run: ids, numbers and the width of columns."""
     line = re.sub(r"^(History: from revision \d+),.*", r"\1", line)  # the units of its age and size vary
+    line = re.sub(r"^(The last backup .* is \d+) \w+", r"\1", line)  # and that of this age
     line = re.sub(r": (RAFTKV_\w+=\S+ )+raftkvctl", ": raftkvctl", line)  # a test's own route
     line = re.sub(r"\b[0-9a-f]{16}\b", "ID", line)
     return " ".join(re.sub(r"\d+([.,]\d+)*", "N", line).split())

@@ -179,6 +179,7 @@ lib_client = static_library(
     'setup/removal.c',
     'setup/restore.c',
     'setup/restored_access.c',
+    'setup/scheduled_backups.c',
     'setup/survivors.c',
     'setup/task.c',
     'setup/units.c',

@@ -14,6 +14,7 @@ LIBRARIES = {
     "nghttp2": ["libnghttp2=1.68"],
     "free-threaded": ["python-freethreading=3.14"],
     "pyinstaller": ["python=3.12", "pyinstaller"],
+    "rclone": ["rclone>=1.65"],  # as an S3 server
 }
 
 

@@ -9,7 +9,7 @@ from documents import blocks, commands, document, form, section
 from cluster import Node
 from hosts import Host, wait_until
 from roots import pristine_root, suites
-from singletons import type_command
+from singletons import form_cluster, type_command
 
 GUIDE = section("docs/guide/backups.md#take-backups", "## Scheduled backups").replace("db-1", "nodeA")
 SERVICE, TIMER = "raftkv-backup@nodeA.service", "raftkv-backup@nodeA.timer"
@@ -131,3 +131,69 @@ def test_a_node_is_restored_from_a_scheduled_backup(host, secure):
     assert host.show(ARCHIVER, "ActiveState") == "inactive" and backups(host, ARCHIVE)
     assert backups(host) == kept
     assert host.run("find", "/etc/systemd/system", "-type", "l", "-name", "raftkv*") == ""
+
+
+@pytest.fixture
+def machines(work, installed_root):
+    hosts = [Host(work, installed_root, number) for number in (16, 17)]
+    for host in hosts:
+        host.boot()
+    yield hosts
+    for host in hosts:
+        print(host.journal("--lines=30", "--unit=raftkv*"))
+        host.scrap()
+
+
+def place_of(host):
+    return f"/var/backups/raftkv/{host.name}"
+
+
+def wait_for_backup(host, place=None):
+    unit = f"raftkv-backup@{host.name}"
+    assert host.run("systemctl", "is-enabled", f"{unit}.timer") == "enabled\n"
+    wait_until("the first backup is taken", lambda: host.show(unit, "ActiveState") == "inactive")
+    assert backups(host, place or place_of(host)) and host.show(unit, "NRestarts") == "0"
+
+
+def erase_a_secret(host):
+    text = section("docs/guide/keys.md#history", "## Erase a secret").replace("db-1", host.name)
+    search = "grep", "-rl", "hunter2", "/var/backups/raftkv"
+    host.run("raftkvctl", "put", "database/password", "hunter2")
+    host.run("systemctl", "start", f"raftkv-backup@{host.name}")
+    host.run(*search)
+    type_command(host, blocks(text, "sh")[0])
+    type_command(host, blocks(text, "console")[0].partition("# ")[2])
+    host.run(*search, ok=(1,))
+
+
+def test_init_and_join_schedule_backups_which_leave_deletes_unless_they_may_be_wanted(machines):
+    first, second = machines
+    form_cluster(machines)
+    for host in machines:
+        wait_for_backup(host)
+    erase_a_secret(first)
+
+    def join():
+        return second.run("raftkvctl", "join", "-", input=first.run("raftkvctl", "invite", second.name))
+
+    def leave():
+        return second.run("raftkvctl", "leave", "--yes")
+
+    assert f"scheduled backups in {place_of(second)}." in leave()
+    assert backups(second, "/var/backups/raftkv") == [] and second.name not in backups(second, "/etc/raftkv")
+
+    second.run("install", "-d", "-o", "raftkv", "/srv/backups")
+    drop_in(second, "raftkv-backup@.service", blocks(GUIDE, "ini")[0])
+    assert "for daily backups" in join()
+    wait_for_backup(second, "/srv/backups/nodeA")
+    assert "Kept the backups in /srv/backups/nodeA." in leave() and backups(second, "/srv/backups/nodeA")
+
+    second.run("systemctl", "mask", f"raftkv-backup@{second.name}.timer")
+    assert "backup" not in join() and "Deleted the data" in leave()
+
+    [saved] = backups(first, place_of(first))
+    rehearsal = "--rehearse", "--name=test", f"--restore={place_of(first)}/{saved}"
+    assert "daily backups" not in first.run("raftkvctl", "init", *rehearsal)
+    first.run("raftkvctl", "leave", "--name=test", "--yes", "--force")
+    assert "may be the last copy" in first.run("raftkvctl", "leave", "--yes", "--force")
+    assert backups(first, place_of(first)) == [saved]

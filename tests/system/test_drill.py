@@ -59,7 +59,6 @@ def add_members(first, others):
 
 
 def keep_copies(host):
-    type_all(host, section("docs/guide/backups.md#take-backups", "## Scheduled backups"), "")
     type_all(host, document("docs/guide/backups.md#continuous-archive"), "")
 
 

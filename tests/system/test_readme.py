@@ -54,8 +54,9 @@ def waiting_node(host):
     node = Node("db-1.example", host)
     node.systemctl("start")
     yield node
-    host.run("systemctl", "disable", "--now", node.unit, "raftkv-renew@root-.config-raftkv.service")
-    host.run("sh", "-c", "rm -rf /etc/raftkv/* /var/lib/raftkv/* /root/.config/raftkv")
+    others = "raftkv-renew@root-.config-raftkv.service", f"raftkv-backup@{node.name}.timer"
+    host.run("systemctl", "disable", "--now", node.unit, *others)
+    host.run("sh", "-c", "rm -rf /etc/raftkv/* /var/lib/raftkv/* /var/backups/raftkv/* /root/.config/raftkv")
 
 
 def test_init_adopts_a_waiting_node_whose_name_is_a_host_name(host, waiting_node):
@@ -63,8 +64,8 @@ def test_init_adopts_a_waiting_node_whose_name_is_a_host_name(host, waiting_node
     host.run("raftkvctl", "put", "greeting", "hello")
     assert waiting_node.call("KV.Get", "s", "greeting").startswith('st "hello"')
     assert host.run("systemctl", "service-log-level", waiting_node.unit) == "info\n"
-    host.run("systemctl", "start", "raftkv-backup@db-1.example.service")
-    assert ", 1 key" in host.run("sh", "-c", "raftkvctl check /var/backups/raftkv/db-1.example/*")
+    host.run("systemctl", "restart", "raftkv-backup@db-1.example.service")  # that of init may still be running
+    assert ", 1 key" in host.run("sh", "-c", "raftkvctl check $(ls /var/backups/raftkv/db-1.example/* | tail -n 1)")
     waiting_node.systemctl("reload")
     assert "already set up" in host.run("raftkvctl", "init")
 

@@ -62,13 +62,18 @@ static int remove_files(const struct backup_rotation *rotation, const struct fil
     return r;
 }
 
-int backup_rotation_remove_incomplete(const struct backup_rotation *rotation, const char *pattern) {
-    _cleanup_free_ char *whole = xasprintf(ARCHIVE_INCOMPLETE "%s", pattern);
+static int remove_matching(const struct backup_rotation *rotation, const char *pattern) {
     _cleanup_(buffer_deinit) struct buffer list = BUFFER_NULL;
 
-    return list_matching(rotation, whole, &list)
+    return list_matching(rotation, pattern, &list)
                ?: remove_files(rotation, (const struct file *)list.data,
                                list.size / sizeof(struct file));
+}
+
+int backup_rotation_remove_incomplete(const struct backup_rotation *rotation, const char *pattern) {
+    _cleanup_free_ char *whole = xasprintf(ARCHIVE_INCOMPLETE "%s", pattern);
+
+    return remove_matching(rotation, whole);
 }
 
 int backup_rotation_open(struct backup_rotation *rotation, const char *directory) {
@@ -169,6 +174,12 @@ int backup_rotation_prune(const struct backup_rotation *rotation, uint64_t keep)
         return r;
     sort_by_age(rotation, files, count); /* even if all stay, to notice a rollback */
     return count < keep ? 0 : remove_files(rotation, files, count - (size_t)(keep - 1));
+}
+
+int backup_rotation_remove_all(const struct backup_rotation *rotation, uint64_t cluster_id) {
+    _cleanup_free_ char *pattern = xasprintf("%s-%016" PRIx64 ".backup", TIME_PATTERN, cluster_id);
+
+    return remove_matching(rotation, pattern);
 }
 
 void backup_rotation_close(struct backup_rotation *rotation) {

@@ -31,4 +31,7 @@ char *backup_rotation_new_path(struct backup_rotation *rotation, uint64_t cluste
 /* Removes the oldest backups of the new backup's cluster, so that `keep` remain. Their revisions
  * tell which are the oldest, whatever the clock showed. The new backup always stays. */
 [[nodiscard]] int backup_rotation_prune(const struct backup_rotation *rotation, uint64_t keep);
+/* Removes all backups of this cluster, and no other file. */
+[[nodiscard]] int backup_rotation_remove_all(const struct backup_rotation *rotation,
+                                             uint64_t cluster_id);
 void backup_rotation_close(struct backup_rotation *rotation);

@@ -21,6 +21,7 @@
 #include "raftkvctl/setup/new_node.h"
 #include "raftkvctl/setup/rehearsal.h"
 #include "raftkvctl/setup/restore.h"
+#include "raftkvctl/setup/scheduled_backups.h"
 #include "raftkvctl/setup/setup.h"
 #include "raftkvctl/transport/machine.h"
 
@@ -269,6 +270,8 @@ static int finish(struct new_node *node, const char *own_directory) {
 
     if (r != 0)
         return r;
+    if (!rehearses)
+        scheduled_backups_begin(node);
     dependents_restart(task);
     r = marker_remove(task, &node->marker, CERTIFICATE_NODE);
     if (r != 0)

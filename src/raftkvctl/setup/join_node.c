@@ -21,6 +21,7 @@
 #include "raftkvctl/setup/known_revocations.h"
 #include "raftkvctl/setup/new_node.h"
 #include "raftkvctl/setup/rehearsal.h"
+#include "raftkvctl/setup/scheduled_backups.h"
 #include "raftkvctl/setup/survivors.h"
 #include "raftkvctl/setup/units.h"
 #include "raftkvctl/transport/invitation.h"
@@ -297,10 +298,11 @@ static int set_up(struct new_node *node, const struct invitation_token *token,
     if (r != 0 || task->awaits)
         return r;
     r = own_directory ? admit_root(node, own_directory, token) : 0;
-    if (r == 0)
-        dependents_restart(task);
-    if (r == 0)
-        r = marker_remove(task, &node->marker, CERTIFICATE_NODE);
+    if (r != 0)
+        return r;
+    scheduled_backups_begin(node);
+    dependents_restart(task);
+    r = marker_remove(task, &node->marker, CERTIFICATE_NODE);
     if (r != 0)
         return r;
     task_report(task, "%s is a voter of cluster %016" PRIx64 ".", task->name, token->cluster_id);

@@ -4,7 +4,6 @@
  * before the first file is deleted and removed after the last, so the command can be repeated.
  */
 #include <errno.h>
-#include <stdcountof.h>
 #include <unistd.h>
 
 #include "base/address.h"
@@ -22,8 +21,10 @@
 #include "raftkvctl/setup/origin.h"
 #include "raftkvctl/setup/rehearsal.h"
 #include "raftkvctl/setup/removal.h"
+#include "raftkvctl/setup/scheduled_backups.h"
 #include "raftkvctl/setup/setup.h"
 #include "raftkvctl/setup/survivors.h"
+#include "raftkvctl/setup/units.h"
 #include "tls/user.h"
 
 /* How long a node may take to record a removal whose response was lost. */
@@ -34,6 +35,7 @@ struct leaving {
     const char *own_directory; /* may be NULL */
     char *members;             /* client addresses; may be NULL */
     bool removal_failed;
+    bool cluster_lives_on; /* it is known to go on without this machine, and so has the data */
 };
 
 /* ---- a user ---- */
@@ -225,6 +227,7 @@ static int leave_cluster(struct leaving *leaving) {
     }
     shortfall("%s", task->failure.message);
     leaving->removal_failed = true;
+    leaving->cluster_lives_on = false;
     return 0;
 }
 
@@ -288,12 +291,15 @@ static bool gives_up_certificate(const struct leaving *leaving) {
 
 static void describe(const struct leaving *leaving) {
     const struct new_node *node = &leaving->node;
+    _cleanup_free_ char *backups = scheduled_backups_find_own(node);
 
     fprintf(stderr,
             "%s %s, disables its units, and deletes:\n  its data in %s\n  %s\n"
             "  its key and certificate in %s\n",
             node->task->name, describe_membership(&node->plan), node->options.data_directory,
             node->file, node->marker.directory);
+    if (backups && leaving->cluster_lives_on)
+        fprintf(stderr, "  its scheduled backups in %s\n", backups);
     if (node->plan.steps & STEP_DELETE_AUTHORITY)
         fprintf(stderr, "  the CA in %s%s\n", authority_directory(node->task->arguments),
                 node->survey.was_rehearsal
@@ -307,18 +313,16 @@ static void describe(const struct leaving *leaving) {
 }
 
 static int stop_units(struct task *task) {
-    static const char *const units[][2] = {{"raftkv-archive", "service"},
-                                           {"raftkv-backup", "timer"},
-                                           {"raftkv-backup", "service"},
-                                           {"raftkv", "service"}};
-    int r = dependents_disable(task);
+    _cleanup_free_ char *archive = xasprintf("raftkv-archive@%s.service", task->name);
+    _cleanup_free_ char *timer = xasprintf("raftkv-backup@%s.timer", task->name);
+    _cleanup_free_ char *backup = xasprintf("raftkv-backup@%s.service", task->name);
+    _cleanup_free_ char *node = xasprintf("raftkv@%s.service", task->name);
+    int r = dependents_disable(task) ?: remove_unit(task, archive) ?: remove_unit(task, timer);
 
-    for (size_t i = 0; r == 0 && i < countof(units); i++) {
-        _cleanup_free_ char *unit = xasprintf("%s@%s.%s", units[i][0], task->name, units[i][1]);
-
-        r = remove_unit(task, unit);
-    }
-    return r;
+    /* Whether a backup happens to be running is not worth a step of the report. */
+    if (r == 0)
+        r = unit_disable_and_stop(backup, &task->failure);
+    return r != 0 && r != ERROR_NOT_FOUND ? r : remove_unit(task, node);
 }
 
 /* Deletes the files of the leaving node. The node's ca.crt is deleted after the files in other
@@ -339,6 +343,9 @@ static int delete_files(struct leaving *leaving) {
     /* This is a notice and not a reported step, because scripts may rely on the list of steps. */
     if (copy)
         notice("Copied the old keys and certificates to %s.", copy);
+    /* This precedes the marker too, because a repeated leave cannot tell how the cluster is. */
+    if (r == 0)
+        r = scheduled_backups_end(node, leaving->cluster_lives_on);
     if (r == 0)
         r = marker_create(task, &node->marker, CERTIFICATE_NODE);
     if (r == 0)
@@ -410,6 +417,14 @@ static int check_key_again(struct leaving *leaving) {
     return task_check(leaving->node.task, plan.hazards);
 }
 
+/* Call this before the removal, which changes the plan. */
+static bool expects_cluster_to_live_on(const struct new_node *node) {
+    if (node->plan.steps & STEP_REMOVE_MEMBER)
+        return true;
+    return node->survey.data == DATA_OF_REMOVED && node->survey.unfinished != SETUP_LEAVE &&
+           node->survey.key_copy != EVIDENCE_MISSING;
+}
+
 static int leave_as_node(struct task *task, struct leaving *leaving) {
     int r = task_lock(task, CONFIG_DIRECTORY, CERTIFICATE_NODE);
 
@@ -417,6 +432,7 @@ static int leave_as_node(struct task *task, struct leaving *leaving) {
         r = new_node_open(&leaving->node, task);
     if (r == 0)
         r = decide(leaving);
+    leaving->cluster_lives_on = expects_cluster_to_live_on(&leaving->node);
     if (r == 0 && !task->arguments->yes)
         describe(leaving);
     if (r == 0)

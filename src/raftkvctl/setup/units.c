@@ -89,6 +89,16 @@ bool unit_stop_if_active(sd_bus *bus, const char *unit) {
            run_job(bus, "StopUnit", unit, NULL) >= 0;
 }
 
+int unit_restart_later(sd_bus *bus, const char *unit, struct failure *failure) {
+    _cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
+    int r = sd_bus_call_method(bus, MANAGER, "RestartUnit", &error, NULL, "ss", unit, "replace");
+
+    if (r < 0)
+        return failure_set(failure, ERROR_UNAVAILABLE, "Cannot start %s: %s", unit,
+                           error.message ? error.message : strerror(-r));
+    return 0;
+}
+
 int unit_disable_and_stop(const char *unit, struct failure *failure) {
     _cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
     _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;

@@ -11,6 +11,8 @@
  * manager or it lacks the unit, or ERROR_UNAVAILABLE.
  */
 [[nodiscard]] int unit_enable_and_start(const char *unit, bool restart, struct failure *failure);
+/* Queues a restart of the unit, and does not wait for it. Returns 0 or ERROR_UNAVAILABLE. */
+[[nodiscard]] int unit_restart_later(sd_bus *bus, const char *unit, struct failure *failure);
 /* Disables and stops a unit. Returns as unit_enable_and_start() does, and also ERROR_NOT_FOUND if
  * the unit is neither enabled nor active. */
 [[nodiscard]] int unit_disable_and_stop(const char *unit, struct failure *failure);
