@@ -127,6 +127,9 @@ def test_the_library_alone_compiles_with_musl(directory):
         for name in "linux", "asm", "asm-generic", "openssl", "protobuf-c":
             if (top / name).exists():
                 assert run("cp", "-rLT", top / name, directory / "include" / name).returncode == 0
+    # musl 1.2.5 has removed this declaration, which in C23 contradicts that of libgen.h.
+    [header] = Path("/usr/include").glob("*-linux-musl/string.h")
+    (directory / "include/string.h").write_text(header.read_text().replace("char *basename();", ""))
     build, flags = directory / "build", f"-Dc_args=-isystem{directory}/include -Werror"
     options = ["-Dlibrary_only=true", "-Dbuildtype=plain", flags]
     compiler = run(REPOSITORY / "scripts/compiler", "gcc", check=True).stdout.strip()
