@@ -90,6 +90,7 @@ static inline void list_move(struct list *to, struct list *from) {
 
 static inline void *list_item_after(const struct list *list, const struct list *element,
                                     size_t offset) {
+    /* NOLINTNEXTLINE(clang-analyzer-*): the analyzer does not know that the list is a circle */
     return element->next == list ? NULL : (char *)element->next - offset;
 }
 
