@@ -38,13 +38,14 @@ struct schemes {
 
 struct secure {
     enum secure_state state;
+    bool has_turn; /* the next step of its handshake is running */
+    bool answered; /* the other side speaks TLS */
+    bool counted;  /* the handshake is counted in network->handshakes */
+    bool refused;  /* further input is ignored */
     /* The queue in which the handshake waits for its next step, or NULL. */
     struct handshake_queue *queue;
     TAILQ_ENTRY(secure) queue_entry;
-    bool has_turn;   /* the next step of its handshake is running */
     struct tls *tls; /* NULL until a TLS session has been created */
-    bool answered;   /* the other side speaks TLS */
-    bool counted;    /* the handshake is counted in network->handshakes */
     /* The link in network->handshakes.under_way. */
     TAILQ_ENTRY(secure) entry;
     uint64_t since;        /* when it was added to network->handshakes */
@@ -53,7 +54,6 @@ struct secure {
     bool needs_tls;        /* an accepted connection is refused unless it uses TLS */
     uint8_t first_byte;    /* the first byte received, if the port has TLS */
     const char *host;      /* the host to dial; the owner sets it before connection_start() */
-    bool refused;          /* further input is ignored */
     /* Of the other socket of an accepted connection; trusted unless secure_guards() applies. */
     enum socket_owner owner;
     enum { RECHECK_NONE, RECHECK_QUEUED, RECHECK_AFTER_HANDSHAKE } recheck;

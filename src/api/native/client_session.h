@@ -42,16 +42,16 @@ struct client_session {
     struct connection connection;
     LIST_HEAD(, client_request) requests; /* under way */
     unsigned in_flight;
+    bool identified;         /* the asker is known, as far as he is */
+    bool ended;              /* the connection is being finished or closed */
+    bool knows_replaced;     /* it was sent the clusters that this one replaces */
     struct flow flow;
     struct service_client client;
     struct asker asker;      /* by his certificate, or by the password that he has given since */
-    bool identified;         /* the asker is known, as far as he is */
     struct watcher *watcher; /* NULL: it has had no watches yet */
     size_t watch_keys;       /* in the watch requests of this turn of the loop */
     uint64_t receipt_at;     /* when the next receipt may be sent */
     struct deadline grace;   /* active while a distrusted client waits for its last responses */
-    bool ended;              /* the connection is being finished or closed */
-    bool knows_replaced;     /* it was sent the clusters that this one replaces */
     struct port_slot slot;
     struct guest *guest; /* its place in sessions->guests; may be NULL */
 };

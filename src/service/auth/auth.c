@@ -42,8 +42,8 @@ static void disconnect_revoked_clients(struct service *service) {
         struct service_client *client = container_of(link, struct service_client, link);
 
         next = link->next;
-        if (client->is_revoked || !client->certificate ||
-            !kv_certificate_is_revoked(service->access, client->certificate))
+        if (client->is_revoked || !client->asker ||
+            !kv_certificate_is_revoked(service->access, &client->asker->certificate))
             continue;
         client->is_revoked = true;
         client->on_revoked(client);

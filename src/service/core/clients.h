@@ -45,9 +45,8 @@ struct service_client {
     bool is_revoked; /* the service refuses its requests */
 
     /* The rest is private to the service. */
-    const struct certificate_id *certificate; /* may be NULL */
-    const struct asker *asker;                /* as passed to service_client_certified() */
-    int64_t expires, warn_from;               /* as in struct client_certificate */
+    const struct asker *asker;  /* from service_client_certified(); may be NULL */
+    int64_t expires, warn_from; /* as in struct client_certificate */
     struct list link;
     uint64_t id;
     struct tenant *tenant; /* may be NULL */

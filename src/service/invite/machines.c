@@ -70,11 +70,10 @@ void service_client_certified(struct service *service, struct service_client *cl
     struct client_machine *machine =
         service->signer && certificate.issuer != 0 ? find_or_add(machines, asker) : NULL;
 
-    client->certificate = &asker->certificate;
     client->asker = asker;
     client->expires = certificate.expires;
     client->warn_from = certificate.warn_from;
-    client->is_revoked = kv_certificate_is_revoked(service->access, client->certificate);
+    client->is_revoked = kv_certificate_is_revoked(service->access, &asker->certificate);
     if (!machine)
         return;
     client->machine = machine;
