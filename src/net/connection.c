@@ -438,6 +438,7 @@ int connection_take_over(struct connection *c, struct connection *from, unsigned
     r = connection_start(c, CONNECTION_TAKEN_OVER, dead_after_s);
     if (r < 0)
         return r;
+    c->has_input = true; /* the former owner has seen the first input */
     c->received = from->received;
     c->sent = from->sent;
     secure_take_over(c, from);

@@ -15,6 +15,7 @@ from lib.certificates import Authority
 from lib.cluster import RAFTKVCTL, run
 from lib.etcd_command import READY, Member, initial_cluster
 from lib.http_clients import Http2, answers_http2
+from lib.protocol import raftkv
 from lib.proxy import Proxy
 from lib.real_etcd import PROGRAM as REAL_ETCD
 from lib.waiting import LIMIT, wait_until
@@ -39,6 +40,19 @@ def form(cluster):
     cluster.start_all()
     cluster.put(cluster.nodes[0], b"key", b"value")
     return cluster.nodes
+
+
+def test_a_frame_may_continue_with_bytes_that_look_like_http(cluster):
+    """The port serves both protocols, and only a connection's very first byte may choose between them."""
+    member, *_ = form(cluster)
+    status = raftkv.Request(id=1, status=raftkv.StatusRequest()).SerializeToString()
+    put = raftkv.Request(id=2, put=raftkv.PutRequest(key=b"request", value=HTTP1)).SerializeToString()
+    frames = b"".join(len(body).to_bytes(4, "big") + body for body in (status, put))
+    with member.client() as client:
+        client.send_bytes(frames.removesuffix(HTTP1))
+        assert client.receive().id == 1
+        client.send_bytes(HTTP1)
+        assert client.receive().id == 2
 
 
 def first_answer(member, request):
