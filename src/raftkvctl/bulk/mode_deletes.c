@@ -117,7 +117,7 @@ static struct branch extend(struct mode_deletes *deletes, const Transaction *tra
 }
 
 int mode_deletes_add(struct mode_deletes *deletes, struct invocation *invocation,
-                     const Transaction *transaction) {
+                     const Transaction *transaction, const char *kind) {
     struct branch operations, otherwise;
     int status;
 
@@ -126,8 +126,14 @@ int mode_deletes_add(struct mode_deletes *deletes, struct invocation *invocation
     note_deletes(deletes, transaction, false);
     note_deletes(deletes, transaction, true);
     status = find_needless(deletes, invocation);
-    if (status != 0)
+    if (status != 0) {
+        _cleanup_free_ char *cause = invocation->failure.message;
+
+        invocation->failure.message =
+            xasprintf("%s That was the look-up of the keys' modes. The %s request was not sent.",
+                      cause, kind);
         return status;
+    }
     deletes->transaction = *transaction;
     operations = extend(deletes, transaction, false);
     otherwise = extend(deletes, transaction, true);

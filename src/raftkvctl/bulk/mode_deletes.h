@@ -17,8 +17,9 @@ struct mode_deletes {
     size_t count;
 };
 
-/* Fills the zeroed `deletes` for a transaction, which must have no nested ones. Returns an exit
- * status. */
+/* Fills the zeroed `deletes` for a transaction, which must have no nested ones. `kind` names the
+ * user's request in a message. Returns an exit status. */
 [[nodiscard]] int mode_deletes_add(struct mode_deletes *deletes, struct invocation *invocation,
-                                   const Raftkv__V1__TransactionRequest *transaction);
+                                   const Raftkv__V1__TransactionRequest *transaction,
+                                   const char *kind);
 void mode_deletes_deinit(struct mode_deletes *deletes);

@@ -102,7 +102,7 @@ static int send_delete(struct invocation *invocation, Raftkv__V1__DeleteRequest 
     operation.delete_ = body;
     transaction.operations = (Raftkv__V1__TransactionOperation *[]){&operation};
     transaction.n_operations = 1;
-    status = mode_deletes_add(&modes, invocation, &transaction);
+    status = mode_deletes_add(&modes, invocation, &transaction, "delete");
     if (status != 0)
         return status;
     if (modes.transaction.n_operations == 1) {

@@ -72,7 +72,7 @@ static int carry_out(struct invocation *invocation, Transaction *transaction) {
     Raftkv__V1__TransactionResponse shown;
     int status = resolve_times(invocation, transaction->operations, transaction->n_operations)
                      ?: resolve_times(invocation, transaction->otherwise, transaction->n_otherwise)
- ?: mode_deletes_add(&modes, invocation, transaction);
+                     ?: mode_deletes_add(&modes, invocation, transaction, "transaction");
 
     if (status != 0)
         return status;
