@@ -93,6 +93,7 @@ WITHOUT_ROW = {
     "remove-server": "member remove",
     "reject": "changes a list of at most 32 nodes in the leader's memory",
     "cancel": "changes one operation in the node's memory",
+    "proxy": "relays bytes, whatever the cluster stores",
     "raftkv_compact": "raftkvctl compact",
     "raftkv_encoded_request": "any of the other requests",
     "raftkv_mirror_new_stale": "raftkv_mirror_new",
