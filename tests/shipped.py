@@ -11,8 +11,14 @@ COMPILER_FLAGS = """-O2 -fstack-clash-protection -fstack-protector-strong -fstri
     -fno-strict-aliasing -ftrivial-auto-var-init=zero -fzero-init-padding-bits=all""".split()
 HOOKS = Path(__file__).resolve().parents[1] / "src/store/fs/hooks.c"
 SHOW_INITIALIZATION = """#include <openssl/crypto.h>
+int raftkv_client_new(void **, const char *);
 int OPENSSL_init_crypto(uint64_t options, const OPENSSL_INIT_SETTINGS *) {
-    return options != OPENSSL_INIT_NO_ATEXIT || puts("no exit handler") >= 0;
+    return puts(options == OPENSSL_INIT_NO_ATEXIT ? "no exit handler" : "other options") >= 0;
+}
+int main(void) {
+    static void *client;
+    puts("loaded");
+    return raftkv_client_new(&client, "127.0.0.1:1");
 }"""
 
 
@@ -69,10 +75,11 @@ def check_flags(file):
 def check_library(library):
     assert all(name.startswith("raftkv_") for name in exports(library)), exports(library)
     assert "NODELETE" in output("readelf", "--dynamic", library)
-    with tempfile.TemporaryDirectory() as directory:  # the constructor runs when the library is loaded
-        command = ["cc", "-shared", "-fPIC", "-xc", "-", "-o", f"{directory}/show.so"]
+    with tempfile.TemporaryDirectory() as directory:
+        Path(directory, "libraftkv.so.0").symlink_to(library.resolve())
+        command = ["cc", "-xc", "-", f"-L{directory}", "-l:libraftkv.so.0", "-o", f"{directory}/show"]
         subprocess.run(command, input=SHOW_INITIALIZATION, text=True, check=True)
-        assert output(f"LD_PRELOAD={directory}/show.so:{library}", "true") == "no exit handler\n"
+        assert output(f"LD_LIBRARY_PATH={directory}", f"{directory}/show") == "loaded\nno exit handler\n"
 
 
 def check_all(directory):

@@ -117,6 +117,7 @@ def test_the_thread_tries_a_new_login_until_the_cluster_accepts_it(node, directo
     token = fast_password()  # on a busy machine, the hash of a password can outlast the lease
     with holder(node, directory, "logs-in", 36, NEW_PASSWORD=token) as program:
         program.lines(1)
+        node.restart_as(node.program)  # the thread keeps its first connection while that works
         wait_until("the thread is refused", lambda: "Refused request authenticate" in node.said())
         assert ctl(node, "user", "set", "alice").returncode == 0
         assert ctl(node, "user", "password", "alice", "--file=-", input=token).returncode == 0
