@@ -16,6 +16,7 @@
  *   output
  */
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -273,5 +274,6 @@ int main(int argc, char **argv) {
     if (has_route_failed && route.doubt)
         notice("hint: %s", route.doubt);
     arguments_deinit(&arguments);
+    signal(SIGCHLD, SIG_DFL); /* job_run() ignores it, but LeakSanitizer waits for a child */
     return status;
 }

@@ -26,6 +26,8 @@ EXIT_STATUS_REMOVED = 3
 
 # What a sanitizer, a failed check() and glibc say before they end a process.
 COMPLAINTS = ("Sanitizer", "runtime error:", "Broken invariant", "corrupted", "double free")
+# No finding: LeakSanitizer 22 prints this if a signal interrupts its test of ptrace(), and then checks as usual.
+FALSE_ALARM = "LeakSanitizer may hang."
 
 # Turns the leak check off. Berkeley DB never frees the memory of an environment that has panicked.
 WITHOUT_LEAKS = {"ASAN_OPTIONS": "exitcode=99:detect_leaks=0"}
@@ -67,7 +69,7 @@ def environment(**additions):
 
 def assert_no_complaint(text):
     for complaint in COMPLAINTS:
-        assert complaint not in text, text
+        assert complaint not in text.replace(FALSE_ALARM, ""), text
 
 
 DATA_FILES = re.findall(r'^    {"(.+?)"', (Path(__file__).parents[2] / "src/base/data_files.c").read_text(), re.M)
