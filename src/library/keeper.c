@@ -48,6 +48,8 @@ struct keeper {
     struct list leases, locks;
     struct raftkv_client *successor; /* has the program's newer members or login; or NULL */
     bool stops;
+
+    struct keeper *next_inherited; /* see forget_inherited() */
 };
 
 /* ---- the thread ---- */
@@ -288,10 +290,14 @@ static int start(struct raftkv_client *client) {
     return 0;
 }
 
-/* A forked child leaves its parent's keeper alone, since the thread may have been changing it. */
+/* A forked child leaves its parent's keeper alone, since the thread may have been changing it.
+ * It stays reachable, so that leak checkers do not report it. */
 static void forget_inherited(struct raftkv_client *client, pid_t process) {
+    static struct keeper *_Atomic inherited;
+
     if (!client->keeper || client->keeper->process == process)
         return;
+    client->keeper->next_inherited = atomic_exchange(&inherited, client->keeper);
     client->keeper = NULL;
     client->all_locks_due = true;
 }
