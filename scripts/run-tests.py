@@ -30,7 +30,7 @@ QUEUES = [
     (2, ["build-releases", "etcd", "clients", "system-guides"]),
     (2, ["vm"]),
     # Those that cannot use all processors come first.
-    (9, ["lint", "cost", "faults", "sanitize-faults", "fuzz", "sanitize", "unit", "sim"]),
+    (9, ["lint", "cost", "faults", "fuzz", "sanitize", "unit", "sim"]),
 ]
 # These come first. Beside dozens of test processes, they would take ten times as long, while the hosts wait.
 FIRST_QUEUES = [(0, ["short-build", "build-packages"]), (0, ["build", "build-sanitize"])]

@@ -39,12 +39,12 @@ SHORT_LEFT_OUT = """Left out: most tests of daemons and of the simulator; upgrad
 Kubernetes and Patroni; booted hosts; fault injection, sanitizers, fuzzing and lint.
 To run them: scripts/test all"""
 
-# scripts/test all repeats these tests under ASan, besides the unit tests and the injected faults.
+# scripts/test all repeats these tests under ASan, besides the unit tests.
 SANITIZED_SIMULATIONS = ["seeds-1-10", "seeds-11-20", "images-12", "invitations", "rare-moments", "wipe"]
 SANITIZED_FILES = {
     "cluster": [
-        # Pushes, pulls and rollouts start many processes, which is slow under ASan.
-        *(path for path in SHORT_FILES["cluster"] if not path.startswith("tests/cluster/configuration/")),
+        # Pushes, pulls, rollouts and crashes start many processes, which is slow under ASan.
+        *(path for path in SHORT_FILES["cluster"] if "/configuration/" not in path and "crashes" not in path),
         "tests/cluster/interfaces/test_http1.py",  # on Debian 12, only this build has llhttp
         "tests/cluster/interfaces/test_library.py",
         "tests/cluster/interfaces/test_library_options.py",

@@ -298,7 +298,9 @@ def run_simulator(run: Run) -> None:
     if b"libraft.so" not in subprocess.check_output(["ldd", directory / "tests/sim/raftkv-sim"]):
         run.counts.fail("the simulator has libraft built in, so it would run without its assertions")
     libraft = build_libraft("libraft-asserts")
-    run_meson(run, directory, "sim", LD_LIBRARY_PATH=str(libraft or ""))
+    names = meson_tests(directory, "sim", without="" if sets.is_full() else "long")
+    run_meson(run, directory, "sim", names, LD_LIBRARY_PATH=str(libraft or ""))
+    unrun.record("meson", "sim")  # the part long-simulator has the others
 
 
 def run_coverage(run: Run) -> None:

@@ -149,6 +149,7 @@ def test_kubeadm_creates_joins_renews_restores_and_resets(hosts):
     assert "reset" in third.run(*ETCDCTL, "get", "/registry/configmaps/default/reset", "--keys-only")
 
 
+@pytest.mark.long
 def test_a_kubeadm_cluster_moves_to_raftkv_and_back(hosts):
     first = hosts[0]
     # kubeadm selects the flags by the tag.

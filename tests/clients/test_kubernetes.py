@@ -239,6 +239,7 @@ def delete_and_revert_the_namespace(plane, programs, cluster):
     assert pods < plane.pods()
 
 
+@pytest.mark.long
 def test_a_control_plane_moves_from_etcd_with_its_resource_versions(plane, programs, make_cluster):
     cluster = make_cluster(0)
     first = cluster.make_node()

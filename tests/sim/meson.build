@@ -93,7 +93,7 @@ foreach first : range(1, 420, 10)
     'seeds-@0@-@1@'.format(first, first + 9),
     raftkv_sim,
     args: ['--quiet', '--seeds=@0@..@1@'.format(first, first + 9)],
-    suite: first < 80 ? 'sim' : ['sim', 'without-sanitizers'],
+    suite: ['sim'] + (first < 80 ? [] : 'without-sanitizers') + (first < 120 or first > 400 ? [] : 'long'),
     timeout: 120,
   )
 endforeach

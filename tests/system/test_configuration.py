@@ -92,6 +92,7 @@ def test_the_first_two_commands_of_the_guide(machines):
     web.run("systemctl", "start", UNIT)
 
 
+@pytest.mark.long
 def test_nginx_serves_through_100_pushes_of_which_a_third_are_broken(machines):
     first, *_, web = machines
     wait_until("nginx has the site", lambda: fetch(web))

@@ -69,6 +69,7 @@ def test_all_jobs_can_be_installed_and_building_needs_no_server(host):
     assert "meson" in for_building and not servers & for_building
 
 
+@pytest.mark.long
 def test_servers_are_neither_started_nor_enabled(host):
     before = services(host)
     install(host, *SERVERS)

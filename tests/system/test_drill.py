@@ -119,6 +119,7 @@ def carry(source, target, paths):
         shutil.copytree(on_disk(source, path), on_disk(target, new_path))
 
 
+@pytest.mark.long
 def test_all_members_are_lost_and_the_site_comes_back_at_other_addresses(boot):
     *old, web = boot(221, 222, 223, 224)
     type_command(old[0], "raftkvctl init")

@@ -146,6 +146,7 @@ def recover_on_two_survivors_at_once(first, *survivors):
         assert succeeds(host, f"--bus=system --node={name} put key value") == has_recovered
 
 
+@pytest.mark.long
 def test_each_emergency_takes_one_command(site, packages, tmp_path):
     *members, web = site.values()
     assert play(site, tmp_path, "--limit=db-1") > 0

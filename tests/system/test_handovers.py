@@ -190,6 +190,7 @@ def machines(work, root, bare_hosts):
         host.scrap()
 
 
+@pytest.mark.long
 def test_no_server_or_address_is_ever_on_two_hosts(machines, packages):
     site = Site(machines, packages)
     events = ["enable_and_reboot", "partition_and_freeze", "upgrade"]

@@ -184,6 +184,7 @@ def machines(work, root, bare_hosts):
         host.scrap()
 
 
+@pytest.mark.long
 def test_an_ordinary_month_raises_no_alarm_and_fails_no_unit(machines, packages):
     site = Site(machines, packages)
     each(in_directory(build_release(LATEST, "packages")).install, site.members)

@@ -333,7 +333,9 @@ def test_a_removal_frees_the_unit_of_a_singleton_until_the_next_installation(hos
     assert "Assertion failed" in host.fails("systemctl", "start", "report").output
 
 
-@pytest.mark.parametrize("suite", suites())
+@pytest.mark.parametrize(
+    "suite", [*(pytest.param(suite, marks=pytest.mark.long) for suite in suites()[:-1]), suites()[-1]]
+)
 def test_raftkv_etcd_runs_as_a_service_with_its_environment_file(make_host, packages, suite):
     host = make_host(packages, suite)
     unit, client = "raftkv-etcd.service", ("raftkvctl", "--endpoints=127.0.0.1:2379")

@@ -194,6 +194,7 @@ def let_the_timer_send(member):
     wait_until("the copy counts", lambda: last_backup(member) != before)
 
 
+@pytest.mark.long
 def test_a_cluster_is_rebuilt_from_nothing_but_its_encrypted_copy(site):
     member, _, _, new, vault = site
     vault.run("useradd", "--create-home", "copies")

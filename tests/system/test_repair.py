@@ -72,6 +72,7 @@ def lose_and_wait(name, host, loss, acknowledged):
     wait_until("a failure is tolerated", lambda: ctl(host, "status")["health"]["tolerated_failures"] == 1)
 
 
+@pytest.mark.long
 def test_each_member_in_turn_loses_a_state_file_its_log_and_its_directory(members):
     first, acknowledged, ended = members["db-1"], [], threading.Event()
     load = threading.Thread(target=write_until, args=(ended, first, acknowledged))

@@ -12,9 +12,10 @@ JOB = "raftkv-restart@db.service"
 UNITS = "/etc/systemd/system"
 SETTINGS = "/etc/raftkv/db.conf.d/new.conf"
 INVALID = "[Node]\nListenMetrics=192.0.2.1:4713\n"
+LATER_RELEASES = [pytest.param(suite, marks=pytest.mark.long) for suite in suites()[1:]]
 
 
-@pytest.fixture(scope="module", params=suites())
+@pytest.fixture(scope="module", params=[suites()[0], *LATER_RELEASES])
 def installed(work, bare_hosts, packages, request):
     """dpkg only unpacks the packages, because their libraries are missing. So the bus reads raftkv's policy
     before the user exists."""
