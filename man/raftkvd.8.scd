@@ -76,7 +76,8 @@ terminal and as a service.
 	Run a cluster of one node for a test, on free ports of 127.0.0.1. Once it is ready, it prints
 	_RAFTKV_ENDPOINTS=HOST:PORT_ on standard output, and then _ETCD_ENDPOINTS=URL_ for etcd's clients.
 	It reads no configuration file, reserves no disk space, and uses no bus unless
-	*--bus* is given. Its data is in a new directory in *$TMPDIR* or /tmp, which it removes when SIGTERM or SIGINT stops it.
+	*--bus* is given. Its data is in a new directory in *$TMPDIR* or /tmp, which is removed however the node ends. A second
+	process does that, and needs a moment longer after SIGKILL.
 
 *--bus*=_BUS_
 	Select the bus to connect to: _system_ (the default), _session_, a bus address, or _none_. In three cases, the node

@@ -191,16 +191,21 @@ static void set_stop_signals(sighandler_t action) {
 
 /* libuv drops the signals that it has caught but not delivered, such as one during node_close(). */
 static void close_stop_signals(struct daemon *daemon) {
+    sigset_t all, before;
+
     if (daemon->reopens) {
         set_stop_signals(SIG_DFL);
         uv_ref((uv_handle_t *)&daemon->terminate);
         uv_run(&daemon->loop, UV_RUN_NOWAIT);
     }
+    sigfillset(&all);
+    sigprocmask(SIG_BLOCK, &all, &before);
     uv_close((uv_handle_t *)&daemon->terminate, NULL);
     uv_close((uv_handle_t *)&daemon->interrupt, NULL);
     /* Without handles their usual effect is back, which would hide the exit status. */
     if (!daemon->reopens)
         set_stop_signals(SIG_IGN);
+    sigprocmask(SIG_SETMASK, &before, NULL);
     check(uv_run(&daemon->loop, UV_RUN_DEFAULT) == 0);
 }
 

@@ -48,7 +48,7 @@ daemon_dependencies = [dep_proto, node_dependencies, libuv, libsystemd]
 
 raftkvd = executable(
   'raftkvd',
-  ['arguments.c', 'main.c', 'restart_check.c',
+  ['arguments.c', 'cleaner.c', 'main.c', 'restart_check.c',
     'running_clients.c', 'stray.c', 'temporary.c'],
   link_with: [lib_tools, daemon_libraries],
   dependencies: daemon_dependencies,

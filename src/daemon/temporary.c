@@ -9,10 +9,9 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/journal.h"
 #include "base/memory.h"
+#include "daemon/cleaner.h"
 #include "net/listen.h"
-#include "store/fs/files.h"
 
 /* Returns a free port, or a negative errno. The socket stays bound, so that the kernel gives the
  * port to nobody else. It never listens, so the node can bind the same port with SO_REUSEADDR. */
@@ -41,10 +40,11 @@ int temporary_create(struct temporary *temporary, struct failure *failure) {
     if (r < 0)
         return failure_set(failure, ERROR_UNAVAILABLE, "Cannot find a free port on 127.0.0.1: %s.",
                            strerror(-r));
-    if (!mkdtemp(pattern) || !(temporary->directory = realpath(pattern, NULL)))
+    r = cleaner_create_directory(pattern);
+    if (r < 0 || !(temporary->directory = realpath(pattern, NULL)))
         return failure_set(failure, ERROR_UNAVAILABLE,
                            "Cannot create a directory in %.200s: %s. Set $TMPDIR to another place.",
-                           parent, strerror(errno));
+                           parent, strerror(r < 0 ? -r : errno));
     temporary->file = xasprintf("%s/node.conf", temporary->directory);
     temporary->data = xasprintf("%s/data", temporary->directory);
     text = xasprintf("[Node]\nDataDirectory=\"%s\"\nListenClients=127.0.0.1:%d\n"
@@ -59,10 +59,7 @@ int temporary_create(struct temporary *temporary, struct failure *failure) {
 }
 
 void temporary_remove(struct temporary *temporary) {
-    int r = temporary->directory ? store_remove_tree(temporary->directory) : 0;
-
-    if (r < 0)
-        journal(LOG_WARNING, "Cannot remove %s: %s.", temporary->directory, strerror(-r));
+    cleaner_finish();
     if (temporary->clients >= 0)
         close(temporary->clients);
     if (temporary->peers >= 0)

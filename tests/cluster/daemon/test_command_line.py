@@ -7,11 +7,12 @@ import pytest
 
 from documents import blocks, section
 from lib.client import Refused
-from lib.cluster import RAFTKVCTL, RAFTKVD, run
+from lib.cluster import RAFTKVCTL, RAFTKVD, environment, run
 from lib.ctl import Ctl
 from lib.faults import alarms, needs_preload, restart_with_fault
 from lib.locks import Program
-from lib.waiting import wait_until
+from lib.processes import start_child
+from lib.waiting import LIMIT, wait_until
 
 INVALID_CONFIGURATION = 78
 
@@ -47,6 +48,31 @@ def test_two_signals_at_once_count_as_one(directory, place):
             node.process.send_signal(number)
         assert node.end(signal.SIGCONT) == 0
     assert not any(place.iterdir())
+
+
+@pytest.mark.parametrize("number", [signal.SIGQUIT, signal.SIGUSR1, signal.SIGALRM, signal.SIGRTMIN])
+def test_the_data_is_gone_when_any_signal_has_ended_the_node(directory, place, number):
+    with Program(directory, "node", "prlimit", "--core=0", RAFTKVD, "--temporary", TMPDIR=place) as node:
+        address_of(node)
+        assert node.end(number) == -number
+        assert not any(place.iterdir())
+
+
+@pytest.mark.parametrize("name", ["SIGTERM", "SIGINT", "SIGUSR2"])
+@pytest.mark.parametrize("call, count", [("mkdir", 1), ("rename", 1), ("mkdir", 3), ("listen", 1)])
+def test_a_signal_during_the_start_leaves_nothing(place, name, call, count):
+    inject = f"--trace=/^{call}", f"--inject=/^{call}:signal={name}:when={count}"
+    words = "strace", "-qq", "--output=/dev/null", *inject, RAFTKVD, "--temporary"
+    with start_child(words, env=environment(TMPDIR=place)) as tracer:
+        assert tracer.wait(LIMIT) == -signal.Signals[name]
+        assert not any(place.iterdir())
+
+
+def test_the_data_of_a_killed_node_is_removed(directory, place):
+    with Program(directory, "node", RAFTKVD, "--temporary", TMPDIR=place) as node:
+        address_of(node)
+        assert any(place.iterdir())
+    wait_until("the data is gone", lambda: not any(place.iterdir()))
 
 
 @needs_preload

@@ -2,6 +2,7 @@
 
 import ctypes
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -156,16 +157,64 @@ def test_a_released_package_runs_its_guide_on_this_library(make_cluster, directo
     assert str((BUILD / "src/library/libraftkv.so.0").resolve()) in "".join(lines)
 
 
+START = f'exec {BUILD}/src/daemon/raftkvd "$@"'
+
+
+def run_with_fixture(directory, text, daemon=START):
+    """Runs the tests in `text` with the script `daemon` as raftkvd, and returns what pytest prints."""
+    (directory / "test_shop.py").write_text(text)
+    (directory / "raftkvd").write_text(f'#!/bin/sh\necho $$ "$@" >> {directory}/starts\n{daemon}\n')
+    (directory / "raftkvd").chmod(0o755)
+    (temporary := directory / "temporary").mkdir()
+    variables = {"PATH": f"{directory}:/usr/bin", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "TMPDIR": temporary}
+    run("sh", "-c", '"$0" -m pytest -Werror > said 2>&1', sys.executable, cwd=directory,
+        variables=VARIABLES | variables)  # fmt: skip
+    return (directory / "said").read_text()
+
+
+def nothing_is_left(directory):
+    nodes = [line.split()[0] for line in (directory / "starts").read_text().splitlines()]
+    states = run("ps", "-o", "state=", *nodes).stdout.split()
+    return set(states) <= {"Z"} and not any((directory / "temporary").iterdir())
+
+
 @pytest.mark.parametrize("works, said", [(True, "1 passed"), (False, "--temporary has not started")])
 def test_the_fixture_of_the_guide_starts_a_node_or_fails(directory, works, said):
     [text] = blocks(section(GUIDE, "## Test your program"), "python")
-    (directory / "test_shop.py").write_text(text)
-    (directory / "raftkvd").symlink_to(BUILD / "src/daemon/raftkvd" if works else "/bin/false")
-    (temporary := directory / "temporary").mkdir()
-    variables = {"PATH": f"{directory}:/usr/bin", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "TMPDIR": temporary}
-    result = run(sys.executable, "-m", "pytest", cwd=directory, variables=VARIABLES | variables)
-    assert said in result.stdout
-    assert run("pgrep", "-f", f"{directory}/raftkvd").stdout == "" and not any(temporary.iterdir())
+    assert said in run_with_fixture(directory, text, START if works else "exit 1")
+    assert nothing_is_left(directory) and "AllowPlain" not in (directory / "starts").read_text()
+
+
+def test_the_fixture_works_if_the_kernel_does_not_tell_owners(directory):
+    [text] = blocks(section(GUIDE, "## Test your program"), "python")
+    failing = "strace -D -qq --output=/dev/null --trace=sendto --inject=sendto:error=EPERM"
+    # The leak check cannot inspect a traced process.
+    daemon = f'ASAN_OPTIONS=detect_leaks=0 exec {failing} {BUILD}/src/daemon/raftkvd "$@"'
+    assert "1 passed" in run_with_fixture(directory, text, daemon)
+    assert nothing_is_left(directory) and "AllowPlain" in (directory / "starts").read_text()
+
+
+ENDING_TEST = """
+import os
+from raftkv.testing import store
+
+def test_the_process_ends(store):
+    store.put("a", "b")
+    if os.fork() == 0:  # a worker that outlives the test
+        open("release").read()
+        os._exit(0)
+    {end}
+"""
+
+
+@pytest.mark.parametrize("end", ["os._exit(75)", "os.kill(os.getpid(), 9)"])
+def test_the_node_of_the_fixture_ends_with_the_test_process(directory, end):
+    os.mkfifo(directory / "release")
+    run_with_fixture(directory, ENDING_TEST.format(end=end))
+    try:
+        wait_until("the node and its data are gone", lambda: nothing_is_left(directory))
+    finally:
+        (directory / "release").write_text("")
 
 
 def test_a_program_that_gevent_has_patched_is_told_so(raftkv, monkeypatch):
