@@ -680,7 +680,7 @@
         @results: groups (aa{sv}): prefix (ay), keys (t), bytes (t), history_versions (t) and history_bytes (t) of the largest
             groups; total (a{sv}): the same for the whole prefix; omitted (t): the number of further groups; revision (t)
 
-        Adds up keys and their history by prefix, like du(1). Once roles exist, only administrators may call it.
+        Adds up keys and their history by prefix, like du(1). Once roles exist, the caller must be allowed to read the prefix.
 
         Callers other than root and the daemon's user need the polkit action org.raftkv1.read-keys.
 

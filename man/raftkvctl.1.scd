@@ -937,7 +937,8 @@ Access control is off until the first role is created. After that, a request mus
 *role* _ACTION_ [_ARGUMENT_...]
 	Manages roles. A role is a set of permissions. *read:*_PREFIX_, *write:*_PREFIX_ and *read-write:*_PREFIX_ apply to the keys
 	that start with _PREFIX_, or to all keys if it is empty; there are no wildcards. *inspect* allows reading everything, and no change: all
-	keys, *backup*, *archive*, *clients*, *verify* and the list of leases. *administer* gives full access to keys, members, users and roles.
+	keys, *backup*, *archive*, *clients*, *verify*, and the lists of leases, users, roles, certificates and invitations.
+	*administer* gives full access to keys, members, users and roles.
 
 	A change that would leave no administrator fails with CompareFailed. So create the first administrator, with a password,
 	before you create that user's role. The actions are:

@@ -13,7 +13,7 @@ from lib.tokens import fast_password
 
 PASSWORD = fast_password(1)
 ROLES = dict(reader=(READ, b"a/"), other=(READ, b"b/"), writer=(WRITE, b"a/"), both=(READWRITE, b"a/"))
-COLUMNS = [None, *ROLES, "root"]
+COLUMNS = [None, *ROLES, "root", "inspector"]
 TABLE = documented_rights("## Methods of the etcd port")
 STREAMS = ("RangeStream", "Watch", "Observe", "LeaseKeepAlive", "Snapshot", "Health.Watch")
 REFUSAL = re.compile(r"(permission denied(: User \w+ .*\.)?|user name is empty|invalid auth token)$")
@@ -60,12 +60,16 @@ def tokens(_shared_cluster):
     for name, (kind, start) in ROLES.items():
         client.call("RoleAdd", name=name)
         client.call("RoleGrantPermission", name=name, perm=dict(prefix(start), permType=kind))
+    client.call("RoleAdd", name="inspector")
     for name in COLUMNS[1:]:
         client.call("UserAdd", name=name, password=PASSWORD)
         client.call("UserGrantRole", user=name, role=name)
     client.call("AuthEnable")
     found = {name: client.call("Authenticate", name=name, password=PASSWORD).token for name in COLUMNS[1:]}
     client.close()
+    with _shared_cluster.leader().client() as native:
+        native.call("authenticate", user="root", password=PASSWORD.encode())
+        native.call("set_role", role=dict(name="inspector", inspect=True))
     return found | {None: "", "forger": found["reader"].replace("reader", "root")}
 
 

@@ -104,7 +104,7 @@ static const struct reader access_reader = {.answer = answer_access};
 const struct request_handler access_listing_handlers[] = {
     {
         .body = RAFTKV__V1__REQUEST__BODY_ACCESS,
-        .needs = NEEDS_ADMINISTRATOR,
+        .needs = NEEDS_INSPECTOR,
         .validate = validate_listing,
         .execute = read_index_wait,
         .reads_state = true,

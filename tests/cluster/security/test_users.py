@@ -1,5 +1,6 @@
 """Users, roles and passwords: real nodes, and raftkvctl as its manual describes it."""
 
+import json
 import os
 import re
 from pathlib import Path
@@ -375,9 +376,12 @@ def test_a_role_that_inspects_reads_everything_and_changes_nothing(make_cluster,
     admin("role", "set", "team", "read:shop/")
     assert re.search(r"vault\s+inspect", admin("role", "list").stdout)
     reads = [["backup", directory / "copy"], ["clients"], ["usage"], ["verify"], ["lease", "list"], ["list"]]
-    for words in reads:
+    lists = [[kind, "list", "--output=json"] for kind in ("user", "role", "certificate", "invitation")]
+    for words in reads + lists:
         vault(*words)
         assert "PermissionDenied" in run(RAFTKVCTL, *team.where, *map(str, words)).stderr
+    users = json.loads(vault(*lists[0]).stdout)["users"]
+    assert dict(name="team", roles=["team"], account=0, has_password=True) in users
     assert "lacks the permission inspect" in run(RAFTKVCTL, *team.where, "backup", directory / "no").stderr
     assert "shop/eu/" in team("usage", "shop/").stdout
     for words in ["put", "a", "b"], ["delete", "shop/eu/colour"], ["role", "set", "vault", "administer"]:

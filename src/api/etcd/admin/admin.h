@@ -23,7 +23,9 @@ void etcd_add_health(struct etcd *etcd, struct rpc_server *server);
 /* Authorizes a call that reveals the cluster's status, and then calls `next`. Fails the call
  * instead if the status requires a user and the caller is not authenticated as one. */
 void etcd_authorize_status(struct etcd_call *call, etcd_handler next);
-/* Reads the users and roles, which only an administrator may do. */
+/* Calls `next` if the caller is an administrator, and fails the call otherwise. */
+void etcd_authorize_administrator(struct etcd_call *call, etcd_handler next);
+/* Reads the users and roles, which needs the permission inspect. */
 void etcd_read_access(struct etcd_call *call, etcd_done done);
 /* Like etcd_read_access(), but reads only this user, or no user if `name` is empty. */
 void etcd_read_user(struct etcd_call *call, const char *name, etcd_done done);

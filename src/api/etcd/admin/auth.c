@@ -60,6 +60,44 @@ void etcd_authorize_status(struct etcd_call *call, etcd_handler next) {
     etcd_submit(call, REQUEST_OF(WHO_AM_I, who_am_i, &request), on_identified);
 }
 
+static void on_rights_known(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    const etcd_handler *next = TAKE(call->data);
+    _cleanup_free_ char *message = NULL;
+    Raftkv__V1__Error error;
+
+    if (response->who_am_i->administers || response->who_am_i->open) {
+        (*next)(call);
+        return;
+    }
+    message = xasprintf("User %s is not an administrator, and lacks the permission administer.",
+                        response->who_am_i->user);
+    raftkv__v1__error__init(&error);
+    error.code = RAFTKV__V1__ERROR_CODE__ERROR_CODE_PERMISSION_DENIED;
+    error.message = message;
+    etcd_fail_native(call, &error);
+}
+
+static void on_roles_current(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    const Raftkv__V1__Error *error = response->error;
+    Raftkv__V1__WhoAmIRequest request;
+
+    if (error && (error->code != RAFTKV__V1__ERROR_CODE__ERROR_CODE_PERMISSION_DENIED ||
+                  !call->asker.user[0])) {
+        etcd_fail_native(call, error);
+        return;
+    }
+    raftkv__v1__who_am_irequest__init(&request);
+    etcd_submit(call, REQUEST_OF(WHO_AM_I, who_am_i, &request), on_rights_known);
+}
+
+/* who-am-i uses this node's roles as they are, so a linearizable read of them comes first. */
+void etcd_authorize_administrator(struct etcd_call *call, etcd_handler next) {
+    Raftkv__V1__AccessRequest access = access_request_for("", "");
+
+    call->data = memcpy(etcd_alloc(call, sizeof next), &next, sizeof next);
+    etcd_try(call, REQUEST_OF(ACCESS, access, &access), on_roles_current);
+}
+
 void etcd_read_access(struct etcd_call *call, etcd_done done) {
     Raftkv__V1__AccessRequest access = access_request_for_all();
 
@@ -94,7 +132,7 @@ struct own_access {
     etcd_done done;
 };
 
-/* Handles the response to a native access request, which only administrators may send. Under etcd's
+/* Handles the response to a native access request, which needs the permission inspect. Under etcd's
  * rules, other users may read their own record and roles. So if a logged-in user was denied, the
  * node repeats the request with the node's rights. `done` must then check with is_denied() that it
  * reveals only the user's own data. */

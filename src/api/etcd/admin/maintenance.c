@@ -185,7 +185,7 @@ static void alarms_collected(struct etcd_call *call, const Raftkv__V1__Response 
         reply_alarms(call, response);
 }
 
-static void collect_alarms(struct etcd_call *call, const Raftkv__V1__Response *) {
+static void collect_alarms(struct etcd_call *call) {
     Raftkv__V1__StatusRequest status = RAFTKV__V1__STATUS_REQUEST__INIT;
 
     status.cluster = true;
@@ -197,9 +197,9 @@ static void run_alarm_action(struct etcd_call *call) {
     const Etcd__AlarmRequest *request = call->request;
 
     if (request->action == ETCD__ALARM_REQUEST__ALARM_ACTION__GET)
-        collect_alarms(call, NULL);
+        collect_alarms(call);
     else if (request->action == ETCD__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE)
-        etcd_read_user(call, "", collect_alarms);
+        etcd_authorize_administrator(call, collect_alarms);
     else
         etcd_fail(
             call, RPC_UNIMPLEMENTED,
@@ -258,13 +258,13 @@ static void handle_hash_kv(struct etcd_call *call) {
     etcd_submit(call, REQUEST_OF(GET, get, &get), revision_exists);
 }
 
-static void reply_defragmented(struct etcd_call *call, const Raftkv__V1__Response *) {
+static void reply_defragmented(struct etcd_call *call) {
     etcd_reply_header(call, 0);
 }
 
 /* raftkv frees space by itself, so this only checks that the caller is an administrator. */
 static void handle_defragment(struct etcd_call *call) {
-    etcd_read_user(call, "", reply_defragmented);
+    etcd_authorize_administrator(call, reply_defragmented);
 }
 
 const struct rpc_method etcd_maintenance_methods[] = {
