@@ -167,7 +167,10 @@ terminal and as a service.
 	Show the versions of raftkvd and its libraries.
 
 *--help*
-	Show the options, and all configuration keys with their defaults.
+	Show the options.
+
+*--help-config*
+	List all keys of *raftkv.conf*(5), with their defaults.
 
 # EXIT STATUS
 

@@ -232,8 +232,8 @@ void config_parse_assignment(struct config_parser *parser, const char *origin, c
     *value++ = 0;
     key = similar_key(parser->schema, "", name);
     if (!key.name)
-        config_report(parser, LOG_ERR, origin, 0, "unknown key %.100s=; --help lists the keys",
-                      name);
+        config_report(parser, LOG_ERR, origin, 0,
+                      "unknown key %.100s=; --help-config lists the keys", name);
     else if (strcmp(key.name, name) != 0)
         config_report(parser, LOG_ERR, origin, 0, "unknown key %.100s=; did you mean %s=?", name,
                       key.name);

@@ -36,66 +36,61 @@ enum {
     YES,
     VERSION,
     HELP,
+    HELP_CONFIG,
     OPTIONS_COUNT
 };
 
 static const struct command_option options[OPTIONS_COUNT] = {
-    [CONFIG] = {"config", "FILE",
-                .help = "Read FILE and FILE.d/*.conf instead of /etc/raftkv/NAME.conf and its "
-                        "drop-ins. NAME is then optional if Name= is set",
+    [CONFIG] = {"config", "FILE", .help = "Read FILE and FILE.d instead of /etc/raftkv/NAME.conf",
                 .repeat = REPEAT_OVERRIDES},
-    [SET] = {"set", "KEY=VALUE",
-             .help = "Set a configuration key, whatever the files say. May be repeated",
+    [SET] = {"set", "KEY=VALUE", .help = "Set a configuration key, whatever the files say",
              .repeat = REPEAT_ADDS, .exact = true},
     [TEMPORARY] = {"temporary",
-                   .help = "Run a cluster of one node on free ports, print its address, and delete "
-                           "its data when it stops. NAME is then optional"},
+                   .help = "Run a node for a test, print its addresses, and delete its data"},
     [BUS] = {"bus", "BUS",
              .help = "D-Bus to connect to: system (default), session, an address, or none",
              .repeat = REPEAT_OVERRIDES},
-    [CHECK_CONFIG] = {"check-config", .help = "Check the configuration and exit"},
+    [CHECK_CONFIG] = {"check-config", .help = "Check the configuration, and print its values"},
     [CHECK_RESTART] = {"check-restart",
-                       .help = "Predict whether the running node with the process ID $MAINPID would "
-                               "start again, and exit. Upgrades use this",
+                       .help = "Predict whether the running node $MAINPID would start again",
                        .exact = true},
-    [VERIFY] = {"verify", .help = "Verify the data directory of a stopped node and exit"},
+    [VERIFY] = {"verify", .help = "Verify the data directory of a stopped node"},
     [RESTORE] = {"restore", "PATH",
-                 .help = "Restore a backup, an archive or a snapshot of etcd into an empty data "
-                         "directory and exit. The node becomes the only member of a new cluster"},
-    [UNTIL] = {"until", "POINT",
-               .help = "With --restore of an archive: the revision or time to restore, instead of "
-                       "its end"},
+                 .help = "Restore a backup, an archive or etcd's snapshot as a new cluster"},
+    [UNTIL] = {"until", "POINT", .help = "With --restore of an archive: the revision or time"},
     [RECOVER] = {"recover",
-                 .help = "After the permanent loss of a majority, make this stopped node the only "
-                         "member of a new cluster, keeping its data, and exit"},
+                 .help = "Make a stopped node a new cluster, if a majority is lost for good"},
     [SALVAGE] = {"salvage", "FILE",
-                 .help = "Write all that is readable in the data directory of a stopped node to a "
-                         "new backup file, list what is missing, and exit"},
+                 .help = "Save what is readable in a stopped node's data as a backup"},
     [MINIMUM] = {"min-revision", "N",
-                 .help = "With --restore or --recover: make all new revisions higher than N"},
+                 .help = "With --restore or --recover: make new revisions higher than N"},
     [CONTINUE] = {"continue-revisions",
-                  .help = "With --restore: start just above the revision of the data, if that was "
-                          "the last one"},
+                  .help = "With --restore: start just above the revision of the data"},
     [ACCESS_CONTROL] = {"access-control",
-                        .help = "With --restore: turn access control on, and make the user admin "
-                                "an administrator"},
+                        .help = "With --restore: turn access control on, and let admin administer"},
     [REPLACES] = {"replaces", "IDS",
-                  .help = "With --restore or --recover: the clusters that clients are to refuse "
-                          "afterwards, or none for a test. The default is that of the data"},
-    [YES] = {"yes", .help = "Do not ask for confirmation with --recover"},
+                  .help = "With --restore or --recover: the clusters that clients are to refuse"},
+    [YES] = {"yes", .help = "With --recover: do not ask for confirmation"},
     [VERSION] = {"version", .help = "Show the versions of raftkvd and its libraries"},
     [HELP] = {"help", .help = "Show this help"},
+    [HELP_CONFIG] = {"help-config", .help = "List the configuration keys and their defaults",
+                     .exact = true},
 };
 
 static int help(void) {
     puts("Usage: raftkvd [OPTION...] NAME\n"
          "       raftkvd --temporary [--set=KEY=VALUE...]\n"
-         "       raftkvd --verify|--salvage=FILE DATA-DIR\n\n"
-         "Runs the node NAME of a replicated key-value store. DATA-DIR is a path with a slash:\n"
-         "the data directory of a node, or that of raftkv-etcd.\n");
+         "       raftkvd --verify|--salvage=FILE NAME|/PATH/TO/DATA\n\n"
+         "Runs the node NAME of a replicated key-value store.\n"
+         "To set up a cluster, use \"raftkvctl init\" instead.\n");
     for (int i = 0; i < OPTIONS_COUNT; i++)
         command_line_print_option(stdout, &options[i]);
-    puts("\nConfiguration keys and their defaults:");
+    puts("\nSee raftkvd(8) for details and exit statuses.");
+    return EXIT_SUCCESS;
+}
+
+static int help_config(void) {
+    puts("Configuration keys and their defaults:");
     for (size_t i = 0; i < KEY_COUNT; i++) {
         const struct option_key *key = &option_keys[i];
 
@@ -104,20 +99,10 @@ static int help(void) {
         printf("  %s=%s\n      %s%s%s\n", key->name, key->preset, key->sentence,
                key->shared ? " (shared)" : "", key->reloads ? " (reload)" : "");
     }
-    fputs("\n"
-          "SIGHUP reloads the configuration. Keys marked (reload) take effect immediately; the "
-          "others\n"
-          "require a restart. Keys marked (shared) should be the same on all members.\n\n"
-          "Exit status:\n"
-          "  0   success, or a clean shutdown\n"
-          "  1   failure, or --verify found damage; see the journal\n"
-          "  2   invalid command line\n"
-          "  3   the node was removed from the cluster; raftkv@.service does not restart it\n"
-          "  4   the node runs on an outdated copy or a second cluster; raftkv@.service does not "
-          "restart it\n"
-          "  7   --salvage= or --restore= has finished, but has left out what its output names\n"
-          "  78  invalid configuration\n",
-          stdout);
+    puts("\nSIGHUP reloads the configuration. Keys marked (reload) take effect immediately; the "
+         "others\n"
+         "require a restart. Keys marked (shared) should be the same on all members.\n"
+         "See raftkv.conf(5) for details.");
     return EXIT_SUCCESS;
 }
 
@@ -318,6 +303,8 @@ int arguments_parse(struct arguments *ret, int argc, char **argv) {
             return version();
         case HELP:
             return help();
+        case HELP_CONFIG:
+            return help_config();
         case COMMAND_LINE_ARGUMENT:
             status = name_parse(ret, value);
             break;

@@ -137,10 +137,10 @@ int condition_check(struct node_condition condition, enum use use, const struct 
     if (row == &rows[OBSTACLE_NEW])
         return failure_set(
             failure, ERROR_UNAVAILABLE,
-            "%s is not in a cluster. If it was in one, check that its data is mounted. "
+            "%s is not in a cluster: run raftkvctl init if there is none yet, or else "
+            "raftkvctl join. If it was in one, first check that its data is mounted. "
             "If its configuration has changed, restart it. "
-            "If there is no cluster yet, create one with raftkvctl init. "
-            "Otherwise use raftkvctl join, or run this on a member: raftkvctl member add %s %s",
+            "To add it by hand, run this on a member: raftkvctl member add %s %s",
             node->name, node->name, node->peer_address);
     if (!row->after)
         return failure_set(failure, ERROR_UNAVAILABLE,

@@ -2,7 +2,7 @@
 # bash completion for raftkvd. tests/unit/project/test_pages.py compares the options with those of --help.
 
 _raftkvd() {
-    local options='--config= --set= --temporary --bus= --check-config --check-restart --verify --restore= --until= --recover --salvage= --min-revision= --continue-revisions --access-control --replaces= --yes --version --help'
+    local options='--config= --set= --temporary --bus= --check-config --check-restart --verify --restore= --until= --recover --salvage= --min-revision= --continue-revisions --access-control --replaces= --yes --version --help --help-config'
     local current=${COMP_WORDS[COMP_CWORD]} option=${COMP_WORDS[COMP_CWORD - 1]} file names=
 
     # bash makes "=" a word of its own.

@@ -75,13 +75,14 @@ int plain_ports_check(const struct certificates *certificates, const struct opti
         return 0;
     is_etcd = strcmp(address.key, option_keys[KEY_LISTEN_ETCD].name) == 0;
     return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                       "%s=%.100s is not loopback, and has no TLS. Either %s, %sor add the line "
+                       "%s=%.100s is not loopback, and has no TLS. %s, %sor add the line "
                        "AllowPlain=yes to the section [TLS], which lets anyone who can reach the "
                        "node read and write everything.",
                        address.key, address.url,
                        strstr(address.url, "http://")
-                           ? "use https:// with a certificate"
-                           : "give the node a certificate (\"raftkvctl certificate node\")",
+                           ? "Either use https:// with a certificate"
+                           : "\"raftkvctl init\" sets up a new cluster with TLS. Otherwise give "
+                             "the node a certificate (\"raftkvctl certificate node\")",
                        is_etcd ? "or write http:// before the address, which opens only this port, "
                                : "");
 }

@@ -341,6 +341,8 @@ def test_a_node_in_no_cluster_says_so_at_once_and_names_the_ways_into_one(make_n
         assert "Bootstrap=yes" not in said, "a member that has lost its disk would create a second cluster"
         assert f"member add nodeA {node.peer_address}" in said
         assert "configuration has changed, restart it" in said
+    for said in (node.said(), put.stderr):
+        assert "nodeA is not in a cluster: run raftkvctl init" in said
     node.stop()
 
 

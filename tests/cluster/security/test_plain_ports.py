@@ -54,6 +54,7 @@ def test_a_port_beyond_loopback_needs_tls_or_consent(make_node, key, host):
     node = make_node(settings=listen)
     status, said = node.fails_to_start()
     assert status == 1 and key in said and "AllowPlain=yes" in said and "certificate" in said
+    assert said.index("raftkvctl init") < said.index("certificate") < said.index("AllowPlain=yes")
     node.settings = *listen, *ALLOW_PLAIN
     node.write_configuration()
     run(RAFTKVD, "--check-config", f"--config={node.configuration}", node.name, check=True)

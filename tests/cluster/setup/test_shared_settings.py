@@ -83,7 +83,7 @@ def assert_failed_sync_appends_nothing(machine, *command):
 
 def test_a_cluster_stays_the_same_when_all_machines_are_replaced_and_after_a_restore(network, directory):
     unusual = dict(re.findall(r"(\w+)=(.*)", UNUSUAL))
-    shared = re.findall(r"^  (\w+)=.*\n.* \(shared\)", run(RAFTKVD, "--help").stdout, re.MULTILINE)
+    shared = re.findall(r"^  (\w+)=.*\n.* \(shared\)", run(RAFTKVD, "--help-config").stdout, re.MULTILINE)
     assert set(shared) == {*unusual, "EtcdRules"}  # a cluster from init cannot have EtcdRules=
     members = [first := add_bare(network)]
     set_up(first, "init")

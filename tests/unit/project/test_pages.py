@@ -98,6 +98,8 @@ def check_raftkvd(page, raftkvd):
     known = options_of(output(raftkvd, "--help"))
     documented = {plain(line) for line in re.findall(r"^\*--.*$", section(page, "OPTIONS"), re.MULTILINE)}
     yield from compare("raftkvd.8", documented, known)
+    if output(raftkvd, "--help").count("\n") > 30:
+        yield "raftkvd --help does not fit on a screen"
 
 
 def check_completions_of_raftkvd(raftkvd, bash, zsh):
@@ -106,19 +108,17 @@ def check_completions_of_raftkvd(raftkvd, bash, zsh):
     yield from compare("_raftkvd", set(re.findall(r"'\*?(--[a-z-]+)[=\[]", zsh)), known)
 
 
-def check_exit_statuses_of_raftkvd(page, raftkvd):
-    said = output(raftkvd, "--help").partition("\nExit status:\n")[2]
-    known = {": ".join(row) for row in re.findall(r"^  (\d+) +(.*)$", said, re.MULTILINE)}
-    table = re.findall(r"^\|  (\d+)\n:  (.*)$", section(page, "EXIT STATUS"), re.MULTILINE)
-    if not table:
-        yield "raftkvd.8: the exit statuses are not explained"
-    yield from compare("raftkvd.8, EXIT STATUS", {plain(": ".join(row)) for row in table}, known)
+def check_exit_statuses_of_raftkvd(page, header):
+    own = re.findall(r"EXIT_STATUS_\w+ = (\d+)", header)
+    known = {"0", "1", "2", "7", "78", *own}  # the others are shared with raftkvctl, systemd and sysexits.h
+    table = re.findall(r"^\|  (\d+)\n:  ", section(page, "EXIT STATUS"), re.MULTILINE)
+    yield from compare("raftkvd.8, EXIT STATUS", set(table), known)
 
 
 def keys_of(raftkvd):
-    """Section and key -> the default, as --help says."""
+    """Section and key -> the default, as --help-config says."""
     keys, heading = {}, None
-    for line in output(raftkvd, "--help").splitlines():
+    for line in output(raftkvd, "--help-config").splitlines():
         bracket = re.match(r"  \[(\w+)\]$", line)
         key = re.match(r"  (\w+)=(\S+)$", line)
         if bracket:
@@ -130,7 +130,7 @@ def keys_of(raftkvd):
 
 def keys_marked(raftkvd, mark):
     heading, key, found = None, None, set()
-    for line in output(raftkvd, "--help").splitlines():
+    for line in output(raftkvd, "--help-config").splitlines():
         if bracket := re.match(r"  \[(\w+)\]$", line):
             heading = bracket[1]
         elif pair := re.match(r"  (\w+)=\S+$", line):
@@ -262,7 +262,7 @@ def main():
         *check_completions_of_raftkvd(
             raftkvd, text("src/daemon/completion/raftkvd.bash"), text("src/daemon/completion/_raftkvd")
         ),
-        *check_exit_statuses_of_raftkvd(text("man/raftkvd.8.scd"), raftkvd),
+        *check_exit_statuses_of_raftkvd(text("man/raftkvd.8.scd"), text("src/daemon/daemon.h")),
         *check_journal(text("man/raftkvd.8.scd"), text("src/base/message_ids.h"), text("systemd/raftkv.catalog")),
         *check_ids_of_messages(repository),
         *check_interfaces(
