@@ -21,6 +21,7 @@ from cost_growth_clients import print_costs, print_title, requests_in, sizes_for
 from sides import EtcdWithTls, Side, free_ports, require, wait_until
 
 KEYS_A_USER = 100
+INCOMPLETE = 7  # the status of bug-report, because these nodes do not log to the journal
 MACHINES = {"a": 4711, "b": 4721, "c": 4731, "copy": 4741, "admin": 0, "client": 0}  # their nodes' ports
 NEW_NODE = "--address=127.0.0.1 --port={port}"
 FIRST_NODE = f"--endpoints=127.0.0.1:{MACHINES['a']}"
@@ -60,6 +61,7 @@ STEPS = [
     Step("invitation list"),
     Step("invitation revoke unused", before="invite unused"),
     Step("certificate list"),
+    Step("bug-report {files}/report"),
     Step("certificate renew a"),
     Step("certificate revoke user u0"),
     Step("certificate update-crl"),
@@ -105,7 +107,7 @@ class Measured(Side):
         peak = self.directory / "peak"
         command = timed(command, peak)
         ended = subprocess.run(command, input=text, capture_output=True, text=True, env=variables)
-        if ended.returncode != 0:
+        if ended.returncode != 0 and not (ended.returncode == INCOMPLETE and "bug-report" in command):
             sys.exit(f"bench: {' '.join(command)}: {ended.returncode}: {ended.stderr[-1000:]}")
         self.peak_mib = int(peak.read_text()) / 1024
         return ended.stdout

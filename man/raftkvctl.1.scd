@@ -1226,6 +1226,24 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 *barrier*
 	Appends an empty log entry, waits until the leader has applied it and all earlier entries, and prints its index.
 
+*bug-report* _FILE_
+	Writes the facts for a bug report to a new text file that only you can read, or to standard output for "-", and lists the parts.
+	Run it as root on the affected node's machine. It works without a leader, and while the node is down. *--timeout*= applies to each
+	request. The exit status is 7 if a part is incomplete. The parts are:
+
+	- _versions_: of the system, raftkvctl, the installed raftkvd and their libraries.
+	- _status_, _health_ and _metrics_: the output and the errors of those commands.
+	- _settings_: the values of *raftkv.conf*(5) for each node in _/etc/raftkv_. Settings from *--set*, and those of
+	  *raftkv-etcd*(8), are not included.
+	- _journal_: the latest 10,000 entries, at most about 2 MiB, of this machine's nodes, and of systemd about their units. The
+	  entries of _LogWrites_= are left out, and so is the output of other programs in those units.
+
+	The report holds no values, private keys, passwords or tokens, and nothing from the environment. Of a comment or an invalid line
+	in a configuration file, it shows at most the place. It can name keys, such as that of a refused request, and users, hosts and
+	addresses.
+
+	The JSON output has _file_ and _parts_, each with _name_ and _problem_, which is empty if the part is complete.
+
 *verify-leader*
 	Asks the leader to confirm its leadership with a majority of the voters, and prints its name and term.
 

@@ -29,8 +29,8 @@
 
 #define PERMISSIONS                                                                              \
     "read:PREFIX, write:PREFIX and read-write:PREFIX apply to the keys that start with PREFIX, " \
-    "or to all keys if it is empty. inspect allows reading everything, including backups. " \
-    "administer allows everything."
+    "or to all keys if it is empty; there are no wildcards. inspect allows reading everything, " \
+    "including backups and the lists of users and roles. administer allows everything."
 
 static int run_help(struct invocation *invocation, const struct arguments *arguments) {
     (void)invocation;
@@ -40,14 +40,14 @@ static int run_help(struct invocation *invocation, const struct arguments *argum
 const struct command commands[] = {
     {"init", "", "Create a cluster on this machine",
      "Sets up the first node of a cluster, with TLS and access control. Creates a CA, certificates "
-     "for the node and for you as the user admin, and /etc/raftkv/NAME.conf, and enables and "
-     "starts the unit. Run it as root. It can be repeated after an interruption. It needs --force "
+     "for the node and for you as the user admin, and /etc/raftkv/NAME.conf, and enables the "
+     "node's unit and a daily backup. Run it as root. It can be repeated after an interruption. It needs --force "
      "if another cluster still counts this machine as a member.\n\n"
      "The name and address default to this machine's. Others connect to the first --address.\n\n"
      "With --restore, the cluster starts with the data of a backup or an archive; - is standard "
      "input. With the saved CA in --authority, applications keep their certificates. --force sets "
      "existing data aside. A restore needs one of --replace, --copy and --rehearse, unless the "
-     "data comes from etcd.",
+     "data comes from etcd. It always turns access control on.",
      OPTIONS(OPTIONS_OF_NEW_NODE, OPTION_NODE_NAME, OPTION_LIFETIME, OPTION_DIRECTORY,
              OPTION_RESTORE, OPTION_RESTORE_UNTIL, OPTION_SAVED_AUTHORITY, OPTION_RESTORE_MINIMUM,
              OPTION_CONTINUE_REVISIONS, OPTION_REPLACE, OPTION_COPY, OPTION_REHEARSE, OPTION_FORCE),
@@ -59,7 +59,7 @@ const struct command commands[] = {
     {"invite", "[NAME]", "Print a token for a new node or user",
      "Invites the node NAME, or with --user a person or an application, and prints a token for "
      "\"raftkvctl join\". The token works once; keep it secret until then. A user is created if "
-     "necessary. To log in with a password, put --user before the command.",
+     "necessary, and gets the roles when the token is used. To log in with a password, put --user before the command.",
      OPTIONS(OPTION_INVITEE, OPTION_ROLE, OPTION_TTL), 0, 1, run_invite, GROUP_SETUP,
      .examples = "raftkvctl invite db-2\n"
                  "raftkvctl invite db-3 --ttl=10min | ssh db-3 raftkvctl join -\n"
@@ -69,7 +69,8 @@ const struct command commands[] = {
      "argument may stay in the shell's history. The command can be repeated after an "
      "interruption.\n\n"
      "For a node, run it as root. It gets a certificate and a copy of the CA, writes "
-     "/etc/raftkv/NAME.conf, enables and starts the unit, and waits until the node is a voter. "
+     "/etc/raftkv/NAME.conf, enables the unit and a daily backup, and waits until the node is a "
+     "voter. "
      "Data from before a removal, recovery or restore is set aside. That needs --force if the "
      "node's old cluster still works, or is unrelated.\n\n"
      "For a user, it writes a key, a certificate and client.conf to ~/.config/raftkv or "
@@ -82,8 +83,8 @@ const struct command commands[] = {
      .flags = COMMAND_LOCAL, .refused = OPTIONS(OPTIONS_CONNECTION)},
     {"leave", "", "Undo init or join on this machine",
      "Asks for confirmation, removes this machine's node from its cluster, and disables its units. "
-     "It then deletes the node's data, configuration and key, the copy of the CA, and your "
-     "certificate for that cluster. Run it as root, also after \"member remove\". The last member, "
+     "It then deletes the node's data, daily backups, configuration and key, the copy of the CA, "
+     "and your certificate for that cluster. Run it as root, also after \"member remove\". The last member, "
      "or one that cannot reach its cluster, needs --force.\n\n"
      "Without a node, or with only --directory, it deletes a user's key and certificate.",
      OPTIONS(OPTION_NODE_NAME, OPTION_DIRECTORY, OPTION_YES, OPTION_FORCE), 0, 0, run_leave,
@@ -113,7 +114,8 @@ const struct command commands[] = {
      NULL, 0, 0, run_invitation_list, GROUP_SETUP, .examples = "raftkvctl invitation list"},
     {"invitation revoke", "ID|NAME", "Make a token invalid",
      "Revokes the invitation ID, or all invitations of the node or user NAME. This does not "
-     "affect a certificate that was issued for the token; see \"certificate revoke\".",
+     "affect a certificate that was issued for the token. The exit status is then 7; "
+     "see \"certificate revoke\".",
      NULL, 1, 1, run_invitation_revoke, GROUP_SETUP,
      .examples = "raftkvctl invitation revoke db-2"},
     {"put", "KEY VALUE", "Set a key",
@@ -196,6 +198,7 @@ const struct command commands[] = {
      .flags = COMMAND_ANY_MEMBER | COMMAND_KEEPS_RUNNING},
     {"push", "DIRECTORY PREFIX", "Store a directory as keys",
      "Makes the keys below PREFIX equal to the files in DIRECTORY, and writes only the differences. "
+     "Private and executable files stay so after a pull. "
      "It leaves out .git, and leaves keys with a lease alone. Shows a summary and asks before it "
      "writes, and prints how to undo the result. A pull never takes a part of a push.",
      OPTIONS(OPTION_EXCLUDE, OPTION_DEREFERENCE, OPTION_DIFF, OPTION_DRY_RUN, OPTION_YES, OPTION_WAIT),
@@ -205,7 +208,8 @@ const struct command commands[] = {
      .flags = COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP},
     {"pull", "PREFIX DIRECTORY [-- COMMAND...]", "Copy keys to a directory",
      "Replaces DIRECTORY, in one step, with a file for each key below PREFIX. The files get the "
-     "directory's owner, group and permissions. --prepare runs in the new version first, and may "
+     "directory's owner, group and permissions, unless they were pushed as private or executable. "
+     "--prepare runs in the new version first, and may "
      "generate or delete files. If it fails or exceeds --timeout, the old version stays.\n\n"
      "COMMAND runs if the files have changed, and is repeated until it succeeds. "
      "With --one-at-a-time, a failure puts the previous files back, and a failure of an untried "
@@ -344,7 +348,8 @@ const struct command commands[] = {
      "Once a role exists, a request must come from a user with a role that allows it.",
      .group = GROUP_ACCESS},
     {"user set", "NAME [ROLE...]", "Create or change a user",
-     "Creates the user, or replaces the user's roles and --account. A password is kept.",
+     "Creates the user, or replaces the user's roles and --account. A password is kept. "
+     "While access control is on, the roles must exist.",
      OPTIONS(OPTION_ACCOUNT), 1, 33, run_user_set, GROUP_ACCESS,
      .examples = "raftkvctl user set shop app"},
     {"user password", "NAME", "Set a password",
@@ -356,7 +361,7 @@ const struct command commands[] = {
      NULL, 1, 1, run_user_token, GROUP_ACCESS,
      .examples = "raftkvctl user token shop > shop.token"},
     {"user remove", "NAME", "Remove a user",
-     "Removes the user, whose certificates then grant no role.",
+     "Removes the user, and revokes the user's certificates for good.",
      NULL, 1, 1, run_user_remove, GROUP_ACCESS, .examples = "raftkvctl user remove shop",
      .ignored = OPTIONS(OPTION_ACCOUNT, OPTION_FILE)},
     {"user list", "", "List all users",
@@ -486,7 +491,8 @@ const struct command commands[] = {
      .examples = "raftkvctl member add db2 db2.example:4712\n"
                  "raftkvctl member add db2 db2.example:4712 --timeout=30min  # with much data"},
     {"member remove", "NAME", "Remove a member",
-     "Removes the member from the cluster. Fails with WouldLoseQuorum unless a majority of the "
+     "Removes the member from the cluster, and ends the access of root on its machine. "
+     "Fails with WouldLoseQuorum unless a majority of the "
      "remaining voters can write. --force starts the removal anyway; it and all writes are then "
      "blocked until enough voters return. If they never do, the cluster is lost.",
      OPTIONS(OPTION_EXPECTED_INDEX, OPTION_FORCE), 1, 1, run_member_remove, GROUP_MEMBERS,
@@ -543,7 +549,8 @@ const struct command commands[] = {
                  "raftkvctl transfer-leadership db2"},
     {"status", "", "Show the state of every member",
      "Shows each member's role, state, term and revision, how far it lags behind the highest "
-     "commit index, and whether it responds. A second table shows snapshot transfers in progress. "
+     "commit index, its sync time and round trip, and whether it responds. "
+     "A second table shows snapshot transfers in progress. "
      "A lost majority is reported on standard error, but the exit status is still 0; use health in "
      "scripts.",
      NULL, 0, 0, run_exchange, GROUP_MONITORING,
@@ -573,8 +580,8 @@ const struct command commands[] = {
     {"clients", "", "Show who is loading the cluster",
      "Lists the node's TCP, etcd and D-Bus connections with their user, request rate, bytes, "
      "watches and leases, busiest first. Then shows what each user has cost the whole cluster in "
-     "the last minute, including closed connections; in a pipe, on standard error. For "
-     "administrators. The default limit is 1000.",
+     "the last minute, including closed connections; in a pipe, on standard error. Needs "
+     "the permission inspect. The default limit is 1000.",
      OPTIONS(OPTION_LIMIT), 0, 0, run_clients, GROUP_MONITORING,
      .examples = "raftkvctl clients --limit=10"},
     {"usage", "[PREFIX]", "Show which prefixes take the most space",
@@ -585,6 +592,16 @@ const struct command commands[] = {
      GROUP_MONITORING,
      .examples = "raftkvctl usage\n"
                  "raftkvctl usage app/ --depth=2"},
+    {"bug-report", "FILE", "Collect the facts for a bug report",
+     "Writes versions, status, health, settings, metrics and the node's journal to a new text "
+     "file, or to standard output for \"-\". Run it as root on the affected node's machine. It "
+     "works without a leader, and while the node is down. The exit status is 7 if a part is "
+     "incomplete.\n\n"
+     "The report holds no values, private keys, passwords or tokens. It can name keys, users, "
+     "hosts and addresses, so read it before you send it.",
+     NULL, 1, 1, run_bug_report, GROUP_MONITORING,
+     .examples = "raftkvctl bug-report report.txt\n"
+                 "raftkvctl bug-report - | less"},
     {"verify-leader", "", "Confirm which node is the leader",
      "Asks the leader to confirm its leadership with a majority of the voters, and prints its name "
      "and term.",

@@ -70,6 +70,9 @@ void report_health_warnings(const Raftkv__V1__StatusResponse *status,
 int run_metrics(struct invocation *invocation, const struct arguments *arguments);
 int run_clients(struct invocation *invocation, const struct arguments *arguments);
 
+/* bug_report.c */
+int run_bug_report(struct invocation *invocation, const struct arguments *arguments);
+
 /* inspect.c */
 int run_usage(struct invocation *invocation, const struct arguments *arguments);
 int run_verify(struct invocation *invocation, const struct arguments *arguments);

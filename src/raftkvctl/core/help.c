@@ -86,6 +86,8 @@ void help_print(FILE *file, const struct command *commands, const struct command
         "  3    txn: a comparison failed and the \"otherwise\" branch ran\n"
         "  4    lock, elect: the lock was lost\n"
         "  5    lock, elect: the lock was not acquired in time\n"
+        "  6    diff, verify, rollout: there are differences\n"
+        "  7    a part of the job was left out; the warnings say which\n"
         "  11+  the request failed: 12 NotFound, 14 CompareFailed, 15 NoLeader, 17 Timeout, ...\n\n"
         "See \"raftkvctl COMMAND --help\" and raftkvctl(1) for details.\n",
         file);

@@ -1,10 +1,13 @@
 #include "raftkvctl/output/secrets.h"
 
+#include <regex.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
 
 #include "cluster/invitation_token.h"
+#include "base/check.h"
 #include "base/escape.h"
 #include "base/memory.h"
 #include "base/starts_with.h"
@@ -84,4 +87,43 @@ char *secrets_conceal(const char *message) {
     for (char **variable = environ; *variable; variable++)
         conceal_value(&result, *variable, "RAFTKV_");
     return result;
+}
+
+/* The first group of each is the secret. They apply to single lines, and ignore case. */
+static const char *const secret_patterns[] = {
+    "(" TOKEN_PREFIX "[[:alnum:]]*)",
+    "(" INVITATION_TOKEN_PREFIX "[[:alnum:]_]*)",
+    ":([[:xdigit:]]{32,})", /* a login token of the etcd port */
+    "(-----BEGIN.*)",
+    "://([^/@ ]*)@",
+    "InitialClusterToken=(([^., ]|[.,][^ ]).*)", /* unless a sentence only names the key */
+};
+
+static void redact_line(const regex_t *pattern, const char *line, struct buffer *result) {
+    regmatch_t found[2];
+
+    for (; regexec(pattern, line, countof(found), found, 0) == 0; line += found[1].rm_eo) {
+        buffer_append(result, line, (size_t)found[1].rm_so);
+        buffer_append_text(result, "(not shown)");
+    }
+    buffer_append_text(result, line);
+}
+
+char *secrets_redact(const char *text) {
+    char *current = xstrdup(text);
+
+    for (size_t i = 0; i < countof(secret_patterns); i++) {
+        struct buffer result = BUFFER_NULL;
+        regex_t pattern;
+
+        check(regcomp(&pattern, secret_patterns[i], REG_EXTENDED | REG_ICASE) == 0);
+        for (char *rest = current; rest;) {
+            redact_line(&pattern, strsep(&rest, "\n"), &result);
+            buffer_append(&result, rest ? "\n" : "", 1);
+        }
+        regfree(&pattern);
+        free(current);
+        current = (char *)result.data;
+    }
+    return current;
 }

@@ -12,3 +12,7 @@ void secrets_init(char **argv);
 /* Returns a malloc'd copy of the message in which each secret is replaced, even if it was shortened
  * or escaped. */
 char *secrets_conceal(const char *message);
+
+/* Returns a malloc'd copy of the text without all that looks like a secret, wherever it is from:
+ * tokens, PEM blocks, passwords in URLs, and the value of InitialClusterToken=. */
+char *secrets_redact(const char *text);

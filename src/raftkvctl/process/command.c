@@ -74,7 +74,7 @@ static int start_command(struct command_job *job, struct execution *execution) {
     int r;
 
     signal(SIGPIPE, SIG_DFL);
-    r = command->set_up(command->data);
+    r = command->set_up ? command->set_up(command->data) : 0;
     if (r < 0)
         return r;
     if (command->captures_output)

@@ -24,7 +24,7 @@ struct job_command {
     struct job_background background;
     /* Called before the command starts, to set up what it inherits, such as environment variables.
      * It runs in the forked supervisor process, so its changes do not affect the caller. Returns 0
-     * or a negative errno. */
+     * or a negative errno. May be NULL. */
     int (*set_up)(const void *data);
     const void *data;
 };

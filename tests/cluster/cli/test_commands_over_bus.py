@@ -12,6 +12,7 @@ LOCAL = {"backup-etcd", "certificate", "check", "help"}  # they ask no raftkv no
 # test_admin_requests.py and test_watch_command.py have them, over each door, and test_locks.py those that work over TCP only.
 ELSEWHERE = {"accept", "reject", "watch", "lock", "elect"}
 ELSEWHERE |= {"metrics", "clients"}  # test_metrics.py
+ELSEWHERE |= {"bug-report"}  # test_bug_report.py
 ELSEWHERE |= {"singleton"}  # test_lock_reports.py
 ELSEWHERE |= {"proxy"}  # test_proxy.py: it works over TCP only
 ELSEWHERE |= {"rollout"}  # test_rollout.py
