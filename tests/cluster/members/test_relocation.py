@@ -123,6 +123,8 @@ def test_clones_stop_beside_their_originals_or_else_never_link_to_them(make_clus
     third.start()
     with apart[0].client() as client:
         wait_until("the clones serve again", lambda: client.put(b"key", b"clone"))
+        # A follower relays a write before it has applied its log, which has the list of members.
+        wait_until("the clone knows all members again", lambda: len(client.status(cluster=True).members) == 3)
         assert [m.answers for m in client.status(cluster=True).members].count(True) == 2
     assert third.status().leader == "" and apart[0].peer_address not in third.said()[before:]
 
