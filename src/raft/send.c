@@ -8,7 +8,9 @@
  *
  * A follower can apply an entry, and send its events to watches, only when it learns that the entry
  * is committed. After a pause in the writes, the leader therefore announces commits immediately. In
- * a longer stream of writes, the commit index travels with the next entries.
+ * a longer stream of writes, the commit index travels with the next entries. If the stream stops as
+ * soon as it has to do that, the writer is probably waiting for its event, and the next stream gets
+ * more announcements.
  */
 #include <string.h>
 #include <sys/param.h>
@@ -21,6 +23,7 @@
 enum {
     COMMIT_NEWS_MS = 3,
     PROMPT_COMMITS = 8,
+    STALLED_STREAMS_MAX = 3, /* each makes the prompt commits four times as many */
     LINK_BACKLOG_MAX = 4 * 1024 * 1024,
     UNCONFIRMED_MAX = 4096, /* entries; a follower keeps them in memory until its disk has them */
     UNCONFIRMED_BYTES_MAX = 32 * 1024 * 1024,
@@ -565,6 +568,10 @@ static void announce_commit(struct member *member) {
             member_send_commit_index(member, member->send.senders[i].id);
 }
 
+static uint64_t prompt_commits(const struct send_state *send) {
+    return (uint64_t)PROMPT_COMMITS << 2 * send->stalled_streams;
+}
+
 /* In a stream of writes, the next entries carry the commit index at no cost. After a pause, none
  * can be expected, and watches on the followers would wait for nothing. */
 void send_committed(struct member *member) {
@@ -572,12 +579,9 @@ void send_committed(struct member *member) {
 
     if (!member_is_leader(member))
         return;
-    if (send->commit_news_at == 0)
-        send->prompt_commits = PROMPT_COMMITS;
     send->commit_news_at = member_now(member) + COMMIT_NEWS_MS;
-    if (send->prompt_commits == 0)
+    if (++send->stream_commits > prompt_commits(send))
         return;
-    send->prompt_commits--;
     if (member->commit_index == member->entries.last_index && member->propose.gathered.count == 0)
         announce_commit(member);
 }
@@ -591,8 +595,13 @@ uint64_t send_deadline(const struct member *member) {
 }
 
 void send_tick(struct member *member) {
-    if (member->send.commit_news_at == 0 || member->send.commit_news_at > member_now(member))
+    struct send_state *send = &member->send;
+    bool has_stalled = send->stream_commits == prompt_commits(send) + 1;
+
+    if (send->commit_news_at == 0 || send->commit_news_at > member_now(member))
         return;
-    member->send.commit_news_at = 0;
+    send->stalled_streams = has_stalled ? MIN(send->stalled_streams + 1, STALLED_STREAMS_MAX) : 0;
+    send->stream_commits = 0;
+    send->commit_news_at = 0;
     announce_commit(member);
 }

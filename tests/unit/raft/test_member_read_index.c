@@ -134,6 +134,42 @@ static void followers_learn_of_a_commit_without_a_heartbeat(void **state) {
     }
 }
 
+/* Writes once. Returns whether the follower has learnt of the commit without any delay. */
+static bool write_reaches(const struct world_node *follower) {
+    world_propose(world_leader(), &proposal);
+    world_settle();
+    assert_true(proposal.applied);
+    return follower->applied == proposal.proposal.index;
+}
+
+static unsigned announcements_in_stream(const struct world_node *follower, unsigned writes) {
+    unsigned announced = 0;
+
+    for (unsigned i = 0; i < writes; i++)
+        announced += write_reaches(follower);
+    world_pass(10);
+    return announced;
+}
+
+static void a_writer_that_awaits_its_events_is_rarely_delayed_and_streams_stay_cheap(void **) {
+    const struct world_node *follower;
+    unsigned delays = 0;
+
+    start(3);
+    world_pass(20);
+    follower = world_node(world_other_than(world_leader()));
+    for (unsigned i = 0; i < 1000; i++) {
+        if (write_reaches(follower))
+            continue;
+        delays++;
+        world_pass(10);
+    }
+    assert_in_range(delays, 1, 5);
+    world_pass(10);
+    for (unsigned writes = 10; writes <= 100; writes += 30)
+        assert_int_equal(announcements_in_stream(follower, writes), 8);
+}
+
 static void a_busy_leader_holds_a_small_submission_back_for_a_moment(void **state) {
     static struct world_proposal under_way[2];
     struct world_node *leader;
@@ -257,6 +293,7 @@ int main(void) {
         TEST(one_of_three_voters_confirms_the_term_by_asking),
         TEST(one_of_five_voters_is_not_enough),
         TEST(followers_learn_of_a_commit_without_a_heartbeat),
+        TEST(a_writer_that_awaits_its_events_is_rarely_delayed_and_streams_stay_cheap),
         TEST(a_busy_leader_holds_a_small_submission_back_for_a_moment),
         TEST(a_follower_that_asks_need_not_wait_for_the_next_heartbeat),
         TEST(answers_of_many_former_members_neither_confirm_nor_block_a_round),
