@@ -21,6 +21,7 @@ enum {
     /* Of one read from a client, which bounds its turn. A node's frames are often this large, so
      * it gets the whole scratch buffer: a frame that two reads divide must be copied. */
     CLIENT_READ_SIZE = 64 * 1024,
+    HURRIED_SIZE_MAX = 16 * 1024,
     SLICE_SIZE = 60 * 1024, /* of the queue in one write; encrypted, it still fits in 64 KiB */
 };
 
@@ -277,6 +278,13 @@ static void on_turn(struct turn_task *task) {
 void connection_touch(struct connection *c) {
     if (!c->closing)
         network_at_turn_end(c->network, &c->task);
+}
+
+void connection_hurry(struct connection *c) {
+    if (!c->closing && connection_pending(c) + c->owner_output <= HURRIED_SIZE_MAX)
+        network_hurry(c->network, &c->task);
+    else
+        connection_touch(c);
 }
 
 void connection_end_turns(struct connection *c) {

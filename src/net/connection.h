@@ -138,6 +138,9 @@ void connection_set_owner_input(struct connection *connection, size_t size);
 void connection_set_owner_output(struct connection *connection, size_t size);
 /* Has events->turn() called, and the output written, at the end of this turn. */
 void connection_touch(struct connection *connection);
+/* The same after a reply was added. Unless much output waits, it overtakes connections that have only
+ * events or large responses to send. */
+void connection_hurry(struct connection *connection);
 /* In events->turn(): what it has added is all, so it is not called again for that. */
 void connection_end_turns(struct connection *connection);
 /* Bytes that were not taken by the kernel yet. */

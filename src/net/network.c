@@ -3,41 +3,71 @@
 #include "base/check.h"
 #include "base/memory.h"
 
-/* After sending this much the loop polls again, so that heartbeats are not delayed. */
-enum { TURN_BYTES_MAX = 4 * 1024 * 1024 };
+/* After this much work for one queue the loop polls again, so that requests and heartbeats are not
+ * delayed. Work is counted in bytes sent. A task's system call and TLS record count as well. */
+enum { TURN_WORK_MAX = 512 * 1024, TASK_WORK = 8 * 1024 };
 
-static void finish_turn(uv_idle_t *idle) {
-    struct network *network = idle->data;
-    uint64_t sent_max = network->sent + TURN_BYTES_MAX;
-    size_t count = 0;
-    struct turn_task *task;
+static struct turn_queue *queue_of(struct network *network, const struct turn_task *task) {
+    return task->is_urgent ? &network->urgent : &network->ordinary;
+}
 
-    TAILQ_FOREACH(task, &network->tasks, entry)
-    count++;
-    /* What these tasks ask for comes in the next turn, so that reading is not starved. */
-    while (count-- > 0 && network->sent < sent_max && (task = TAILQ_FIRST(&network->tasks))) {
+/* What these tasks ask for comes in the next turn, so that reading is not starved. */
+static void run_queue(struct network *network, struct turn_queue *queue, size_t count) {
+    uint64_t sent_before = network->sent;
+
+    for (size_t done = 0; done < count && queue->count > 0; done++) {
+        struct turn_task *task = TAILQ_FIRST(&queue->tasks);
+
+        if (network->sent - sent_before + done * TASK_WORK >= TURN_WORK_MAX)
+            return;
         network_forget(network, task);
         task->run(task);
     }
-    if (TAILQ_EMPTY(&network->tasks) && !network->closing)
+}
+
+static void finish_turn(uv_idle_t *idle) {
+    struct network *network = idle->data;
+    size_t ordinary = network->ordinary.count;
+
+    run_queue(network, &network->urgent, network->urgent.count);
+    run_queue(network, &network->ordinary, ordinary);
+    if (network->urgent.count + network->ordinary.count == 0 && !network->closing)
         uv_idle_stop(idle);
 }
 
-void network_at_turn_end(struct network *network, struct turn_task *task) {
-    if (task->queued || network->closing)
-        return;
+static void enqueue(struct network *network, struct turn_task *task, bool is_urgent) {
+    struct turn_queue *queue;
+
     task->queued = true;
-    TAILQ_INSERT_TAIL(&network->tasks, task, entry);
+    task->is_urgent = is_urgent;
+    queue = queue_of(network, task);
+    TAILQ_INSERT_TAIL(&queue->tasks, task, entry);
+    queue->count++;
     /* That is after this round of input and all that the node makes of it, and before the loop
      * waits. */
     check(uv_idle_start(&network->idle, finish_turn) == 0);
 }
 
+void network_at_turn_end(struct network *network, struct turn_task *task) {
+    if (!task->queued && !network->closing)
+        enqueue(network, task, false);
+}
+
+void network_hurry(struct network *network, struct turn_task *task) {
+    if ((task->queued && task->is_urgent) || network->closing)
+        return;
+    network_forget(network, task);
+    enqueue(network, task, true);
+}
+
 void network_forget(struct network *network, struct turn_task *task) {
+    struct turn_queue *queue = queue_of(network, task);
+
     if (!task->queued)
         return;
     task->queued = false;
-    TAILQ_REMOVE(&network->tasks, task, entry);
+    TAILQ_REMOVE(&queue->tasks, task, entry);
+    queue->count--;
 }
 
 static struct deadline *earliest(struct network *network) {
@@ -86,7 +116,8 @@ void network_init(struct network *network, uv_loop_t *loop) {
     *network = (struct network){.loop = loop, .held_max = SIZE_MAX};
     accounts_init(&network->accounts, loop);
     network->scratch = xmalloc(NETWORK_SCRATCH_SIZE);
-    TAILQ_INIT(&network->tasks);
+    TAILQ_INIT(&network->urgent.tasks);
+    TAILQ_INIT(&network->ordinary.tasks);
     LIST_INIT(&network->deadlines);
     LIST_INIT(&network->connections);
     check(uv_idle_init(loop, &network->idle) == 0);

@@ -23,8 +23,13 @@ enum { NETWORK_SCRATCH_SIZE = 256 * 1024 };
 /* Something to do at the end of the turn. Embed it; zero-initialised, with `run` set. */
 struct turn_task {
     void (*run)(struct turn_task *task);
-    bool queued;
+    bool queued, is_urgent;
     TAILQ_ENTRY(turn_task) entry;
+};
+
+struct turn_queue {
+    TAILQ_HEAD(, turn_task) tasks;
+    size_t count;
 };
 
 /* A point in time. Embed it; zero-initialised, with `passed` set. */
@@ -76,7 +81,7 @@ struct network {
     /* Private. */
     uv_idle_t idle;
     uv_timer_t timer;
-    TAILQ_HEAD(, turn_task) tasks;
+    struct turn_queue urgent, ordinary;
     LIST_HEAD(, deadline) deadlines;
     size_t live; /* handles and requests of which a callback is still to come */
     bool closing;
@@ -97,8 +102,11 @@ void network_close(struct network *network, void (*closed)(void *data), void *da
 void network_hold(struct network *network);
 void network_release(struct network *network);
 
-/* Runs the task before the loop waits again, once, however often it was asked for. */
+/* Runs the task before the loop waits again, once, however often it was asked for. If many tasks
+ * are queued, the loop polls between them. */
 void network_at_turn_end(struct network *network, struct turn_task *task);
+/* The same, but it overtakes the ordinary tasks. Those still get their share of every turn. */
+void network_hurry(struct network *network, struct turn_task *task);
 void network_forget(struct network *network, struct turn_task *task);
 
 /* Calls deadline->passed() in so many milliseconds; replaces what was asked before. */

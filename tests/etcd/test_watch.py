@@ -50,12 +50,13 @@ def test_only_watches_that_ask_get_periodic_progress(etcd):
     assert response.watch_id == 2 and not response.events and response.header.revision >= revision
 
 
-def test_each_of_many_watches_gets_the_events_in_the_form_that_it_asked_for(etcd):
+@pytest.mark.parametrize("size", [1, 20_000])
+def test_each_of_many_watches_gets_the_events_in_the_form_that_it_asked_for(etcd, size):
     forms = [dict(key=b"many/a"), dict(key=b"many/a", prev_kv=True), dict(key=b"many/b"), prefix(b"many/")]
     forms = [form for form in forms for _ in range(3)]
-    etcd.call("Put", key=b"many/a", value=b"0")
+    etcd.call("Put", key=b"many/a", value=b"0" * size)
     stream = watch(etcd, *forms)
-    for old, new in (b"0", b"1"), (b"1", b"2"):
+    for old, new in (b"0" * size, b"1" * size), (b"1" * size, b"2" * size):
         puts = [dict(request_put=dict(key=key, value=new)) for key in (b"many/a", b"many/b")]
         etcd.call("Txn", success=puts)
         responses = sorted((stream.receive() for _ in forms), key=lambda response: response.watch_id)

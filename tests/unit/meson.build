@@ -97,7 +97,7 @@ unit_tests = [
     'link': [support['library_node'], lib_library, lib_config, lib_tls, proto_libraries],
   },
 
-  {'folder': 'net', 'names': ['frame', 'send-queue'], 'link': net_libraries},
+  {'folder': 'net', 'names': ['frame', 'send-queue', 'turns'], 'link': net_libraries},
 
   {'folder': 'node', 'names': ['node_backups', 'node_staging', 'node_storage'], 'link': [support['fake_host'], support['state'], node_libraries]},
   {

@@ -85,7 +85,7 @@ struct etcd *etcd_free(struct etcd *etcd) {
     if (!etcd)
         return NULL;
     check(list_empty(&etcd->calls));
-    buffer_deinit(&etcd->encoded_events);
+    shared_bytes_unref(etcd->encoded_events);
     uv_close((uv_handle_t *)&etcd->tick, on_closed);
     uv_close((uv_handle_t *)&etcd->task_timer, on_closed);
     return NULL;

@@ -370,6 +370,7 @@ static void on_reply(void *data, const Raftkv__V1__Response *response) {
             client_session_turn_away(&session->slot);
         else
             send_response(session, response);
+        connection_hurry(&session->connection);
         backpressure_enforce(&all->port.backpressure);
         if (session->guest && !session->ended)
             dismiss_guest(session);

@@ -153,14 +153,13 @@ static void send_message(struct rpc_call *call, const ProtobufCMessage *message)
     encode_into(message, begin_message(call, size, size), size);
 }
 
-void rpc_send_with(struct rpc_call *call, const ProtobufCMessage *message, struct bytes fields) {
+void rpc_send_with(struct rpc_call *call, const ProtobufCMessage *message,
+                   struct shared_bytes *fields) {
     size_t size = encoded_size(message);
-    uint8_t *to;
 
     check(call->stream && !call->in_pieces && call->encoding == &grpc_encoding);
-    to = begin_message(call, size + fields.size, size + fields.size);
-    encode_into(message, to, size);
-    memcpy(to + size, fields.data, fields.size);
+    encode_into(message, begin_message(call, size + fields->size, size), size);
+    http_append_shared(call->stream, fields);
 }
 
 static void begin_pieces(struct rpc_call *call, size_t size) {

@@ -164,7 +164,8 @@ void rpc_reply(struct rpc_call *call, const ProtobufCMessage *message);
  * that are large or that the client has not requested. */
 void rpc_send(struct rpc_call *call, const ProtobufCMessage *message);
 /* Not for JSON: sends a message together with more of its fields, which are already encoded. */
-void rpc_send_with(struct rpc_call *call, const ProtobufCMessage *message, struct bytes fields);
+void rpc_send_with(struct rpc_call *call, const ProtobufCMessage *message,
+                   struct shared_bytes *fields);
 bool rpc_has_capacity(struct rpc_call *call);
 void rpc_finish(struct rpc_call *call);
 void rpc_fail(struct rpc_call *call, enum rpc_code code, const char *text);

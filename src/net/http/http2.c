@@ -42,23 +42,29 @@ static nghttp2_session *session_of(const struct http_client *client) {
 struct output_block {
     struct output_block *next;
     size_t capacity, size, sent;
+    struct shared_bytes *shared; /* if set, it has the bytes, and the block is full */
     uint8_t data[];
 };
 
-/* Adds a block with room for `size` bytes to the stream's queue. The block is at least as large as
- * the data already queued, up to a limit. Small messages thus need few allocations, and a short
- * queue needs little memory. */
-static void add_block(struct http_stream *stream, size_t size) {
-    enum { BLOCK_MIN = 256, SHARED_BLOCK_MAX = 64 * 1024 };
-    size_t capacity = MAX(MAX(size, BLOCK_MIN), MIN(stream->queued, SHARED_BLOCK_MAX));
-    struct output_block *block = xmalloc(sizeof *block + capacity);
-
-    *block = (struct output_block){.capacity = capacity};
+static void link_block(struct http_stream *stream, struct output_block *block) {
     if (stream->last_block)
         stream->last_block->next = block;
     else
         stream->first_block = block;
     stream->last_block = block;
+}
+
+/* Adds a block with room for `size` bytes to the stream's queue. The block is at least as large as
+ * the data already queued, up to a limit. Small messages thus need few allocations, and a short
+ * queue needs little memory. Between shared blocks there is usually only a header. */
+static void add_block(struct http_stream *stream, size_t size) {
+    enum { BLOCK_MIN = 256, GROWN_BLOCK_MAX = 64 * 1024 };
+    size_t growth = stream->last_block && stream->last_block->shared ? 0 : stream->queued;
+    size_t capacity = MAX(MAX(size, BLOCK_MIN), MIN(growth, GROWN_BLOCK_MAX));
+    struct output_block *block = xmalloc(sizeof *block + capacity);
+
+    *block = (struct output_block){.capacity = capacity};
+    link_block(stream, block);
 }
 
 /* Frees the first block of the queue. Until a block is freed, even the part that was sent counts as
@@ -71,6 +77,7 @@ static void drop_first_block(struct http_stream *stream) {
     stream->first_block = block->next;
     if (!block->next)
         stream->last_block = NULL;
+    shared_bytes_unref(block->shared);
     free(block);
 }
 
@@ -84,10 +91,11 @@ static void dequeue(struct http_stream *stream, size_t size, uint8_t *to) {
     stream->queued -= size;
     for (size_t done = 0; done < size;) {
         struct output_block *block = stream->first_block;
+        const uint8_t *from = block->shared ? block->shared->data : block->data;
         size_t part = MIN(size - done, block->size - block->sent);
 
         if (to)
-            memcpy(to + done, block->data + block->sent, part);
+            memcpy(to + done, from + block->sent, part);
         done += part;
         block->sent += part;
         if (block->sent == block->size)
@@ -95,21 +103,36 @@ static void dequeue(struct http_stream *stream, size_t size, uint8_t *to) {
     }
 }
 
-static uint8_t *append(struct http_stream *stream, size_t size) {
+static void count_appended(struct http_stream *stream, size_t size) {
     struct http_client *client = stream->client;
-    struct output_block *block = stream->last_block;
 
     if (http_queued(stream) == 0) {
         stream->output_moved = http_now(client->server);
         nghttp2_session_resume_data(session_of(client), stream->id);
     }
+    stream->queued += size;
+    connection_set_owner_output(&client->connection, client->connection.owner_output + size);
+}
+
+static uint8_t *append(struct http_stream *stream, size_t size) {
+    struct output_block *block = stream->last_block;
+
     if (!block || block->capacity - block->size < size)
         add_block(stream, size);
     block = stream->last_block;
     block->size += size;
-    stream->queued += size;
-    connection_set_owner_output(&client->connection, client->connection.owner_output + size);
+    count_appended(stream, size);
     return block->data + block->size - size;
+}
+
+/* Each stream counts the bytes as its own, because it may be the last to hold them. */
+static void share(struct http_stream *stream, struct shared_bytes *shared) {
+    struct output_block *block = xmalloc(sizeof *block);
+
+    *block = (struct output_block){
+        .capacity = shared->size, .size = shared->size, .shared = shared_bytes_ref(shared)};
+    link_block(stream, block);
+    count_appended(stream, shared->size);
 }
 
 /* ---- responses ---- */
@@ -508,6 +531,7 @@ const struct http_protocol http2_protocol = {
     .refuse_more = refuse_more,
     .begin = begin,
     .append = append,
+    .share = share,
     .end = end,
     .abort = reset,
     .open_window = open_window,

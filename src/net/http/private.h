@@ -83,6 +83,7 @@ struct http_stream {
     uint64_t timeout_at, request_due; /* 0: none */
     bool dispatched, is_page, request_done, paused, woken;
     bool begun, ended;
+    bool has_replied; /* to its latest input; further output is not urgent */
     bool failed; /* the request or the response was aborted */
     /* The stream was in flight when its connection began to drain, and is allowed to complete. */
     bool awaited;
@@ -122,7 +123,8 @@ struct http_protocol {
                   size_t length);
     uint8_t *(*append)(struct http_stream *stream, size_t size);
     void (*end)(struct http_stream *stream, const struct http_field *trailers);
-    /* abort() and open_window() are optional. */
+    /* share(), abort() and open_window() are optional. */
+    void (*share)(struct http_stream *stream, struct shared_bytes *shared);
     void (*abort)(struct http_stream *stream);
     void (*open_window)(struct http_stream *stream, size_t size);
 };

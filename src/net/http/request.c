@@ -151,6 +151,7 @@ bool http_query_has(const struct http_stream *stream, const char *name, const ch
 void http_stream_receive(struct http_stream *stream, struct bytes piece) {
     const struct http_server *server = stream->client->server;
 
+    stream->has_replied = false;
     if (stream->request_due != 0) {
         uint64_t latest = http_now(server) + server->request_timeout_ms;
 

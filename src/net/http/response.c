@@ -46,7 +46,7 @@ static void detach(struct http_stream *stream) {
 static void mark_ended(struct http_stream *stream) {
     detach(stream);
     stream->ended = true;
-    connection_touch(&stream->client->connection);
+    connection_hurry(&stream->client->connection);
 }
 
 static void begin(struct http_stream *stream, unsigned status, const struct http_field *fields,
@@ -61,10 +61,33 @@ void http_begin(struct http_stream *stream, unsigned status, const struct http_f
     begin(stream, status, fields, HTTP_LENGTH_UNKNOWN);
 }
 
+static void send_appended(struct http_stream *stream) {
+    if (stream->has_replied)
+        connection_touch(&stream->client->connection);
+    else
+        connection_hurry(&stream->client->connection);
+    stream->has_replied = true;
+}
+
 uint8_t *http_append(struct http_stream *stream, size_t size) {
+    uint8_t *data;
+
     check(stream->begun && !stream->ended && size > 0);
-    connection_touch(&stream->client->connection);
-    return stream->client->protocol->append(stream, size);
+    data = stream->client->protocol->append(stream, size);
+    send_appended(stream);
+    return data;
+}
+
+void http_append_shared(struct http_stream *stream, struct shared_bytes *shared) {
+    enum { SHARED_MIN = 2048 }; /* a shorter copy costs less than the reference */
+
+    if (shared->size < SHARED_MIN || !stream->client->protocol->share) {
+        memcpy(http_append(stream, shared->size), shared->data, shared->size);
+        return;
+    }
+    check(stream->begun && !stream->ended);
+    stream->client->protocol->share(stream, shared);
+    send_appended(stream);
 }
 
 void http_end(struct http_stream *stream, const struct http_field *trailers) {

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "base/memory.h"
+#include "base/shared_bytes.h"
 
 struct account;
 struct connection;
@@ -98,6 +99,9 @@ void http_begin(struct http_stream *stream, unsigned status, const struct http_f
 /* Adds `size` bytes to the response, as one chunk in HTTP/1.1. `size` must not be 0. Returns a
  * pointer to the new space, which the caller must fill at once. */
 uint8_t *http_append(struct http_stream *stream, size_t size);
+/* The same for bytes that go to many streams. Unless they are few, HTTP/2 keeps a reference to
+ * them instead of a copy. */
+void http_append_shared(struct http_stream *stream, struct shared_bytes *shared);
 /* Whether the handler may produce more output now. If not, it gets a ready() event later. */
 bool http_has_capacity(struct http_stream *stream);
 /* Returns how many bytes wait to be sent ahead of any new output of this stream. */

@@ -1,4 +1,4 @@
-/* gRPC responses that are sent in pieces, to a client on memory buffers. */
+/* How gRPC responses are queued and sent, to a client on memory buffers. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -163,11 +163,73 @@ static void a_queue_of_many_pieces_is_freed_while_it_is_sent(void **fixture) {
     assert_int_equal(bytes_compare(buffer_bytes(&test.response), buffer_bytes(&expected)), 0);
 }
 
+static void begin_call(void) {
+    Etcd__RangeRequest request = ETCD__RANGE_REQUEST__INIT;
+
+    test.code = UINT32_MAX;
+    assert_int_equal(grpc_call(test.client, "/u", 0, &request.base), 0);
+    exchange();
+    connection_end_turns(&test.http.connection);
+}
+
+static void finish_call(void) {
+    rpc_finish(test.call);
+    while (exchange())
+        continue;
+    assert_int_equal(test.code, GRPC_OK);
+    assert_int_equal(test.http.connection.owner_output, 0);
+}
+
+static void large_shared_fields_are_not_copied_and_are_released_once_sent(void **) {
+    Etcd__KeyValue own = ETCD__KEY_VALUE__INIT;
+
+    own.version = 7;
+    for (size_t size = 10; size < 10 * VALUE_SIZE; size *= 10) {
+        struct shared_bytes *fields = shared_bytes_new(size);
+
+        for (size_t i = 0; i < size; i++)
+            fields->data[i] = (uint8_t)(i % 251);
+        begin_call();
+        rpc_send_with(test.call, &own.base, fields);
+        assert_int_equal(fields->references, size > 1000 ? 2 : 1);
+        finish_call();
+        assert_int_equal(fields->references, 1);
+        assert_int_equal(test.response.size, encoded_size(&own.base) + size);
+        assert_memory_equal(test.response.data + encoded_size(&own.base), fields->data, size);
+        shared_bytes_unref(fields);
+    }
+}
+
+/* Sends a message, and returns whether its connection then overtakes others. */
+static bool is_hurried(size_t size) {
+    static uint8_t value[VALUE_SIZE];
+    Etcd__KeyValue message = ETCD__KEY_VALUE__INIT;
+    bool is_urgent;
+
+    message.value = (ProtobufCBinaryData){size, value};
+    rpc_send(test.call, &message.base);
+    assert_true(test.http.connection.task.queued);
+    is_urgent = test.http.connection.task.is_urgent;
+    connection_end_turns(&test.http.connection);
+    return is_urgent;
+}
+
+static void only_a_small_first_response_is_hurried(void **) {
+    begin_call();
+    assert_false(is_hurried(VALUE_SIZE));
+    finish_call();
+    begin_call();
+    assert_true(is_hurried(100));
+    assert_false(is_hurried(100));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pieces_arrive_as_one_message),
         cmocka_unit_test(a_wrong_size_fails_only_its_call),
         cmocka_unit_test(a_queue_of_many_pieces_is_freed_while_it_is_sent),
+        cmocka_unit_test(large_shared_fields_are_not_copied_and_are_released_once_sent),
+        cmocka_unit_test(only_a_small_first_response_is_hurried),
     };
 
     return cmocka_run_group_tests_name("rpc_pieces", tests, setup, NULL);

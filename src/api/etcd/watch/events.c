@@ -11,8 +11,8 @@
 
 enum {
     COLLECTED_MAX = 16 * 1024 * 1024,
-    /* Events of up to this many bytes are encoded only once for several watches. For larger events,
-     * copying costs far more than encoding, so reusing the encoding would save little. */
+    /* Events of up to this many bytes are encoded only once for several watches. The latest encoding
+     * is kept until there are other events, so it must not be large. */
     SHARED_MAX = 256 * 1024,
 };
 
@@ -79,18 +79,20 @@ static void add_events(Etcd__WatchResponse *response, struct arena *arena, struc
         response->events[response->n_events++] = convert_event(arena, native->events[i]);
 }
 
-static void encode_events(const Raftkv__V1__WatchResponse *native, struct buffer *to) {
+static struct shared_bytes *encode_events(const Raftkv__V1__WatchResponse *native) {
     ARENA_ON_STACK(arena, 4096);
     Etcd__WatchResponse response;
+    struct shared_bytes *encoded;
     size_t size;
 
     etcd__watch_response__init(&response);
     add_events(&response, &arena, (struct bytes){0}, native);
     size = encoded_size(&response.base);
-    if (size > SHARED_MAX)
-        return;
-    encode_into(&response.base, buffer_reserve(to, size), size);
-    to->size = size;
+    if (size == 0 || size > SHARED_MAX)
+        return NULL;
+    encoded = shared_bytes_new(size);
+    encode_into(&response.base, encoded->data, size);
+    return encoded;
 }
 
 /* Returns true if etcd->encoded_events holds the events of `native`. It does if the previous watch
@@ -100,11 +102,11 @@ static bool share_events(const struct etcd_watch *watch, const Raftkv__V1__Watch
     uint64_t id = watcher_events_id(watch->watcher, native);
 
     if (id != etcd->events_id)
-        etcd->encoded_events.size = 0;
-    else if (id != 0 && etcd->encoded_events.size == 0)
-        encode_events(native, &etcd->encoded_events);
+        etcd->encoded_events = shared_bytes_unref(etcd->encoded_events);
+    else if (id != 0 && !etcd->encoded_events)
+        etcd->encoded_events = encode_events(native);
     etcd->events_id = id;
-    return etcd->encoded_events.size > 0;
+    return etcd->encoded_events != NULL;
 }
 
 static void send_events(struct etcd_watch *watch, const Raftkv__V1__WatchResponse *native) {
@@ -116,7 +118,7 @@ static void send_events(struct etcd_watch *watch, const Raftkv__V1__WatchRespons
 
     response.fragment = native->more;
     if (collected->size == 0 && !rpc_is_json(rpc) && share_events(watch, native)) {
-        rpc_send_with(rpc, &response.base, buffer_bytes(&stream->call->etcd->encoded_events));
+        rpc_send_with(rpc, &response.base, stream->call->etcd->encoded_events);
     } else {
         add_events(&response, &arena, buffer_bytes(collected), native);
         rpc_send(rpc, &response.base);
