@@ -9,7 +9,7 @@ import go_bench
 from contenders import Columns, Contender, of_kinds
 from measuring import median, print_head, print_row, record
 from objects import profiled
-from sides import BenchSide, EtcdWithTls, RaftkvWithTls, Result, Side
+from sides import WITH_TLS, BenchSide, EtcdWithTls, RaftkvWithTls, Result, Side
 
 
 class WithRsa(BenchSide):
@@ -41,23 +41,27 @@ class RaftkvWithRsa(WithRsa, RaftkvWithTls):
     pass
 
 
+class BaselineWithRsa(RaftkvWithRsa):
+    baseline = True
+
+
 class Row(NamedTuple):
     title: str
     kinds: dict[str, type[Side]]
     work: str = "connections"  # of go-bench.go
 
 
-WITH_ECDSA: dict[str, type[Side]] = {"etcd": EtcdWithTls, "raftkv": RaftkvWithTls}
+WITH_RSA: dict[str, type[Side]] = {"etcd": EtcdWithRsa, "raftkv": RaftkvWithRsa, "baseline": BaselineWithRsa}
 ALL = {
-    "connections": Row("ECDSA P-256", WITH_ECDSA),
-    "json-connections": Row("ECDSA P-256, as JSON", WITH_ECDSA, "json"),
-    "rsa-connections": Row("RSA 2048", {"etcd": EtcdWithRsa, "raftkv": RaftkvWithRsa}),
+    "connections": Row("ECDSA P-256", WITH_TLS),
+    "json-connections": Row("ECDSA P-256, as JSON", WITH_TLS, "json"),
+    "rsa-connections": Row("RSA 2048", WITH_RSA),
 }
 
 
 def measure(side: Side, work: str) -> Result:
     before = sum(side.cpu_seconds())
-    result = go_bench.run(side, work, f"--certificates={side.directory / 'user'}")
+    result = go_bench.run(side, work)
     return result | {"cpu_seconds": side.wait_until_idle() - before}
 
 
@@ -81,7 +85,7 @@ def compare(row: str, chosen: list[Contender], options: Namespace) -> None:
 
 def run(options: Namespace) -> None:
     rows = [row for row in ALL if row in options.operations]
-    chosen = of_kinds(options, ("etcd", "raftkv"))
+    chosen = of_kinds(options, WITH_TLS)
     if not rows or not chosen:
         return
     print_head("a get on a new connection with mutual TLS", *Columns(chosen).headings("CPU ms: "))

@@ -28,9 +28,14 @@ def messages() -> dict[str, Any]:
 
 
 class EtcdApi:
-    def __init__(self, endpoint: str):
+    def __init__(self, endpoint: str, certificates: Path | None = None):
         options = {"max_receive_message_length": -1, "use_local_subchannel_pool": 1, "enable_http_proxy": 0}
-        self.channel = grpc.insecure_channel(endpoint, [(f"grpc.{name}", n) for name, n in options.items()])
+        named = [(f"grpc.{name}", n) for name, n in options.items()]
+        if certificates:
+            files = [(certificates / name).read_bytes() for name in ("ca.crt", "tls.key", "tls.crt")]
+            self.channel = grpc.secure_channel(endpoint, grpc.ssl_channel_credentials(*files), named)
+        else:
+            self.channel = grpc.insecure_channel(endpoint, named)
         self.types = messages()
 
     def call(self, method: str, request: str, timeout: float = 60, **fields: Any) -> bytes:
@@ -66,6 +71,6 @@ class EtcdApi:
         return bool(status.leader == status.header.member_id)
 
 
-def find_leader(endpoints: list[str]) -> int:
-    apis = [EtcdApi(endpoint) for endpoint in endpoints]
+def find_leader(endpoints: list[str], certificates: Path | None = None) -> int:
+    apis = [EtcdApi(endpoint, certificates) for endpoint in endpoints]
     return wait_until("an election", lambda: [i for i, api in enumerate(apis) if api.is_leader()])[0]

@@ -56,7 +56,7 @@ var (
 	valueSize   = flag.Int("value-size", 3000, "the bytes of an object")
 	oldRevision = flag.Int64("old-revision", 0, "the revision that the work \"create\" printed")
 	batched     = flag.Bool("in-transactions", false, "create and overwrite the objects more quickly")
-	watched     = flag.String("watched", "", "the node that sends the events of the work \"quiet-events\"")
+	watched     = flag.String("watched", "", "the node that sends the events of \"quiet-events\" and \"awaited-events\"")
 	tlsFiles    = flag.String("certificates", "", "for mutual TLS: a directory with ca.crt, tls.crt and tls.key")
 	timeLimit   = flag.Duration("time-limit", 30*time.Minute, "after which the work fails")
 

@@ -32,7 +32,8 @@ def command(side: Side, work: str, *more: str) -> list[str]:
     options = side.options
     return [
         str(options.go_bench or program(options.build)), f"--endpoints={','.join(side.etcd_endpoints)}",
-        f"--objects={options.objects}", f"--value-size={options.object_size}", *more, work,
+        f"--certificates={side.user_certificates or ''}", f"--objects={options.objects}",
+        f"--value-size={options.object_size}", *more, work,
     ]  # fmt: skip
 
 

@@ -4,6 +4,9 @@ executable('floor', 'floor.c')
 # For the scenario slow-disk of compare; not installed.
 shared_module('slow-disk', 'slow_disk.c', name_prefix: '')
 
+# For the scenario crowd of compare; not installed.
+shared_module('loop-turns', 'loop_turns.c', name_prefix: '')
+
 # For the scenarios slow-syncs and slow-leader of compare; not installed.
 executable('slow-sync', 'slow_sync.c', dependencies: dependency('threads'))
 

@@ -11,7 +11,7 @@ from contextlib import ExitStack, contextmanager
 import go_bench
 from contenders import Columns, Contender, of_kinds
 from measuring import attempt, median, print_head, print_row, record
-from sides import WITH_ETCD_PORT, Result, Side
+from sides import WITH_ETCD_PORT, Raftkv, Result, Side
 
 # The reads come first, because they expect the objects as they were loaded.
 READS = {
@@ -50,6 +50,11 @@ PREFIXES = 200  # as in go-bench.go
 OLD_REVISION = "old-revision"  # a file in a side's directory: the revision before the overwrites
 
 
+def history_settings(side: Side) -> list[str]:
+    """raftkv keeps all history, because etcd does."""
+    return ["[Raft]", "HistorySec=365d"] if isinstance(side, Raftkv) else []
+
+
 def load(side: Side, *how: str, overwrite: bool = True) -> None:
     (side.directory / OLD_REVISION).write_text(str(go_bench.run(side, "create", *how)["revision"]))
     if overwrite:
@@ -61,7 +66,7 @@ def load(side: Side, *how: str, overwrite: bool = True) -> None:
 @contextmanager
 def loaded(contender: Contender, options: Namespace, *how: str) -> Iterator[Side]:
     side = contender.side(Namespace(**vars(options) | {"keys": 0}))
-    side.settings = [] if contender.etcd else ["[Raft]", "HistorySec=365d"]  # etcd keeps all history too
+    side.settings = history_settings(side)
     kept = options.keep and options.keep / f"{side.title}-{options.objects}-{options.object_size}"
     side.saved = kept if kept and kept.exists() else None
     with side:

@@ -8,6 +8,7 @@ import chart
 import connections
 import extremes
 import failover
+import mutual_tls
 import objects
 import rates
 import slow_syncs
@@ -38,6 +39,7 @@ TABLES = {
     },
     "CPU seconds": {"objects": [*objects.ALL.values()]},
     "A get on a new connection, CPU ms": {name: [row.title] for name, row in connections.ALL.items()},
+    "With mutual TLS": {"mutual-tls": mutual_tls.COMPARED},
     "Limited by the disk": {
         "large-values": ["puts/s, 16 KiB"],
         "queue": ["bytes written for an item of a queue", "the same without the read"],

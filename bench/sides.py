@@ -111,6 +111,11 @@ class Side:
         self.stop(signal.SIGKILL)
         shutil.rmtree(self.directory)
 
+    @property
+    def user_certificates(self) -> Path | None:
+        """With TLS, the directory that has a client's ca.crt, tls.crt and tls.key."""
+        return self.directory / "user" if self.tls else None
+
     def start(self) -> None:
         raise NotImplementedError
 
@@ -243,8 +248,7 @@ class BenchSide(Side):
     @property
     def environment(self) -> dict[str, str]:
         """The environment for the programs of the build."""
-        tls = str(self.directory / "user") if self.tls else "no"
-        return {**os.environ, "RAFTKV_TLS": tls, "RAFTKV_CONFIG": "none"}
+        return {**os.environ, "RAFTKV_TLS": str(self.user_certificates or "no"), "RAFTKV_CONFIG": "none"}
 
     def call(self, program: str, *words: str) -> subprocess.CompletedProcess[bytes]:
         """Runs a program of the build."""
@@ -430,6 +434,10 @@ class BaselineWithGrpc(Baseline, RaftkvWithGrpc):
     pass
 
 
+class BaselineWithTls(Baseline):
+    tls = True
+
+
 class ZooKeeper(BenchSide):
     """With the timeouts of Debian's configuration. By default, it syncs each write before it responds."""
 
@@ -546,3 +554,4 @@ SIDES: dict[str, type[Side]] = {
     "raftkv-tls": RaftkvWithTls,
 }
 WITH_ETCD_PORT = ("etcd", "raftkv", "baseline")
+WITH_TLS: dict[str, type[Side]] = {"etcd": EtcdWithTls, "raftkv": RaftkvWithTls, "baseline": BaselineWithTls}

@@ -1,5 +1,6 @@
 """Programs that use etcd's Go client, built with Debian's Go and Debian's sources."""
 
+import re
 import signal
 from pathlib import Path
 
@@ -38,6 +39,17 @@ def test_the_comparison_prints_its_rows_on_objects_and_storage(programs):
     assert "a large delete has left" in output
     assert "| ECDSA P-256 |" in output and "as JSON" in output and "RSA 2048" in output
     assert "with little memory" not in output
+
+
+@pytest.mark.long
+def test_the_comparison_prints_its_rows_with_mutual_tls(programs):
+    client = build_go(programs, REPOSITORY / "bench/go-bench.go", REPOSITORY / "bench/go-bench-crowds.go")
+    output = programs.run(
+        REPOSITORY / "bench/compare", f"--build={BUILD}", "--sides=raftkv", "--operations=mutual-tls",
+        f"--go-bench={client}", "--objects=2000", "--rounds=1", "--idle=0.05", PYTHONDONTWRITEBYTECODE="1",
+        limit=3 * LIMIT,
+    )  # fmt: skip
+    assert len(re.findall(r"(?m)^\| .* \| [\d.,e-]+ \|$", output)) == 7, output
 
 
 @pytest.mark.long

@@ -84,7 +84,7 @@ struct http_stream {
     bool dispatched, is_page, request_done, paused, woken;
     bool begun, ended;
     bool has_replied; /* to its latest input; further output is not urgent */
-    bool failed; /* the request or the response was aborted */
+    bool failed;      /* the request or the response was aborted */
     /* The stream was in flight when its connection began to drain, and is allowed to complete. */
     bool awaited;
 

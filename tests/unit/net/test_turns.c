@@ -1,4 +1,5 @@
-/* A turn of the loop stays short however many tasks are queued, and neither queue starves the other. */
+/* A turn of the loop stays short however many tasks are queued, and neither queue starves the
+ * other. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

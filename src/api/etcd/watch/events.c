@@ -11,8 +11,8 @@
 
 enum {
     COLLECTED_MAX = 16 * 1024 * 1024,
-    /* Events of up to this many bytes are encoded only once for several watches. The latest encoding
-     * is kept until there are other events, so it must not be large. */
+    /* Events of up to this many bytes are encoded only once for several watches. The latest
+     * encoding is kept until there are other events, so it must not be large. */
     SHARED_MAX = 256 * 1024,
 };
 
