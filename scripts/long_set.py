@@ -4,6 +4,7 @@ import os
 import sys
 from collections.abc import Callable
 from functools import partial
+from unittest.mock import patch
 
 import suites
 from builds import REPOSITORY, build
@@ -57,13 +58,13 @@ def run_folder(run: Run, part: Part, folder: str) -> None:
 
 
 def run_part(part: Part, run: Run) -> None:
-    os.environ.update(RAFTKV_FULL="yes", RAFTKV_PART=part.name)
-    for name in part.needs:
-        PREPARATIONS[name](run)
-    for name in part.suites:
-        suites.SUITES[name](run)
-    for folder in part.folders():
-        run_folder(run, part, folder)
+    with patch.dict(os.environ, RAFTKV_FULL="yes", RAFTKV_PART=part.name):
+        for name in part.needs:
+            PREPARATIONS[name](run)
+        for name in part.suites:
+            suites.SUITES[name](run)
+        for folder in part.folders():
+            run_folder(run, part, folder)
 
 
 SUITES: dict[str, Callable[[Run], object]] = {
