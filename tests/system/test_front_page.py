@@ -2,6 +2,7 @@
 certificate. tests/fresh runs the two commands of "Try it", which need the network."""
 
 import re
+import shutil
 
 import pytest
 from documents import REPOSITORY, blocks, document, entering, section
@@ -69,6 +70,24 @@ def check_keys(reader, block):
     )
 
 
+def check_revert(reader, block):
+    """The cluster is younger than the block's point, so a revision takes its place."""
+    host = reader.nodes[0]
+    [revision] = re.findall(r"\d+", host.run("raftkvctl", "put", "app/size", "small"))
+    host.run("raftkvctl", "delete", "app/size")
+    reader.type(block.replace('"10 min ago"', revision))
+    assert host.run("raftkvctl", "get", "app/size") == "small\n"
+
+
+def check_proxy(reader, block):
+    command, shown = block.splitlines()
+    host = reader.hosts["nodeB"]
+    host.copy_in(shutil.which("etcdctl"), "/usr/local/bin/etcdctl")
+    host.run("chmod", "755", "/usr/local/bin/etcdctl")
+    assert reader.type(command) == f"{shown}\n"
+    assert reader.nodes[2].run("raftkvctl", "get", "app/size") == "large\n"
+
+
 def check_python_package(reader):
     """Checks that Python finds the package's metadata, and cannot import it after its removal."""
     web = reader.hosts["web"]
@@ -91,9 +110,11 @@ def check_access_over_dbus(reader):
 
 def test_the_front_page_works_from_top_to_bottom(reader):
     page = (REPOSITORY / "README.md").read_text().partition("\n## Set up a cluster\n")[2]
-    set_up, keys, bus, protobuf = blocks(page, "console")
+    set_up, revert, proxy, keys, bus, protobuf = blocks(page, "console")
     reader.type(set_up)
     reader.type("\n".join(set_up.splitlines()[-2:]).replace("nodeB", "nodeC"))
+    check_revert(reader, revert)
+    check_proxy(reader, proxy)
     check_keys(reader, keys)
     reader.type(bus)
     assert reader.nodes[2].run("raftkvctl", "get", "app/colour") == "green\n"
