@@ -114,6 +114,10 @@ terminal and as a service.
 	_guide/backups.md#guarantees-and-limits_. The state is built in *$TMPDIR* or /var/tmp, which needs room for the data, and for twice the
 	changes since the archive's last base (full backup).
 
+	Later revocations of certificates are added to _ca.crl_ in _SigningDirectory_=, which needs root. They are taken from the end of an
+	archive, and from the old data directory if you have renamed it by appending a dot and a suffix. If they cannot be added, the
+	data is restored, and the exit status is 7.
+
 *--until*=_POINT_
 	With *--restore*= of an archive, restore the state at this revision or time. Times are written as in *raftkvctl*(1). A point
 	in a gap, or after a damaged or missing file, is refused. The error names the nearest points that work.

@@ -23,7 +23,6 @@ node_dependencies = [libraft, libdb, libprotobuf_c, threads]
 # Tools for the directory of a stopped node.
 subdir('offline')
 subdir('offline/export')
-subdir('daemon/tools')
 
 subdir('tls/certificates')
 subdir('tls')
@@ -35,6 +34,7 @@ subdir('api/native')
 subdir('api/rpc')
 subdir('api/etcd')
 subdir('api/dbus')
+subdir('daemon/tools')
 subdir('daemon')
 subdir('library')
 subdir('raftkvctl')

@@ -18,7 +18,7 @@ struct certificate_id {
     uint8_t serial[CERTIFICATE_SERIAL_SIZE];
     uint8_t name_serial[CERTIFICATE_SERIAL_SIZE]; /* the same for all certificates of the holder */
     char holder[USER_NAME_MAX + 1];
-    /* Only in root's certificate on a member, and otherwise zero: the serial number that stands for
+    /* Only for a node, or root on a member, and otherwise zero: the serial number that stands for
      * that member's machine, and the time that orders the certificate and such a revocation. */
     uint8_t machine_serial[CERTIFICATE_SERIAL_SIZE];
     uint64_t machine_since;

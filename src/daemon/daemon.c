@@ -254,9 +254,8 @@ static void stop_as_removed(struct daemon *daemon) {
         journal(LOG_ERR, "Keep the old directory: %s.", salvage);
     if (daemon->certificates.signer)
         journal(LOG_WARNING,
-                "This machine can still administer the cluster, with the CA's key in %s and any "
-                "certificate in /root/.config/raftkv. Unless the node will be added again, run "
-                "\"raftkvctl leave\" here, or delete them.",
+                "This machine still has the data, and the CA's key in %s. Unless the node will be "
+                "added again, run \"raftkvctl leave\" here, which deletes them.",
                 daemon->options->signing_directory);
     begin_stop(daemon, daemon->options->stop_timeout);
 }

@@ -112,6 +112,7 @@ static int run_tool(const struct options *options, const struct arguments *argum
         .data_directory = options->data_directory,
         .advertise_peers = options->advertise_peers,
         .advertise_clients = options->advertise_clients,
+        .signing_directory = options->signing_directory,
         .backup = arguments->backup,
         .until = arguments->until,
         .yes = arguments->yes,

@@ -1,7 +1,7 @@
 lib_tools = static_library(
   'tools',
-  ['original.c', 'tools.c'],
-  link_with: lib_backup_source,
-  dependencies: [dep_proto, libraft],
+  ['later_revocations.c', 'original.c', 'tools.c'],
+  link_with: [lib_backup_source, lib_certificates],
+  dependencies: [dep_proto, libraft, openssl],
   include_directories: includes,
 )

@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/temporary.h"
+#include "daemon/tools/later_revocations.h"
 #include "daemon/tools/original.h"
 #include "store/fs/owner.h"
 #include "base/user_name.h"
@@ -236,7 +237,8 @@ static int restore(const struct tool_options *options, const struct backup_sourc
         return refuse_restore(options, r, &failure);
     report_restored(source, &restored.backup);
     report_securing(&securing);
-    printf("Any later removals of users, revocations and password changes are undone.\n");
+    printf("Any later removals of users and password changes are undone, and so are revocations that "
+           "this machine does not know.\n");
     backup_source_warn_if_stale(source, &restored.backup.header);
     backup_summary_deinit(&restored.backup);
     report_start(&restored.start, options);
@@ -272,6 +274,7 @@ int tools_restore(const struct tool_options *options) {
     if (r != 0)
         return refuse_restore(options, r, &failure);
     show_origin(origin_of_source(&source));
+    has_left_out |= !later_revocations_keep(options, &source);
     r = become_owner(options) ? restore(options, &source) : EXIT_FAILURE;
     return r == EXIT_SUCCESS && has_left_out ? EXIT_STATUS_INCOMPLETE : r;
 }

@@ -1,6 +1,7 @@
 /*
  * tools: raftkvd --verify, --restore=, --recover and --salvage=. It opens files, asks for
- * confirmation and prints; src/offline does the work. May use base, store, offline and backup_source.
+ * confirmation and prints; src/offline does the work. May use base, store, offline, backup
+ * and tls.
  */
 #pragma once
 
@@ -12,6 +13,7 @@
 
 struct tool_options {
     const char *name, *data_directory, *advertise_peers, *advertise_clients;
+    const char *signing_directory; /* may be empty */
     const char *backup;    /* the file or archive to restore from, or the file to salvage to */
     struct point until;    /* of that archive */
     bool yes;              /* recover without asking */

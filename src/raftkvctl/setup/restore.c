@@ -44,7 +44,7 @@ static bool has_note(const struct new_node *node, const char *line) {
 
 void restore_deinit(struct restore *restore) {
     backup_summary_deinit(&restore->summary);
-    restored_access_deinit(&restore->access);
+    backup_access_deinit(&restore->access);
 }
 
 /* Whether the directory has a ca.crt that does not contain the CA `authority`. If `authority` is
@@ -132,8 +132,9 @@ static int check_source(struct restore *restore, char **ret_contents) {
         return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
                            "%.300s must be a regular file, a pipe, or the directory of an archive.",
                            path);
+    restore->access.serial_of_user = serial_bytes_of_user;
     r = backup_source_open(&source, path, &options, &task->failure)
-            ?: restored_access_read(&restore->access, &source, &task->failure);
+            ?: backup_access_read(&restore->access, &source, &task->failure);
     if (r != 0)
         return in_file(restore->label, r, &task->failure);
     origin = origin_of_source(&source);
@@ -186,7 +187,7 @@ static int note_source(struct restore *restore, X509 *authority) {
     if (r != 0)
         return r;
     cluster_ids_add_all(&restore->replaces, displaced.ids, displaced.count);
-    restored_access_add_later(&restore->access, node->task->arguments->restore);
+    backup_access_add_later(&restore->access, node->task->arguments->restore);
     if (authority)
         known_revocations_collect(node, authority, &restore->access.lineage,
                                   &restore->access.revoked);
@@ -197,7 +198,7 @@ static int note_source(struct restore *restore, X509 *authority) {
                                    revoked_until(restore, CERTIFICATE_USER, ADMINISTRATOR),
                                    revoked_until(restore, CERTIFICATE_NODE, node->task->name),
                                    (uint64_t)restore->summary.header.taken,
-                                   restored_access_is_enforced(&restore->access) ? HAS_ROLES : "",
+                                   backup_access_is_enforced(&restore->access) ? HAS_ROLES : "",
                                    creates_authority ? CREATES_AUTHORITY : "", contents, request);
     return 0;
 }
@@ -561,6 +562,7 @@ int restore_data(const struct restore *restore) {
         *next++ = "--continue-revisions";
     if (task->arguments->restore_minimum != 0)
         *next = minimum;
+    (void)setenv(REVOCATIONS_KEPT_VARIABLE, "1", true);
     new_node_create_data_directory(node);
     r = program_find_daemon(task, &daemon);
     words[0] = daemon;

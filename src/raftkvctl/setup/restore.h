@@ -17,7 +17,7 @@ struct restore {
     /* The summary from reading the backup. It may be all zero when an interrupted restore is
      * repeated: if the data is already written, the backup need not be read again. */
     struct backup_summary summary;
-    struct restored_access access;
+    struct backup_access access;
 };
 
 void restore_deinit(struct restore *restore);

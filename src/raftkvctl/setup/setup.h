@@ -17,7 +17,7 @@
 [[nodiscard]] int run_invitation_revoke(struct invocation *invocation,
                                         const struct arguments *arguments);
 
-/* Call this after "member remove". It warns that the removed member's machine can still administer
- * the cluster, and advises running "raftkvctl leave" there. The warning is printed only for a
+/* Call this after "member remove". It warns that the removed member's machine still has the
+ * CA's key, and advises running "raftkvctl leave" there. The warning is printed only for a
  * cluster that "raftkvctl init" has set up. */
 void leave_advise(struct invocation *invocation, const char *member);

@@ -122,13 +122,25 @@ ASN1_INTEGER *serial_of_key(const X509 *certificate) {
     return make(KIND_KEY, hash);
 }
 
+static struct certificate_id identify_node(const X509 *certificate, int64_t first_issued) {
+    struct certificate_id id = {.machine_since = (uint64_t)first_issued};
+    char name[MEMBER_NAME_MAX + 1];
+
+    if (read_subject(certificate, NID_commonName, name, sizeof name))
+        serial_bytes_of_machine(name, id.machine_serial);
+    return id;
+}
+
 struct certificate_id certificate_identify(X509 *certificate) {
     const struct terms terms = certificate_terms(certificate, 0);
     struct certificate_id id = {0};
     ASN1_INTEGER *of_key;
 
-    if (terms.first_issued == 0 || certificate_is_of_node(certificate) ||
-        !read_subject(certificate, NID_commonName, id.holder, sizeof id.holder))
+    if (terms.first_issued == 0)
+        return id;
+    if (certificate_is_of_node(certificate))
+        return identify_node(certificate, terms.first_issued);
+    if (!read_subject(certificate, NID_commonName, id.holder, sizeof id.holder))
         return id;
     id.invitation = terms.invitation;
     id.first_issued = (uint64_t)terms.first_issued;

@@ -9,6 +9,8 @@
  * - An entry for a key rejects that key's renewable certificates.
  * - An entry for a machine rejects root's certificates there. Those name the machine's node, and
  *   have a time of their own (struct machine_terms), which is compared with the entry's date.
+ *   The service also refuses clients with that node's certificate, by its time of first issue. The
+ *   TLS layer does not, so the node can still reach a peer port, and learn of its removal.
  *
  * Such a time only orders a certificate and a revocation. It comes from a clock only if the cluster
  * records it, as for an invitation. Otherwise it is the name's last known revocation plus one,
@@ -33,7 +35,7 @@ ASN1_INTEGER *serial_of_machine(const char *node);
 ASN1_INTEGER *serial_from_bytes(const uint8_t bytes[static CERTIFICATE_SERIAL_SIZE]);
 bool serial_is_ours(const ASN1_INTEGER *serial);
 
-/* The result is zeroed unless the certificate is a user's, and serial_is_ours(). */
+/* The result is zeroed unless serial_is_ours(). For a node's certificate, it only has the machine. */
 struct certificate_id certificate_identify(X509 *certificate);
 
 /* The serial numbers as bytes, for sets of revocations. */

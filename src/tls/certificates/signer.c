@@ -6,6 +6,7 @@
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -36,9 +37,14 @@ static const struct loaded *loaded_of(const struct signer *signer) {
 
 static int64_t last_revocation(const struct loaded *loaded, const struct subject *identity) {
     uint8_t serial[CERTIFICATE_SERIAL_SIZE];
+    uint64_t of_name;
 
     serial_bytes_of_name(identity, serial);
-    return (int64_t)revoked_set_date(&loaded->revoked, serial);
+    of_name = revoked_set_date(&loaded->revoked, serial);
+    if (identity->kind != CERTIFICATE_NODE)
+        return (int64_t)of_name;
+    serial_bytes_of_machine(identity->name, serial);
+    return (int64_t)MAX(of_name, revoked_set_date(&loaded->revoked, serial));
 }
 
 static int issue(const struct signer *signer, struct subject *identity, EVP_PKEY *key,

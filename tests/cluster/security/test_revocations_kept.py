@@ -1,5 +1,6 @@
 """No restore, recovery or join loses a revocation, and a cluster works with as many as it allows."""
 
+import json
 import random
 import shutil
 import signal
@@ -9,13 +10,15 @@ from pathlib import Path
 import pytest
 
 from lib.certificates import client_context, openssl
+from lib.cluster import environment, run
 from lib.machines import add_user, form_cluster, refusal, set_up, stop
+from lib.processes import start_child
 from lib.small_disks import needs_mounts
 from lib.waiting import SANITIZED, wait_until
 
 pytestmark = needs_mounts
 
-LIMIT, TOO_LARGE = 30000, 18
+LIMIT, INCOMPLETE, TOO_LARGE = 30000, 7, 18
 
 
 def count_entries(crl):
@@ -115,6 +118,61 @@ def test_a_recovery_keeps_revocations_that_the_data_lacks(network, directory):
     shutil.move(image, first.data / first.name)
     set_up(first, "recover", "--yes", "--force")
     assert_refused(first, alice)
+
+
+def restore_by_hand(member, *options):
+    return run(*member.enter, member.raftkvd, *options, member.name, variables=member.variables)
+
+
+@pytest.mark.parametrize("by_hand", [True, False])
+def test_a_restore_keeps_the_revocations_of_a_renamed_data_directory(network, directory, by_hand):
+    [member] = form_cluster(network, 1)
+    alice, bob = add_user(network, member, "alice"), add_user(network, member, "bob")
+    member.ok("backup", directory / "backup")
+    member.ok("user", "remove", "alice")
+    wait_until("the member knows that", crl_of_node(member).exists)
+    stop(member)
+    (member.data / member.name).rename(member.data / f"{member.name}.old")
+    if by_hand:
+        refusal(restore_by_hand(member, f"--restore={directory}/backup"), 0)
+        member.launch(member.name)
+    else:
+        set_up(member, "init", f"--restore={directory}/backup", "--replace", "--force")
+    assert_refused(member, alice)
+    bob.ok("put", "app/key", "1")
+
+
+def test_a_restore_by_hand_keeps_the_later_revocations_of_an_archive(network, directory):
+    [member] = form_cluster(network, 1)
+    alice, archive = add_user(network, member, "alice"), directory / "archive"
+
+    def has_archived(revision):
+        result = member.ctl("check", archive)
+        return result.returncode == 0 and json.loads(result.stdout)["spans"][-1]["last_revision"] >= revision
+
+    command = [*member.enter, member.raftkvctl, "archive", archive]
+    with start_child(command, env=environment(**member.variables)) as archiver:
+        try:
+            wait_until("it has a base", lambda: has_archived(0))
+            point = member.ok("put", "app/key", "1")["revision"]
+            member.ok("user", "remove", "alice")
+            last = member.ok("put", "app/key", "2")["revision"]
+            wait_until("it has the removal", lambda: has_archived(last))
+        finally:
+            archiver.terminate()
+    stop(member)
+
+    def restore_point(revision):
+        shutil.rmtree(member.data / member.name)
+        return restore_by_hand(member, f"--restore={archive}", f"--until={revision}")
+
+    key = (member.etc / "authority/ca.key").rename(directory / "ca.key")
+    refusal(restore_point(last), 0)
+    assert "will work again" in refusal(restore_point(point), INCOMPLETE)
+    key.rename(member.etc / "authority/ca.key")
+    refusal(restore_point(point), 0)
+    member.launch(member.name)
+    assert_refused(member, alice)
 
 
 def assert_spares_the_loop(member, action):

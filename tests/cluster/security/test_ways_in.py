@@ -331,6 +331,38 @@ def test_a_replacement_with_the_same_name_gives_the_old_machine_nothing(network)
     assert Root(new, first).ways_in() == set()
 
 
+@pytest.mark.parametrize("grant", ["auth disable", "user set db-2 app"])
+def test_the_certificate_of_a_removed_node_is_refused_as_a_clients(network, grant):
+    """A node's certificate is that of the user with its name, and needs none without access control."""
+    first, old = form_cluster(network, 2, with_bus=False)
+    write(first.etc / f"{first.name}.conf.d/etcd.conf", "[Node]", "ListenEtcd=127.0.0.1:2379")
+    restart(first)
+    first.ok("put", "app/secret", SECRET)
+    first.ok(*grant.split())
+
+    def ways_in(machine):
+        files = machine.etc / old.name
+        words = "--config=none", "--endpoints=localhost:4711", "--timeout=5"
+        tried = {
+            "keys": SECRET in first.ctl(*words, "get", "app/secret", RAFTKV_TLS=str(files)).stdout,
+            "members": first.name in first.ctl(*words, "member", "list", RAFTKV_TLS=str(files)).stdout,
+            "etcd port": ENCODED_SECRET in Alice.post(first, files, "kv/range", {"key": ENCODED_KEY}),
+        }
+        return {way for way, works in tried.items() if works}
+
+    assert ways_in(old) == {"keys", "members", "etcd port"}
+    with first.client(client_context(old.etc / old.name)) as connection:
+        connection.call("who_am_i")
+        first.ok("member", "remove", old.name)
+        assert connection.is_closed_by_the_node()
+    assert ways_in(old) == set()
+    old.wait_until_it_has_left()
+    new = network.add(with_bus=False)
+    set_up(new, "join", first.ok("invite", old.name)["token"])
+    assert ways_in(new) == {"keys", "members", "etcd port"}
+    assert ways_in(old) == set()
+
+
 def test_a_repair_is_no_removal(network):
     first, _, third = form_cluster(network, 3, with_bus=False)
     first.ok("put", "app/secret", SECRET)
