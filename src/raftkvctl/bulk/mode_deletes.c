@@ -9,15 +9,56 @@
 typedef Raftkv__V1__TransactionOperation Operation;
 typedef Raftkv__V1__TransactionRequest Transaction;
 
+enum { RANGES_OF_DELETE_MAX = 3 };
+
 /* The modes of the keys that one operation deletes. */
 struct mode_delete {
     struct file_modes_range range;
     bool is_of_key, is_otherwise;
-    bool is_needless; /* the range has no mode */
+    bool is_of_others; /* these modes would be deleted without their keys */
+    bool is_needless;  /* the range has no mode */
     Raftkv__V1__ListRequest list;
     Raftkv__V1__DeleteRequest delete;
     Operation lookup, write;
 };
+
+static void add(struct mode_deletes *deletes, struct mode_delete mode, struct file_keys keys) {
+    if (file_modes_range_set(&mode.range, keys))
+        deletes->list[deletes->count++] = mode;
+    else
+        file_modes_range_deinit(&mode.range);
+}
+
+/* A range such as the prefix "." contains all modes, also those of the keys before and after it. */
+static void note_others(struct mode_deletes *deletes, struct file_keys keys) {
+    const struct mode_delete others = {.is_of_others = true};
+    const struct bytes root = text_bytes(FILE_MODES_ROOT);
+    _cleanup_(buffer_deinit) struct buffer after_prefix = BUFFER_NULL;
+    struct bytes first = keys.first, end = keys.end;
+
+    if (keys.prefix.size >= root.size || compare_with_prefix(root, keys.prefix) != 0 ||
+        bytes_compare(first, root) >= 0 || (end.size > 0 && compare_with_prefix(end, root) <= 0))
+        return;
+    if (bytes_compare(keys.prefix, first) > 0)
+        first = keys.prefix;
+    if (keys.prefix.size > 0) {
+        buffer_set(&after_prefix, keys.prefix);
+        after_prefix.data[after_prefix.size - 1]++;
+        if (end.size == 0 || bytes_compare(buffer_bytes(&after_prefix), end) < 0)
+            end = buffer_bytes(&after_prefix);
+    }
+    if (first.size > 0)
+        add(deletes, others, (struct file_keys){.end = first});
+    if (end.size > 0)
+        add(deletes, others, (struct file_keys){.first = end});
+}
+
+static bool may_delete_others(const struct mode_deletes *deletes) {
+    for (size_t i = 0; i < deletes->count; i++)
+        if (deletes->list[i].is_of_others && !deletes->list[i].is_needless)
+            return true;
+    return false;
+}
 
 static void note_deletes(struct mode_deletes *deletes, const Transaction *transaction,
                          bool is_otherwise) {
@@ -37,10 +78,9 @@ static void note_deletes(struct mode_deletes *deletes, const Transaction *transa
                               : (struct file_keys){.prefix = bytes_in(delete->range->prefix),
                                                    .first = bytes_in(delete->range->from),
                                                    .end = bytes_in(delete->range->to)};
-        if (file_modes_range_set(&mode.range, keys))
-            deletes->list[deletes->count++] = mode;
-        else
-            file_modes_range_deinit(&mode.range);
+        add(deletes, mode, keys);
+        if (!mode.is_of_key)
+            note_others(deletes, keys);
     }
 }
 
@@ -68,7 +108,7 @@ static Operation *write_of(struct mode_delete *mode) {
 
 /* Finds the ranges that have no mode. For a user who may only write, none counts as empty. The same
  * holds for an ordinary account on D-Bus, where polkit could ask for a password just for this
- * read. */
+ * read, unless the delete would otherwise be refused. */
 static int find_needless(struct mode_deletes *deletes, struct invocation *invocation) {
     _cleanup_(response_free) Response *response = NULL;
     _cleanup_free_ Operation **lookups = NULL;
@@ -76,7 +116,8 @@ static int find_needless(struct mode_deletes *deletes, struct invocation *invoca
     struct failure failure = {0};
     int r, status;
 
-    if (deletes->count == 0 || (invocation->route->bus && geteuid() != 0))
+    if (deletes->count == 0 ||
+        (invocation->route->bus && geteuid() != 0 && !may_delete_others(deletes)))
         return 0;
     transaction.operations = lookups = xcalloc(deletes->count, sizeof *lookups);
     transaction.n_operations = deletes->count;
@@ -122,7 +163,8 @@ int mode_deletes_add(struct mode_deletes *deletes, struct invocation *invocation
     int status;
 
     deletes->list =
-        xcalloc(transaction->n_operations + transaction->n_otherwise + 1, sizeof *deletes->list);
+        xcalloc(RANGES_OF_DELETE_MAX * (transaction->n_operations + transaction->n_otherwise) + 1,
+                sizeof *deletes->list);
     note_deletes(deletes, transaction, false);
     note_deletes(deletes, transaction, true);
     status = find_needless(deletes, invocation);
@@ -134,6 +176,12 @@ int mode_deletes_add(struct mode_deletes *deletes, struct invocation *invocation
                       cause, kind);
         return status;
     }
+    if (may_delete_others(deletes))
+        return fail_code(invocation, ERROR_INVALID_ARGUMENT,
+                         "The range contains " FILE_MODES_ROOT ", so private files outside the "
+                         "range could become readable for all. Nothing was changed. Delete the "
+                         "keys before \"" FILE_MODES_ROOT "\" and those from \".file-modes0\" "
+                         "separately.");
     deletes->transaction = *transaction;
     operations = extend(deletes, transaction, false);
     otherwise = extend(deletes, transaction, true);

@@ -18,7 +18,7 @@ PREFIXES = [".early/", "app/", "test/"]  # before and after the keys of the mode
 NAMES = ["a", "b", "c/d", "c/e", "f"]
 MODES = ["644", "600", "755", "700"]
 ROOT = ".file-modes/"
-OTHERWISE, DIFFERS, COMPARE_FAILED = 3, 6, 14
+OTHERWISE, DIFFERS, INVALID, COMPARE_FAILED = 3, 6, 11, 14
 # Every other command about keys needs a step below.
 WITHOUT_STEP = {"history", "watch", "rollout", "compact", "pull", "proxy"}
 
@@ -113,6 +113,34 @@ class Model:
         first, *_, end = sorted(below(self.files, self.random.choice(PREFIXES)))
         self.ctl("delete", f"--from={first}", f"--to={end}")
         self.replace([key for key in self.files if first <= key < end], {})
+
+    def step_delete_range_around_the_modes(self):
+        for selection in ["--prefix=."], ["--from=!", "--to=app/"], ["--from=.f", "--to=z"]:
+            self.ctl("delete", *selection, status=INVALID)
+        self.ctl("txn", input="delete --prefix=.file\n", status=INVALID)
+        self.check()
+        self.ctl("delete", "--from=!", f"--to={ROOT}")
+        self.replace(below(self.files, ".early/"), {})
+        self.check()
+        self.ctl("delete", "--from=.f", "--to=z")
+        self.files = {}
+
+    def step_push_after_a_program_has_deleted_keys(self):
+        """Such a delete leaves the modes behind."""
+        backup, files = self.save_and_change(self.backup)
+        for refill in "import", "revert", "push":
+            with self.node.client() as client:
+                for key in below(self.files, "app/"):
+                    client.call("delete", key=key.encode())
+            if refill == "import":
+                self.ctl("import", backup, "--prefix=app/")
+            elif refill == "revert":
+                self.ctl("revert", "--prefix=app/", f"--source={backup}", "--yes")
+            if refill != "push":
+                self.replace(below(self.files, "app/"), below(files, "app/"))
+                self.check_pulls()
+                self.push_files()
+        self.push("app/", dict.fromkeys(NAMES, ("0", "644")))
 
     def step_txn(self):
         for holds in True, False:
@@ -231,6 +259,9 @@ class Model:
         modes = self.node.contents(ROOT.encode())
         stored = {key.decode(): value.decode() for key, (value, _) in modes.items()}
         assert stored == {ROOT + key: mode for key, (_, mode) in self.files.items() if mode != "644"}
+        self.check_pulls()
+
+    def check_pulls(self):
         for prefix in PREFIXES:
             if wanted := below(self.files, prefix):
                 target = self.directory / f"pulled-{prefix}"
