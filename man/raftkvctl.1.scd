@@ -369,7 +369,8 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	With *--prefix*=, or *--from*= and *--to*=, deletes all selected keys atomically and prints how many. If the timeout expires
 	while they are being counted, the output says "at least"; all of them are still deleted.
 
-	The mode of a private or executable file (see *push*) is deleted together with its key.
+	The mode of a private or executable file (see *push*) is deleted together with its key. A range that contains all of
+	_.file-modes/_ without naming it is refused if a file outside the range has a mode.
 
 	*--if-revision*=_REVISION_
 		Delete only if the key was last modified at this revision.
@@ -718,8 +719,9 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 	*--exclude*=_PATTERN_
 		Neither write nor delete the keys that match this pattern. The pattern may match the whole key, or the file's path with or
 		without _DIRECTORY_. If a subdirectory matches, everything below it is left out. May be repeated. As in *rsync*(1), a name
-		such as _.env_ matches at any depth, and _/.env_ or _./.env_ only at the top. *push* warns if a pattern matches nothing,
-		and names the keys without a lease that a pattern keeps in the cluster.
+		such as _.env_ matches at any depth, and _/.env_ or _./.env_ only at the top. *push* names the keys without a lease
+		that a pattern keeps in the cluster. It warns if a pattern matches nothing. It fails instead if a name in that pattern is one
+		typo away from the name of a pushed file or directory, unless that name has a wildcard, as in _[.]env_.
 
 	*--dereference*
 		Push what symbolic links lead to, also outside _DIRECTORY_. A broken link or a loop is an error. A file is also private if

@@ -43,7 +43,8 @@ static int add_user(struct backup_access *access, struct bytes data, struct fail
     if (r != 0)
         return r;
     added = users->items[users->count - 1];
-    user_collect_revoked(((const StoredUser *)added)->user, access->serial_of_user, &access->revoked);
+    user_collect_revoked(((const StoredUser *)added)->user, access->serial_of_user,
+                         &access->revoked);
     if (strcmp(access_record_name(added), REVOCATION_LIST) == 0)
         protobuf_c_message_free_unpacked(users->items[--users->count], NULL);
     return 0;
@@ -67,7 +68,7 @@ static int collect(void *data, const struct snapshot_shared *record, struct fail
 }
 
 int backup_access_read(struct backup_access *access, struct backup_source *source,
-                         struct failure *failure) {
+                       struct failure *failure) {
     int r;
 
     access->point = source->point;

@@ -21,14 +21,14 @@ struct backup_access {
     struct access_records users, roles;
     struct buffer revoked; /* all revocations, as a sorted set of cluster/revoked_set.h */
     bool is_disabled;
-    struct archive_point point;  /* zero unless the source is an archive */
-    struct cluster_ids lineage;  /* the source's cluster, and those that it replaces */
-    struct backup_access *end; /* that of the archive; NULL if it is not read */
+    struct archive_point point; /* zero unless the source is an archive */
+    struct cluster_ids lineage; /* the source's cluster, and those that it replaces */
+    struct backup_access *end;  /* that of the archive; NULL if it is not read */
 };
 
 /* Runs backup_keys_verify() on the source, and keeps its users and roles. */
 [[nodiscard]] int backup_access_read(struct backup_access *access, struct backup_source *source,
-                                       struct failure *failure);
+                                     struct failure *failure);
 void backup_access_deinit(struct backup_access *access);
 
 bool backup_access_is_enforced(const struct backup_access *access);

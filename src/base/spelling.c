@@ -46,3 +46,9 @@ bool spelling_compare(const char *written, const char *known, struct spelling_ma
     ret->is_prefix = strncmp(a, b, ret->shorter) == 0;
     return true;
 }
+
+bool spelling_is_transposition(const char *a, const char *b) {
+    for (; *a && *a == *b; b++)
+        a++;
+    return a[0] && b[0] && a[0] == b[1] && a[1] == b[0] && strcmp(a + 2, b + 2) == 0;
+}

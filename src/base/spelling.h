@@ -11,3 +11,5 @@ struct spelling_match {
 
 /* Ignores case, blanks, "-" and "_". Returns false if a name is too long to be a known one. */
 bool spelling_compare(const char *written, const char *known, struct spelling_match *ret);
+/* Whether the names are equal, except that two neighbouring characters are swapped. */
+bool spelling_is_transposition(const char *a, const char *b);

@@ -159,6 +159,7 @@ static int read_entry(void *data, struct walk_entry *entry, struct failure *fail
                            reader->top, entry->path, strerror(-followed));
     if (entry->skip)
         return 0;
+    exclusions_note_included(&keys->exclusions, entry->name, entry->path);
     r = count_followed(&reader->links, reader->top, entry, failure);
     if (r != 0)
         return r;

@@ -7,13 +7,14 @@
 #include <unistd.h>
 
 #include "base/escape.h"
+#include "base/spelling.h"
 #include "base/starts_with.h"
 #include "base/text_join.h"
 #include "base/without_const.h"
 #include "raftkvctl/compare/key_stream.h"
 #include "raftkvctl/compare/selection.h"
 
-enum { NAMES_SHOWN_MAX = 5 };
+enum { NAMES_SHOWN_MAX = 5, COMPARED_NAME_MIN = 4 };
 
 /* Excludes each key that consists of the string `literal`, followed by text that matches
  * `pattern`. */
@@ -134,6 +135,33 @@ bool exclusions_match(struct exclusions *exclusions, const char *key) {
     return any;
 }
 
+/* `part` is a pattern without a slash. In an ending such as *.key, only swapped characters count,
+ * because other differences usually make another ending. */
+static bool may_be_typo(const char *part, const char *name) {
+    const char *literal = part + (*part == '*');
+    struct spelling_match match;
+
+    if (strpbrk(literal, "*?[\\") || strlen(literal) < COMPARED_NAME_MIN)
+        return false;
+    if (*part == '*')
+        return strlen(name) >= strlen(literal) &&
+               spelling_is_transposition(literal, name + strlen(name) - strlen(literal));
+    return strcmp(part, name) != 0 &&
+           (spelling_is_transposition(part, name) ||
+            (spelling_compare(part, name, &match) && match.distance <= 1));
+}
+
+void exclusions_note_included(struct exclusions *exclusions, const char *name, const char *path) {
+    for (size_t i = 0; i < exclusions->count; i++) {
+        struct exclusion *exclusion = &exclusions->list[i];
+        _cleanup_free_ char *parts = xstrdup(exclusion->given);
+
+        for (char *rest = parts; rest && !exclusion->has_matched && !exclusion->similar;)
+            if (may_be_typo(strsep(&rest, "/"), name))
+                exclusion->similar = text_escape((const uint8_t *)path, strlen(path));
+    }
+}
+
 /* Push leaves a key with a lease alone in any case, so no pattern is the reason why that stays. */
 static void note_key(struct exclusions *exclusions, const Raftkv__V1__KeyValue *item) {
     _cleanup_free_ char *key = xasprintf("%.*s", (int)item->key.len, (const char *)item->key.data);
@@ -150,9 +178,17 @@ static void note_key(struct exclusions *exclusions, const Raftkv__V1__KeyValue *
     }
 }
 
-static void report(const struct exclusion *exclusion) {
+/* A pattern may be for files that exist only at times, so matching nothing is no error in itself.
+ */
+static int report(const struct exclusion *exclusion, struct invocation *invocation) {
     char more[48] = "";
 
+    if (!exclusion->has_matched && exclusion->similar)
+        return fail_usage(invocation,
+                          "--exclude=%s matches no file and no key, but looks like a misspelling "
+                          "for %s. Nothing was pushed. If the pattern is right, put one character "
+                          "of the similar name in brackets, as in [n]ame.",
+                          exclusion->given, exclusion->similar);
     if (!exclusion->has_matched)
         warning("--exclude=%s matches no file and no key.", exclusion->given);
     if (exclusion->kept > NAMES_SHOWN_MAX)
@@ -160,6 +196,7 @@ static void report(const struct exclusion *exclusion) {
     if (exclusion->kept > 0)
         notice("--exclude=%s matches existing keys, which are neither updated nor deleted: %s%s.",
                exclusion->given, exclusion->kept_names, more);
+    return 0;
 }
 
 int exclusions_report(struct exclusions *exclusions, struct invocation *invocation) {
@@ -169,7 +206,7 @@ int exclusions_report(struct exclusions *exclusions, struct invocation *invocati
     for (; status == 0 && stream.item; status = key_stream_advance(&stream))
         note_key(exclusions, stream.item);
     for (size_t i = 0; status == 0 && i < exclusions->count; i++)
-        report(&exclusions->list[i]);
+        status = report(&exclusions->list[i], invocation);
     return status;
 }
 
@@ -177,7 +214,9 @@ void exclusions_deinit(struct exclusions *exclusions) {
     for (size_t i = 0; i < exclusions->patterns.count; i++)
         free(without_const(exclusions->patterns.words[i]));
     free(exclusions->patterns.words);
-    for (size_t i = 0; i < exclusions->count; i++)
+    for (size_t i = 0; i < exclusions->count; i++) {
         free(exclusions->list[i].kept_names);
+        free(exclusions->list[i].similar);
+    }
     free(exclusions->list);
 }

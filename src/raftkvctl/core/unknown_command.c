@@ -86,12 +86,6 @@ static const char *advice_for_task(const char *name) {
     return NULL;
 }
 
-static bool is_transposition(const char *a, const char *b) {
-    for (; *a && *a == *b; b++)
-        a++;
-    return a[0] && b[0] && a[0] == b[1] && a[1] == b[0] && strcmp(a + 2, b + 2) == 0;
-}
-
 /* The number of typos; an abbreviation counts as one. SIZE_MAX: the two are not similar. */
 static size_t dissimilarity(const char *typed, const char *name) {
     enum { LONG_NAME_MIN = 7, PREFIX_MIN = 3 };
@@ -99,7 +93,7 @@ static size_t dissimilarity(const char *typed, const char *name) {
 
     if (strchr(name, ' ') || !spelling_compare(typed, name, &match))
         return SIZE_MAX;
-    if (is_transposition(typed, name))
+    if (spelling_is_transposition(typed, name))
         return 1;
     if (match.is_prefix && match.shorter >= PREFIX_MIN)
         return match.distance == 0 ? 0 : 1;

@@ -18,8 +18,8 @@ static const void *find_namesake(const struct access_records *records,
 
     if (records->count == 0)
         return NULL;
-    found = bsearch(access_record_name(record), records->items, records->count, sizeof(ProtobufCMessage *),
-                    compare_name);
+    found = bsearch(access_record_name(record), records->items, records->count,
+                    sizeof(ProtobufCMessage *), compare_name);
     return found ? *found : NULL;
 }
 

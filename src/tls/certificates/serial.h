@@ -35,7 +35,8 @@ ASN1_INTEGER *serial_of_machine(const char *node);
 ASN1_INTEGER *serial_from_bytes(const uint8_t bytes[static CERTIFICATE_SERIAL_SIZE]);
 bool serial_is_ours(const ASN1_INTEGER *serial);
 
-/* The result is zeroed unless serial_is_ours(). For a node's certificate, it only has the machine. */
+/* The result is zeroed unless serial_is_ours(). For a node's certificate, it only has the machine.
+ */
 struct certificate_id certificate_identify(X509 *certificate);
 
 /* The serial numbers as bytes, for sets of revocations. */

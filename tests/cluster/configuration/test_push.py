@@ -103,6 +103,20 @@ def test_a_pattern_that_matches_neither_file_nor_key_is_named(site):
     assert re.findall(r"--exclude=(\S+) matches no file", said) == [".evn", "/c"]
 
 
+@pytest.mark.parametrize("pattern", [".evn", ".ENV", "secret", "secrest/*", "shop/local.yml", "*.kye"])
+def test_a_misspelt_pattern_publishes_nothing(site, pattern):
+    write_tree(site.source, dict.fromkeys([".env", "secrets/a", "shop/local.yaml", "shop/tls.key"], ""))
+    result = site.ctl("push", site.source, site.prefix, "--yes", f"--exclude={pattern}", status=USAGE)
+    assert "misspelling" in result.stderr and site.keys() == {}
+
+
+def test_a_pattern_for_absent_files_stops_no_push(site):
+    files = dict.fromkeys(["a.py", "a.c", "host1", "shop/.env", "key", "keys"], "")
+    patterns = "*.pyc", "*.o", "*~", "b.c", "[h]ost2", "/.env", ".git"
+    site.push(files, *(f"--exclude={pattern}" for pattern in patterns))
+    assert site.keys() == files
+
+
 def test_excluded_keys_that_stay_in_the_cluster_are_named(site):
     files = {"a": "", "shop/.env": "old", "gone\x1b/.env": "", **{f"own/{number}": "" for number in range(7)}}
     site.push(files)
