@@ -14,16 +14,26 @@
 static pid_t cleaner;
 static int channel = -1; /* to the cleaner */
 
+/* The parent's other threads may still add files, until the directory itself is gone. */
+static int remove_directory(const char *directory) {
+    enum { ATTEMPTS_MAX = 10 };
+    int r = -ENOTEMPTY;
+
+    for (int i = 0; r == -ENOTEMPTY && i < ATTEMPTS_MAX; i++)
+        r = store_remove_tree(directory);
+    return r;
+}
+
 [[noreturn]] static void clean(int fd, const char *directory) {
     char request;
     int r;
 
     setsid();
     while (read(fd, &request, 1) == 1) {
-        (void)store_remove_tree(directory); /* the other threads may still add files */
+        remove_directory(directory);
         send(fd, &request, 1, MSG_NOSIGNAL);
     }
-    r = store_remove_tree(directory);
+    r = remove_directory(directory);
     if (r < 0)
         journal(LOG_WARNING, "Cannot remove %s: %s.", directory, strerror(-r));
     _exit(EXIT_SUCCESS);

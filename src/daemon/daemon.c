@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/journal.h"
 #include "base/memory.h"
+#include "daemon/cleaner.h"
 #include "daemon/host/host_uv.h"
 #include "daemon/ports/cluster_crl.h"
 #include "daemon/ports/ports.h"
@@ -82,6 +83,7 @@ struct daemon {
 static _Noreturn void die(const char *reason, int error) {
     journal_with(LOG_CRIT, (const char *const[]){MESSAGE_NODE_FAILED, NULL}, "%s", reason);
     notify_failed(reason, error);
+    cleaner_finish();
     _exit(EXIT_FAILURE);
 }
 
@@ -227,6 +229,7 @@ static void told_to_stop(uv_signal_t *handle, int number) {
         return;
     if (daemon->told_to_stop) {
         journal(LOG_WARNING, "Received %s again, exiting immediately", name);
+        cleaner_finish();
         _exit(EXIT_FAILURE);
     }
     daemon->told_to_stop = true;

@@ -16,6 +16,7 @@ lib_daemon = static_library(
 lib_whole = static_library(
   'whole',
   [
+    'cleaner.c',
     'daemon.c',
     'host/host_uv.c',
     'host/process.c',
@@ -48,7 +49,7 @@ daemon_dependencies = [dep_proto, node_dependencies, libuv, libsystemd]
 
 raftkvd = executable(
   'raftkvd',
-  ['arguments.c', 'cleaner.c', 'main.c', 'restart_check.c',
+  ['arguments.c', 'main.c', 'restart_check.c',
     'running_clients.c', 'stray.c', 'temporary.c'],
   link_with: [lib_tools, daemon_libraries],
   dependencies: daemon_dependencies,

@@ -15,6 +15,8 @@ from lib.processes import start_child
 from lib.waiting import LIMIT, wait_until
 
 INVALID_CONFIGURATION = 78
+# A shell's background jobs ignore SIGINT and SIGQUIT.
+WITH_SIGNALS = "env", "--default-signal", "prlimit", "--core=0"
 
 
 def address_of(node):
@@ -52,8 +54,8 @@ def test_two_signals_at_once_count_as_one(directory, place):
 
 @pytest.mark.parametrize("number", [signal.SIGQUIT, signal.SIGUSR1, signal.SIGALRM, signal.SIGRTMIN])
 def test_the_data_is_gone_when_any_signal_has_ended_the_node(directory, place, number):
-    with Program(directory, "node", "prlimit", "--core=0", RAFTKVD, "--temporary", TMPDIR=place) as node:
-        address_of(node)
+    with Program(directory, "node", *WITH_SIGNALS, RAFTKVD, "--temporary", TMPDIR=place) as node:
+        Ctl(f"--endpoints={address_of(node)}")("put", "colour", "blue")
         assert node.end(number) == -number
         assert not any(place.iterdir())
 
@@ -62,7 +64,7 @@ def test_the_data_is_gone_when_any_signal_has_ended_the_node(directory, place, n
 @pytest.mark.parametrize("call, count", [("mkdir", 1), ("rename", 1), ("mkdir", 3), ("listen", 1)])
 def test_a_signal_during_the_start_leaves_nothing(place, name, call, count):
     inject = f"--trace=/^{call}", f"--inject=/^{call}:signal={name}:when={count}"
-    words = "strace", "-qq", "--output=/dev/null", *inject, RAFTKVD, "--temporary"
+    words = *WITH_SIGNALS, "strace", "-qq", "--output=/dev/null", *inject, RAFTKVD, "--temporary"
     with start_child(words, env=environment(TMPDIR=place)) as tracer:
         assert tracer.wait(LIMIT) == -signal.Signals[name]
         assert not any(place.iterdir())
